@@ -10,7 +10,7 @@ from typing import ParamSpec, TypeVar
 
 from synapse_git.agents import process_calls, running_calls
 from synapse_git.agents.running_calls import RunningCall
-from synapse_git.base.versioned_files import NewerFormat
+from synapse_git.base.versioned_files import NewerFile
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -37,7 +37,7 @@ def by_id(call_id: str | None) -> Finder:
         return running_calls.latest
 
     def find(env: Mapping[str, str], agent: str) -> RunningCall | None:
-        with suppress(NewerFormat):
+        with suppress(NewerFile):
             for call in reversed(running_calls.of(env, agent)):
                 if (call.agent, call.id) == (agent, call_id):
                     return call

@@ -50,7 +50,7 @@ class HubFileBroken(Exception):
     """The file cannot be used. The text names file, line and way out."""
 
 
-class NewerFormat(ValueError):
+class NewerConfig(ValueError):
     """A newer release wrote the file, so this one must neither use nor replace it."""
 
 
@@ -138,7 +138,7 @@ def read(directory: str) -> HubFile | None:
         return None
     except OSError as error:
         raise HubFileBroken(f"{path} cannot be read: {error.strerror}. Make it readable") from error
-    except NewerFormat as error:
+    except NewerConfig as error:
         raise HubFileBroken(f"{path}: {error}") from error
     except UnicodeDecodeError as error:
         raise HubFileBroken(f"{path} is not UTF-8 text. Save it as UTF-8") from error
@@ -246,11 +246,11 @@ def _is_certificate(text: str) -> bool:
 
 
 def _check_format(found: object) -> None:
-    """Reject a format marker that is invalid or too new. Raises: NewerFormat, ValueError."""
+    """Reject a format marker that is invalid or too new. Raises: NewerConfig, ValueError."""
     if not isinstance(found, int) or found < 1:
         raise ValueError(f"format is a number, such as {FORMAT}")
     if found > FORMAT:
-        raise NewerFormat(
+        raise NewerConfig(
             f"it has format {found}, written by a newer synapse-git; {__version__} reads up to format {FORMAT}. "
             "Nothing was changed. Upgrade synapse-git on this machine"
         )

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from typing import Literal, NamedTuple
 
 from synapse_git.agents import agent_names, agent_tasks
-from synapse_git.agents.known_actors import Activity, KnownActors
+from synapse_git.agents.known_actors import KnownActors, WorkState
 
 
 class AgentState(NamedTuple):
@@ -21,14 +21,14 @@ class AgentState(NamedTuple):
     task: str = ""
     state: Literal["working", "idle", "ended", ""] = ""
     first_prompt: str = ""
-    question: agent_tasks.Question | None = None
+    question: agent_tasks.OpenQuestion | None = None
     is_hidden: bool = False
-    activity: Activity | None = None
+    activity: WorkState | None = None
 
     @property
     def is_idle_or_ended(self) -> bool:
         """Would a wait for this agent be in vain?"""
-        return self.state == "ended" or self.activity is Activity.IDLE
+        return self.state == "ended" or self.activity is WorkState.IDLE
 
 
 @dataclass(frozen=True)
@@ -60,7 +60,7 @@ def read(env: Mapping[str, str], actors: KnownActors | None = None) -> AgentStat
                 "working" if actors.is_at_work(session.name) else "idle",
                 found.task,
                 found.question,
-                is_hidden=found.only_talked and activity is Activity.IDLE and not found.failed,
+                is_hidden=found.only_talked and activity is WorkState.IDLE and not found.failed,
                 activity=activity,
             )
     return AgentStates(known)

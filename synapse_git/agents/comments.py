@@ -97,7 +97,7 @@ def _quoted_line(comment: Comment) -> str:
 
 
 class Unread:
-    """The comments that wait for one agent, oldest first. Methods may raise `OSError` and `NewerFormat`."""
+    """The comments that wait for one agent, oldest first. Methods may raise `OSError` and `NewerFile`."""
 
     def __init__(self, env: Mapping[str, str], agent: str) -> None:
         name = quote(agent, safe="")[:_MAX_FILE_NAME]

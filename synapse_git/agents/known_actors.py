@@ -13,7 +13,7 @@ from synapse_git.agents.actor import OVER, Actor
 from synapse_git.agents.agent_names import SUBAGENT
 from synapse_git.base import hub_process
 from synapse_git.base.bounded import trim
-from synapse_git.base.versioned_files import Format, NewerFormat
+from synapse_git.base.versioned_files import Format, NewerFile
 
 _CHOSEN_FORMAT = Format(version=1, max_bytes=4 << 20)
 _MAX_CHOSEN = 1000
@@ -30,7 +30,7 @@ class ActorState(Enum):
     ENDED = auto()
 
 
-class Activity(Enum):
+class WorkState(Enum):
     """What an open session or subagent is doing."""
 
     # It is in a turn, or no hook tells of its turns.
@@ -91,20 +91,20 @@ class KnownActors:
         is_over = actor.is_over() if self._hubs_records is None else actor.pid == OVER
         return ActorState.ENDED if is_over else ActorState.OPEN
 
-    def activity(self, name: str) -> Activity:
+    def activity(self, name: str) -> WorkState:
         """Tell what an agent that has not ended is doing."""
         session = agent_names.session_of(name)
         if self.is_at_work(session):
-            return Activity.WORKING if self.is_in_turn(name) else Activity.WAITING
-        return Activity.WAITING if self._waits(session) or self._is_waking(session) else Activity.IDLE
+            return WorkState.WORKING if self.is_in_turn(name) else WorkState.WAITING
+        return WorkState.WAITING if self._waits(session) or self._is_waking(session) else WorkState.IDLE
 
-    def activities(self) -> dict[str, Activity]:
+    def activities(self) -> dict[str, WorkState]:
         """Tell the `activity` of each session and subagent that has not ended."""
         return {name: self.activity(name) for name in self.not_ended(list(self._records))}
 
     def is_idle(self, name: str) -> bool:
         """Is it an agent that has not ended, and does nothing before the person's next prompt?"""
-        return self.state(name) is not ActorState.ENDED and self.activity(name) is Activity.IDLE
+        return self.state(name) is not ActorState.ENDED and self.activity(name) is WorkState.IDLE
 
     def subagents_of(self, session: str) -> list[str]:
         """Name the subagents of a session that have not finished."""
@@ -169,7 +169,7 @@ class KnownActors:
         if self._chosen.get(name) != is_open:
             self._chosen[name] = is_open
             trim(self._chosen, _MAX_CHOSEN)
-            with suppress(OSError, NewerFormat):
+            with suppress(OSError, NewerFile):
                 _CHOSEN_FORMAT.write(self._chosen_file, {"is_open": self._chosen})
 
     def _is_waking(self, session: str) -> bool:
@@ -190,7 +190,7 @@ class KnownActors:
     def _chosen(self) -> dict[str, bool]:
         """Without the file every chosen name counts as open, which protects its lines."""
         stored = None
-        with suppress(NewerFormat):
+        with suppress(NewerFile):
             stored = _CHOSEN_FORMAT.read(self._chosen_file).get("is_open")
         return stored if isinstance(stored, dict) else {}
 

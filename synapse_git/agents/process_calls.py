@@ -10,7 +10,7 @@ from typing import NamedTuple
 from synapse_git.agents import running_calls
 from synapse_git.agents.running_calls import RunningCall
 from synapse_git.base import processes
-from synapse_git.base.versioned_files import NewerFormat
+from synapse_git.base.versioned_files import NewerFile
 
 _SHELLS = frozenset({"sh", "bash", "zsh", "dash", "fish", "ksh"})
 
@@ -33,7 +33,7 @@ def find(env: Mapping[str, str], agent: str, pid: int) -> RunningCall | None:
     None for a process that an ended call has left behind. Where a sandbox hides the processes, it is the latest call.
     """
     calls = []
-    with suppress(NewerFormat):
+    with suppress(NewerFile):
         calls = [call for call in running_calls.of(env, agent) if call.agent == agent]
     if not calls:
         return None

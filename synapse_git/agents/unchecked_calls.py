@@ -9,7 +9,7 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from synapse_git.base import files, hub_process
-from synapse_git.base.versioned_files import Format, NewerFormat
+from synapse_git.base.versioned_files import Format, NewerFile
 
 FORMAT = Format(version=1, max_bytes=1 << 20)
 SHOWN_SECONDS = 86_400.0
@@ -31,7 +31,7 @@ class Unchecked(NamedTuple):
 def record(env: Mapping[str, str], root: str, why: str) -> None:
     """Count one more call. Best effort: the disk may be the reason why it was not checked."""
     state = hub_process.state_dir(env)
-    with suppress(OSError, NewerFormat):
+    with suppress(OSError, NewerFile):
         os.makedirs(state, mode=0o700, exist_ok=True)
         with files.alone(state, patience_s=0.2):
             known = {one.root: one for one in _read(state)}
@@ -55,7 +55,7 @@ def _read(state: str) -> list[Unchecked]:
     try:
         found = [Unchecked(*map(one.get, Unchecked._fields)) for one in FORMAT.read(_path(state))["checkouts"]]
         return [one for one in found if one.at > time.time() - SHOWN_SECONDS]
-    except (NewerFormat, LookupError, TypeError, AttributeError):
+    except (NewerFile, LookupError, TypeError, AttributeError):
         return []
 
 

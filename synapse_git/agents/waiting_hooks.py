@@ -4,7 +4,7 @@ The hook is a shell that blocks on a named pipe in the agent's folder of comment
 dot. If there was text before the dot, it prints that and exits with 2, which makes Claude Code go on. The hub only
 creates the pipe, so the hook outlasts a restart of the hub.
 
-Functions may raise `OSError` and `NewerFormat`.
+Functions may raise `OSError` and `NewerFile`.
 """
 
 from __future__ import annotations

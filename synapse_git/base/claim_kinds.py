@@ -11,7 +11,7 @@ class ClaimKind(Enum):
     """The kinds of claims, each with its prefix."""
 
     # Somebody asked for it, with `claim` or `run`.
-    TYPED = ""
+    EXPLICIT = ""
     # An edit took it.
     AUTOMATIC = constants.AUTOMATIC
     # It holds a name while a command runs.
@@ -23,7 +23,7 @@ class ClaimKind(Enum):
     def of(task_id: str) -> ClaimKind:
         """Tell the kind of the claim on this task."""
         word, colon, _ = task_id.partition(":")
-        return _BY_PREFIX.get(word + colon, ClaimKind.TYPED)
+        return _BY_PREFIX.get(word + colon, ClaimKind.EXPLICIT)
 
 
 _BY_PREFIX = {kind.value: kind for kind in ClaimKind}

@@ -12,7 +12,7 @@ import psutil
 psutil._psplatform.INIT_BOOT_TIME = 0  # type: ignore[attr-defined]
 
 
-class Entry(psutil.Process):
+class SafeProcess(psutil.Process):
     """A `psutil.Process` that raises only `psutil.Error` and `OSError`."""
 
     def cmdline(self) -> list[str]:
@@ -23,8 +23,8 @@ class Entry(psutil.Process):
             raise psutil.AccessDenied(self.pid) from error
 
 
-def entries() -> Iterator[Entry]:
+def entries() -> Iterator[SafeProcess]:
     """All processes, except those that exit meanwhile."""
     for pid in psutil.pids():
         with suppress(psutil.Error, OSError):
-            yield Entry(pid)
+            yield SafeProcess(pid)

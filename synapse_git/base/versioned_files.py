@@ -16,7 +16,7 @@ from synapse_git.base import files, repo_paths, texts
 from synapse_git.base.errors import CheckoutError
 
 
-class NewerFormat(CheckoutError):
+class NewerFile(CheckoutError):
     """A newer release wrote the file. The text names it, and says how to go on."""
 
 
@@ -27,7 +27,7 @@ class Format(NamedTuple):
     max_bytes: int
 
     def read(self, path: str) -> dict[str, Any]:
-        """Empty if the file is missing or damaged. One without a marker has version 1. Raises: NewerFormat."""
+        """Empty if the file is missing or damaged. One without a marker has version 1. Raises: NewerFile."""
         try:
             document = json.loads(files.read(path, self.max_bytes))
         except (OSError, ValueError, RecursionError):
@@ -38,7 +38,7 @@ class Format(NamedTuple):
         if not isinstance(found, int | float):
             return {}
         if found > self.version:
-            raise NewerFormat(
+            raise NewerFile(
                 f"{repo_paths.show(path)} has format {found}, and this synapse-git reads up to {self.version}. "
                 f"It is untouched. Install the newer synapse-git again, or delete it: rm {texts.shell(path)}"
             )
@@ -48,12 +48,12 @@ class Format(NamedTuple):
         return json.dumps({"format": self.version, **fields}).encode()
 
     def write(self, path: str, fields: Mapping[str, Any], *, sync: bool = True) -> None:
-        """Only the user can read the file. Raises: NewerFormat, OSError."""
+        """Only the user can read the file. Raises: NewerFile, OSError."""
         self.read(path)
         files.write(path, self.encode(fields), 0o600, sync=sync)
 
     def remove(self, path: str) -> None:
-        """Raises: NewerFormat, OSError."""
+        """Raises: NewerFile, OSError."""
         self.read(path)
         files.remove(path)
 
@@ -64,7 +64,7 @@ class Format(NamedTuple):
         """
         for name in os.listdir(folder):
             path = f"{folder}/{name}"
-            with suppress(NewerFormat):
+            with suppress(NewerFile):
                 if files.written_at(path) < time.time() - age_s and not is_in_use(path):
                     self.remove(path)
 
@@ -74,7 +74,7 @@ class Format(NamedTuple):
         for path in paths:
             try:
                 self.read(path)
-            except NewerFormat as error:
+            except NewerFile as error:
                 found.append(str(error))
         return found
 

@@ -9,14 +9,14 @@ from typing import Any, NotRequired, TypedDict
 from synapse_git.base.repo_paths import WirePath
 
 
-class Scope(TypedDict):
+class ClaimScope(TypedDict):
     """What a claim covers. No ``paths`` means the whole tree, and no ``worktree`` the tree that all worktrees share."""
 
     worktree: str
     paths: list[WirePath]
 
 
-class Task(TypedDict):
+class TaskDocument(TypedDict):
     """A task, and what its next holder needs to continue it. It may outlive its claim."""
 
     task_id: str
@@ -30,7 +30,7 @@ class Giver(TypedDict):
     paths: list[WirePath]
 
 
-class Claim(Scope, Task):
+class Claim(ClaimScope, TaskDocument):
     """A claim, as the hub's `Claim.document` writes it. Times are by the clock of the hub that answered."""
 
     namespace: str

@@ -20,7 +20,7 @@ Phase = Literal["committing", "paused", "sleeping", "refused"]
 """`commit` runs; it has printed a wait; that wait runs; or `commit` has found that no wait would help."""
 
 
-class Terms(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
+class RequestedCommit(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """What an agent has asked for, at the Unix time ``at``.
 
     ``message``: '' unless another agent may make the commit. ``flags``: the switches of `commit`.
@@ -54,13 +54,13 @@ class CommitRequest(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=Tru
     ``waits_for``: the agents whose commit it needs while HEAD is ``head``. ``path``: a file with their work.
     ``joins``: the agents whose work the command is committing with its own right now.
     ``has_failed``: Git has rejected its joint commit, so a partner is to try next.
-    ``untested``: `Terms.at` of the partners' requests for which it has found no matching test run.
+    ``untested``: `RequestedCommit.at` of the partners' requests for which it has found no matching test run.
     """
 
     agent: str
     root: WirePath
     worktree: str
-    terms: Terms
+    terms: RequestedCommit
     phase: Phase = "committing"
     process: str = ""
     head: str = ""

@@ -7,7 +7,7 @@ from functools import cached_property
 from typing import Any
 
 from synapse_git.agents import agent_names
-from synapse_git.agents.known_actors import Activity, KnownActors
+from synapse_git.agents.known_actors import KnownActors, WorkState
 from synapse_git.agents.wait_graph import WaitEdge, WaitGraph
 from synapse_git.base.errors import SynapseError
 from synapse_git.client import hub_client
@@ -16,13 +16,13 @@ from synapse_git.client import hub_client
 class HubActors(KnownActors):
     """The `KnownActors` of a command. It asks a running hub once, and without an answer uses the stored turns."""
 
-    def activity(self, name: str) -> Activity:
+    def activity(self, name: str) -> WorkState:
         """Tell what an agent that has not ended is doing, as the guard sees it."""
         stored = super().activity(name)
-        if stored is Activity.WORKING:  # no wait changes that
+        if stored is WorkState.WORKING:  # no wait changes that
             return stored
         reported = self._answer["activities"].get(name)
-        return Activity(reported) if reported else stored
+        return WorkState(reported) if reported else stored
 
     def subagents_of(self, session: str) -> list[str]:
         """Name the subagents of a session that have not finished."""

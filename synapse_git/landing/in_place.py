@@ -11,8 +11,8 @@ from synapse_git.isolation.environment import lock_files
 from synapse_git.landing.destinations import move_main
 from synapse_git.landing.model import branches
 from synapse_git.landing.model.branches import Pull
-from synapse_git.landing.model.invocation import Invocation
-from synapse_git.landing.model.outcome import NotLanded, Outcome, Reason, Status
+from synapse_git.landing.model.invocation import LandContext
+from synapse_git.landing.model.outcome import LandResult, NotLanded, Reason, Status
 from synapse_git.landing.model.steps import Steps
 from synapse_git.landing.stages import (
     approval,
@@ -30,7 +30,7 @@ from synapse_git.landing.stages.pull_plan import PullPlan
 from synapse_git.repo import checkout, operations, refs
 
 
-def rebase(invocation: Invocation, pull: Pull, steps: Steps, outcome: Outcome) -> bool:
+def rebase(invocation: LandContext, pull: Pull, steps: Steps, outcome: LandResult) -> bool:
     """Rebase, and describe the result in ``outcome``. False if a pull has to do the rest. Raises: Refused.
 
     The caller has locked the checkout against landings.
@@ -60,7 +60,7 @@ def rebase(invocation: Invocation, pull: Pull, steps: Steps, outcome: Outcome) -
     return True
 
 
-def _begin(invocation: Invocation, pull: Pull, plan: PullPlan, steps: Steps, outcome: Outcome) -> None:
+def _begin(invocation: LandContext, pull: Pull, plan: PullPlan, steps: Steps, outcome: LandResult) -> None:
     if not plan.local.is_checked_out_at(plan.local.commit):
         raise NotLanded(Reason.BUSY, "it has changed meanwhile", "Repeat the command")
     dropped = pull_report.dropped(invocation.checkout, plan)
@@ -71,7 +71,7 @@ def _begin(invocation: Invocation, pull: Pull, plan: PullPlan, steps: Steps, out
     pull_report.announce_dropped(invocation, plan, dropped)
 
 
-def _go_on(invocation: Invocation, pull: Pull, start: str, steps: Steps, outcome: Outcome) -> None:
+def _go_on(invocation: LandContext, pull: Pull, start: str, steps: Steps, outcome: LandResult) -> None:
     """Finish the stopped rebase of the commit ``start``."""
     here = invocation.checkout
     stopped_rebase.check_resolved(invocation, pull)
@@ -85,7 +85,7 @@ def _go_on(invocation: Invocation, pull: Pull, start: str, steps: Steps, outcome
     _finish(invocation, start, plan, steps, outcome)
 
 
-def _finish(invocation: Invocation, start: str, plan: PullPlan | None, steps: Steps, outcome: Outcome) -> None:
+def _finish(invocation: LandContext, start: str, plan: PullPlan | None, steps: Steps, outcome: LandResult) -> None:
     """Update the submodules and report the rebase, which has moved HEAD away from ``start``."""
     here = invocation.checkout
     outcome.status, outcome.commit = Status.LANDED, refs.head(here.git_dir)

@@ -9,7 +9,7 @@ from synapse_git.base import texts
 from synapse_git.landing.destinations import push_target
 from synapse_git.landing.model import branches
 from synapse_git.landing.model.branches import Branch
-from synapse_git.landing.model.invocation import Invocation
+from synapse_git.landing.model.invocation import LandContext
 from synapse_git.landing.model.outcome import NotLanded, Reason
 from synapse_git.landing.stages import approval, combine, permission
 from synapse_git.merging import inherited_commits
@@ -19,7 +19,7 @@ from synapse_git.repo.branch_refs import FETCHED
 from synapse_git.repo.checkout import Checkout
 
 
-def checked_commits(invocation: Invocation, branch: Branch, main: Branch) -> list[UnmergedCommit]:
+def checked_commits(invocation: LandContext, branch: Branch, main: Branch) -> list[UnmergedCommit]:
     """List the commits that would land. Raises: NotLanded, CheckoutError."""
     commits = branches.unmerged(invocation.checkout, branch, main)
     _check_dropped(invocation, branch, main, commits)
@@ -29,7 +29,7 @@ def checked_commits(invocation: Invocation, branch: Branch, main: Branch) -> lis
     return commits
 
 
-def check_merge(invocation: Invocation, branch: Branch, main: Branch) -> None:
+def check_merge(invocation: LandContext, branch: Branch, main: Branch) -> None:
     """Raises NotLanded if a merge would bring back the history that a long-lived base has rewritten.
 
     A rebase leaves those commits out. They may add a purged file and delete it again.
@@ -61,7 +61,7 @@ def notes(commits: Sequence[UnmergedCommit], main: Branch) -> Iterator[str]:
             yield f"it includes {number} of {texts.said(source)} that {main.shown} lacks"
 
 
-def _check_dropped(invocation: Invocation, branch: Branch, main: Branch, commits: Sequence[UnmergedCommit]) -> None:
+def _check_dropped(invocation: LandContext, branch: Branch, main: Branch, commits: Sequence[UnmergedCommit]) -> None:
     """Raises NotLanded if the landing would bring back what the remote's base has dropped."""
     dropped = [commit for commit in commits if commit.dropped_by]
     if not dropped:
@@ -79,7 +79,7 @@ def _check_dropped(invocation: Invocation, branch: Branch, main: Branch, commits
     raise NotLanded(Reason.BASE, detail, fix)
 
 
-def _push(invocation: Invocation, branch: Branch, base: str) -> str:
+def _push(invocation: LandContext, branch: Branch, base: str) -> str:
     """The command that pushes the branch as it is. ``base``: such as ``origin/main``."""
     common_dir = invocation.checkout.common_dir
     target = push_target.on_remote(common_dir, branch.name, branch.name, base.partition("/")[0])

@@ -10,8 +10,8 @@ from synapse_git.base.errors import CheckoutError
 from synapse_git.landing import inheritance, order
 from synapse_git.landing.model import activity, branches, own_commits, state
 from synapse_git.landing.model.branches import Branch
-from synapse_git.landing.model.invocation import Invocation
-from synapse_git.landing.model.outcome import NotLanded, Outcome, Reason, Status
+from synapse_git.landing.model.invocation import LandContext
+from synapse_git.landing.model.outcome import LandResult, NotLanded, Reason, Status
 from synapse_git.landing.stages.checks import check_finished
 from synapse_git.landing.stages.combine import Method
 from synapse_git.landing.stages.destination import Destination, Destinations
@@ -22,13 +22,13 @@ from synapse_git.repo.checkout import Checkout
 
 
 def plan(
-    invocation: Invocation,
+    invocation: LandContext,
     chosen: Sequence[str],
     destinations: Destinations,
     *,
     predict: bool,
     method: Method = Method.REBASE,
-) -> list[Outcome]:
+) -> list[LandResult]:
     """What would become of ``chosen``, or of all worktrees. ``predict``: note the conflicts that are to be expected."""
     here = invocation.checkout
     known = branches.read(here)
@@ -61,7 +61,7 @@ def plan(
 
 
 def _list_commits(
-    invocation: Invocation, branch: Branch, destinations: Destinations, method: Method, outcome: Outcome
+    invocation: LandContext, branch: Branch, destinations: Destinations, method: Method, outcome: LandResult
 ) -> None:
     try:
         main = destinations.plan(branch).main()
@@ -84,11 +84,11 @@ def _merges_rewritten_commits(here: Checkout, branch: Branch, main: Branch, meth
 
 
 def _note_obstacles(
-    invocation: Invocation,
+    invocation: LandContext,
     destinations: Destinations,
     group: Sequence[Branch],
     rivals: Mapping[str, set[str]],
-    outcomes: Mapping[str, Outcome],
+    outcomes: Mapping[str, LandResult],
 ) -> None:
     """``group``: branches with one base, in the order in which they would land."""
     landed = {outcomes[group[0].name].into}
@@ -102,12 +102,12 @@ def _note_obstacles(
             landed.add(branch.name)
 
 
-def _of_chosen(invocation: Invocation, chosen: Sequence[Branch], destinations: Destinations) -> dict[str, Outcome]:
+def _of_chosen(invocation: LandContext, chosen: Sequence[Branch], destinations: Destinations) -> dict[str, LandResult]:
     remembered = state.read(invocation.checkout)
     running = activity.read(invocation.checkout.common_dir)
     outcomes = {}
     for branch in chosen:
-        outcome = Outcome(branch.name, branch.root, Status.PLANNED)
+        outcome = LandResult(branch.name, branch.root, Status.PLANNED)
         try:
             if running and running.branch == branch.name:  # an unfinished merge there is that landing's
                 outcome.notes.append(f"not now: {running.describe()}")
@@ -126,8 +126,8 @@ def _of_chosen(invocation: Invocation, chosen: Sequence[Branch], destinations: D
 
 
 def _of_all(
-    invocation: Invocation, known: dict[str, Branch], destinations: Destinations, *, predict: bool
-) -> dict[str, Outcome]:
+    invocation: LandContext, known: dict[str, Branch], destinations: Destinations, *, predict: bool
+) -> dict[str, LandResult]:
     """Left out are worktrees whose work has not begun, and detached ones that only show some commit."""
     others = [branch for branch in known.values() if branch.root and branch.name != destinations.local_name]
     begun = own_commits.having_any(invocation.checkout.common_dir, others)
@@ -157,7 +157,7 @@ def _in_first_checkout(branch: Branch) -> NotLanded | None:
     return NotLanded(Reason.BUSY, f"it is in the repository's first checkout. To land it, name it: {typed}")
 
 
-def _obstacle(invocation: Invocation, branch: Branch, destination: Destination) -> str:
+def _obstacle(invocation: LandContext, branch: Branch, destination: Destination) -> str:
     """What at the destination would stop the branch now, '' for nothing."""
     main = destination.main()
     try:

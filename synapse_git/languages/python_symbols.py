@@ -8,7 +8,7 @@ import re
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from synapse_git.languages.symbols import Call, Declarations, Definition, Form, Import, Signature, Use
+from synapse_git.languages.symbols import CallArguments, Declarations, Definition, Form, Import, Signature, Use
 
 _Function = ast.FunctionDef | ast.AsyncFunctionDef
 _LocalScope = _Function | ast.Lambda | ast.ListComp | ast.SetComp | ast.DictComp | ast.GeneratorExp
@@ -209,7 +209,7 @@ class _Scope(NamedTuple):
 def uses(tree: ast.Module, names: Collection[str]) -> list[Use]:
     """The uses of these names. Code that catches the error of a missing name has none."""
     found: list[Use] = []
-    calls: dict[ast.AST, Call | None] = {}
+    calls: dict[ast.AST, CallArguments | None] = {}
     waiting: list[tuple[ast.AST, _Scope]] = [(tree, _Scope(_bindings(node for node, _ in _in_scope(tree)), {}))]
     while waiting:
         node, scope = waiting.pop()
@@ -255,11 +255,11 @@ def _bindings(nodes: Iterable[ast.AST]) -> _Bindings:
     return found
 
 
-def _call(node: ast.Call) -> Call | None:
+def _call(node: ast.Call) -> CallArguments | None:
     keywords = [keyword.arg for keyword in node.keywords]
     if None in keywords or any(isinstance(argument, ast.Starred) for argument in node.args):
         return None
-    return Call(len(node.args), frozenset(filter(None, keywords)))
+    return CallArguments(len(node.args), frozenset(filter(None, keywords)))
 
 
 def _uses_at(node: ast.AST, scope: _Scope) -> Iterator[Use]:

@@ -9,7 +9,7 @@ from functools import cached_property
 from typing import NamedTuple
 
 
-class Call(NamedTuple):
+class CallArguments(NamedTuple):
     """The arguments of a call in Python."""
 
     positional: int
@@ -26,7 +26,7 @@ class Signature(NamedTuple):
     takes_other_names: bool
     text: str
 
-    def accepts(self, call: Call) -> bool:
+    def accepts(self, call: CallArguments) -> bool:
         if call.positional > len(self.positional) and not self.takes_more:
             return False
         if not call.keywords <= self.named and not self.takes_other_names:
@@ -161,7 +161,7 @@ class Use(NamedTuple):
     form: Form
     module: str = ""
     through: Import | None = None
-    call: Call | None = None
+    call: CallArguments | None = None
 
     @property
     def word(self) -> str:

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 from synapse_git.merging import main_log, trial_merge
 from synapse_git.merging.main_log import MainLog
 from synapse_git.repo import git
-from synapse_git.repo.commit_logs import CommitDiff, FileChange
+from synapse_git.repo.commit_logs import CommitDiff, DiffEntry
 from synapse_git.repo.git_objects import GitObjects, TreeEntry
 
 if TYPE_CHECKING:
@@ -97,7 +97,7 @@ class ChangeSearch:
             return True  # Git's merge takes a file that both sides have as it is
         return self._merge_gives(commit, old, commit, new)
 
-    def _has_same_file(self, commit: str, new: str, change: FileChange) -> bool:
+    def _has_same_file(self, commit: str, new: str, change: DiffEntry) -> bool:
         """A path that both lack proves nothing: one may have deleted the file, and the other moved it."""
         if change.letter in ("D", "R"):
             return False
@@ -116,7 +116,7 @@ class ChangeSearch:
     def _merger(self) -> trial_merge.Merger:
         return self._cleanup.enter_context(trial_merge.opened(self._common_dir, self._common_dir, {}))
 
-    def _may_have(self, commit: CommitDiff, old: str, new: str, change: FileChange) -> bool:
+    def _may_have(self, commit: CommitDiff, old: str, new: str, change: DiffEntry) -> bool:
         """False if the commit's version of one file rules the change out. True proves nothing."""
         before, after = self._entry(old, change.old_path), self._entry(new, change.new_path)
         if self._entry(commit.id, change.old_path) == before:
@@ -134,7 +134,7 @@ class ChangeSearch:
         entry = self._entry(commit, path)
         return entry is not None and not stat.S_ISDIR(entry.mode)
 
-    def _version(self, commit: str, change: FileChange) -> TreeEntry | None:
+    def _version(self, commit: str, change: DiffEntry) -> TreeEntry | None:
         for name in self._log.names(change):
             if entry := self._entry(commit, name):
                 return entry

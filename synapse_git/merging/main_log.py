@@ -7,7 +7,7 @@ from contextlib import suppress
 
 from synapse_git.base import repo_paths
 from synapse_git.repo import commit_lists, commit_logs, git, uncommitted
-from synapse_git.repo.commit_logs import CommitDiff, FileChange
+from synapse_git.repo.commit_logs import CommitDiff, DiffEntry
 
 
 class MainLog:
@@ -28,14 +28,14 @@ class MainLog:
             for change in commit.changes:
                 self._positions[change.new_path].add(position)
 
-    def names(self, change: FileChange) -> list[str]:
+    def names(self, change: DiffEntry) -> list[str]:
         """The paths at which main may have that file."""
         names = [*dict.fromkeys([change.new_path, change.old_path])]
         for name in names:  # grows, to follow a chain of renames
             names += [later for later in self._renamed_to[name] if later not in names]
         return names
 
-    def positions(self, change: FileChange) -> set[int]:
+    def positions(self, change: DiffEntry) -> set[int]:
         """The commits that touch that file."""
         return set[int]().union(*(self._positions[name] for name in self.names(change)))
 
@@ -70,14 +70,14 @@ class MainLog:
                 paths.add(change.new_path)
 
 
-def diff(common_dir: str, old: str, new: str) -> list[FileChange]:
+def diff(common_dir: str, old: str, new: str) -> list[DiffEntry]:
     """The files that differ between two commits. Raises: CheckoutError."""
     with suppress(git.GitFailed):  # a partial clone may lack the content by which Git finds renames
         return _diff(common_dir, "--find-renames", old, new)
     return _diff(common_dir, "--no-renames", old, new)
 
 
-def _diff(common_dir: str, *arguments: str) -> list[FileChange]:
+def _diff(common_dir: str, *arguments: str) -> list[DiffEntry]:
     printed = uncommitted.ask(common_dir, ["diff-tree", *commit_logs.RAW_DIFF, *arguments, "--"])
     fields = map(repo_paths.from_bytes, printed.split(b"\0")[:-1])
-    return [FileChange.parse(facts, fields) for facts in fields]
+    return [DiffEntry.parse(facts, fields) for facts in fields]

@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 
 from synapse_git.base import files, layout
 from synapse_git.base.bounded import trim
-from synapse_git.base.versioned_files import Format, NewerFormat
+from synapse_git.base.versioned_files import Format, NewerFile
 
 NAME = "merged.json"
 
@@ -52,7 +52,7 @@ def put(common_dir: str, tip: str, main: str, part: MergedPart) -> None:
     """Store an answer, if the repository has the guard and can be written to."""
     if not layout.has_guard(common_dir):
         return
-    with _writing, suppress(OSError, NewerFormat):
+    with _writing, suppress(OSError, NewerFile):
         answers = _read(common_dir)
         answers[f"{tip} {main}"] = [part.base, part.last, part.is_reverted, dict(part.taken_back)]
         trim(answers, _MAX_ANSWERS)
@@ -65,7 +65,7 @@ def _path(common_dir: str) -> str:
 
 
 def _read(common_dir: str) -> dict[str, Any]:
-    with suppress(NewerFormat):
+    with suppress(NewerFile):
         answers = _FORMAT.read(_path(common_dir)).get(_KEY)
         if isinstance(answers, dict):
             return answers

@@ -17,7 +17,7 @@ from typing import NamedTuple
 from synapse_git.merging import hunks, main_log
 from synapse_git.merging.hunks import Hunk
 from synapse_git.repo import git
-from synapse_git.repo.commit_logs import FileChange
+from synapse_git.repo.commit_logs import DiffEntry
 from synapse_git.repo.git_objects import GitObjects, TreeEntry
 
 # Larger files are compared only by their ids.
@@ -60,7 +60,7 @@ class _Comparison:
         self._moved_files = {change.old_path: change.new_path for change in renames}
         self._moved_folders = {os.path.dirname(change.old_path): os.path.dirname(change.new_path) for change in renames}
 
-    def path_in_new(self, change: FileChange) -> str:
+    def path_in_new(self, change: DiffEntry) -> str:
         """Only renames of the base's files count. A new file that merely looks like ours may be other work."""
         if self._file(self._new, change.new_path):
             return change.new_path
@@ -72,7 +72,7 @@ class _Comparison:
             return os.path.join(self._moved_folders[folder], name)
         return change.new_path
 
-    def fate(self, change: FileChange, path: str) -> Fate:
+    def fate(self, change: DiffEntry, path: str) -> Fate:
         before = self._file(self._base, change.old_path)
         ours = self._file(self._old, change.new_path)
         theirs = self._file(self._new, path)

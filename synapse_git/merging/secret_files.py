@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from synapse_git.history.storage.selection import Patterns, Selection
+from synapse_git.history.storage.selection import Patterns, RecordingRules
 from synapse_git.merging.attributes import Attributes
 
 # Ignored files never conflict. But somebody may have forgotten to ignore one of these.
@@ -11,6 +11,6 @@ _SECRETS = (".env*", "*.env", "*.local", "*.tfvars", "*secret*", "*credential*",
 
 def may_be_secret(root: str, path: str, attributes: Attributes) -> bool:
     """Go by its name, by the user's list for the history, and by a filter, which may encrypt it."""
-    if Patterns.of(_SECRETS).cover(path) or Selection.read(root).excluded.cover(path):
+    if Patterns.of(_SECRETS).cover(path) or RecordingRules.read(root).excluded.cover(path):
         return True
     return attributes.of(root, path).has_filter

@@ -12,7 +12,7 @@ from synapse_git.merging import hunks
 from synapse_git.merging.hunks import Hunk
 from synapse_git.merging.main_log import MainLog
 from synapse_git.repo import git
-from synapse_git.repo.commit_logs import FileChange
+from synapse_git.repo.commit_logs import DiffEntry
 from synapse_git.repo.git_objects import GitObjects, TreeEntry
 
 # Larger files are compared only by their ids.
@@ -39,7 +39,7 @@ class MergedChange:
         self._old, self._new = old, new
         self._before_merge = log.commits[position].parent
 
-    def taken_back(self, changes: Sequence[FileChange], main: str) -> TakenBack:
+    def taken_back(self, changes: Sequence[DiffEntry], main: str) -> TakenBack:
         """What the commit ``main`` has taken back of ``changes``, which are the files of this change."""
         commits, is_all = {}, bool(changes)
         for change in changes:
@@ -49,7 +49,7 @@ class MergedChange:
                 commits[change.new_path] = self._reverting_commit(change, sum(back)) or main
         return TakenBack(commits, is_all)
 
-    def _reverting_commit(self, change: FileChange, count: int) -> str:
+    def _reverting_commit(self, change: DiffEntry, count: int) -> str:
         """Main's last commit before which fewer than ``count`` parts were back."""
         for position in sorted(self._log.positions(change), reverse=True):
             commit = self._log.commits[position]
@@ -57,7 +57,7 @@ class MergedChange:
                 return commit.id
         return ""
 
-    def _parts_back(self, change: FileChange, commit: str) -> list[bool]:
+    def _parts_back(self, change: DiffEntry, commit: str) -> list[bool]:
         """For each part of a file's change, whether it is back. A rename or a new mode is a part too."""
         old = self._file(self._old, [change.old_path])
         new = self._file(self._new, [change.new_path])
@@ -76,7 +76,7 @@ class MergedChange:
             parts += self._hunks_back(change, old, new, present)
         return parts
 
-    def _hunks_back(self, change: FileChange, old: TreeEntry, new: TreeEntry | None, present: TreeEntry) -> list[bool]:
+    def _hunks_back(self, change: DiffEntry, old: TreeEntry, new: TreeEntry | None, present: TreeEntry) -> list[bool]:
         if present == new:
             return [False]
         old_text, new_text, present_text = map(self._text, (old, new, present))

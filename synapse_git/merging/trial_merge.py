@@ -41,7 +41,7 @@ class GitTooOld(CheckoutError):
     """Git cannot merge without a checkout."""
 
 
-class Entry(NamedTuple):
+class CommitFile(NamedTuple):
     """A file of a new commit, with Git's ``mode``. Mode 0 removes the path."""
 
     path: str
@@ -57,7 +57,7 @@ class NewCommit(NamedTuple):
 
     parents: Sequence[str]
     tree: str = ""
-    entries: Iterable[Entry] = ()
+    entries: Iterable[CommitFile] = ()
 
 
 class Merged(NamedTuple):
@@ -223,11 +223,11 @@ class Merger:
         with open(f"{self._scratch}/{name}", "w", encoding="ascii") as file:
             file.write(text)
 
-    def _start(self, command: Sequence[str], given: Iterable[bytes]) -> git.Question:
+    def _start(self, command: Sequence[str], given: Iterable[bytes]) -> git.GitProcess:
         with tempfile.TemporaryFile(dir=self._scratch) as file:
             file.writelines(given)
             file.seek(0)
-            return git.Question([*self._options, *command], self._env, stdin=file)
+            return git.GitProcess([*self._options, *command], self._env, stdin=file)
 
 
 def parse_diffs(printed: bytes) -> list[dict[str, str]]:

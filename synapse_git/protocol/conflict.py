@@ -107,7 +107,7 @@ class Break(msgspec.Struct, frozen=True):
         return self.kind, self.name, self.path
 
 
-class Change(msgspec.Struct, frozen=True):
+class ChangeLocation(msgspec.Struct, frozen=True):
     """Where this machine has the other side's change of ``paths``: between the commits ``base`` and ``tip``.
 
     ``worktree``: the root whose files count instead of ``tip``, if some are uncommitted. ``untracked``: the new ones.
@@ -135,7 +135,7 @@ class Conflict(msgspec.Struct, frozen=True):
     since: float = 0.0
     caveat: Caveat = ""
     breaks: tuple[Break, ...] = ()
-    change: Change | None = None
+    change: ChangeLocation | None = None
 
     @property
     def certain(self) -> list[Clash]:

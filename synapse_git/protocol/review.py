@@ -36,7 +36,7 @@ class Turns(Struct, frozen=True):
 
 
 class ShownLine(Struct, frozen=True, array_like=True):
-    """A line of a diff. As `patch_files.Line`. ``row``: its index in the patch."""
+    """A line of a diff. As `patch_files.PatchLine`. ``row``: its index in the patch."""
 
     sign: str
     number: int

@@ -23,7 +23,7 @@ REMEMBERED_KEY = "synapseBase"
 """In the branch's section of the configuration."""
 
 
-class Why(StrEnum):
+class BaseReason(StrEnum):
     """How a base is known. Each value completes "The base is X, because …"."""
 
     ITSELF = "it is that branch"
@@ -38,7 +38,7 @@ class Base(NamedTuple):
     """``lines``: one, or several if the branch may lead to any of them. Main comes first."""
 
     lines: tuple[Mainline, ...]
-    why: Why
+    why: BaseReason
 
     @property
     def line(self) -> Mainline:
@@ -90,15 +90,15 @@ class Bases:
         if main is None:
             raise CheckoutError("there is no main branch to compare with. Make a first commit, or fetch the remote")
         if itself := self.mainlines.of_ref(ref):
-            return Base((itself,), Why.ITSELF)
+            return Base((itself,), BaseReason.ITSELF)
         if len(self.mainlines.by_name) == 1 or not tip:
-            return Base((main,), Why.MAIN)
+            return Base((main,), BaseReason.MAIN)
         return self._stated(ref) or self._inferred(ref, tip, main)
 
     def _stated(self, ref: str) -> Base | None:
         remembered = self.mainlines.setting(self.mainlines.name_of(ref), REMEMBERED_KEY)
         if ref.startswith(LOCAL) and remembered and (line := self.mainlines.of_ref(FETCHED + remembered)):
-            return Base((line,), Why.REMEMBERED)
+            return Base((line,), BaseReason.REMEMBERED)
         # Git sets main as the upstream unasked, so that only settles a tie.
         upstream = self._upstream(ref)
         if upstream is None or upstream.is_main:
@@ -106,7 +106,7 @@ class Bases:
         # `git push -u origin HEAD:staging` sets an upstream too.
         start = self.origins.start(ref)
         if upstream.name in MAIN_NAMES or (start and start[0] == upstream):
-            return Base((upstream,), Why.UPSTREAM)
+            return Base((upstream,), BaseReason.UPSTREAM)
         return None
 
     def _inferred(self, ref: str, tip: str, main: Mainline) -> Base:
@@ -114,17 +114,17 @@ class Bases:
         met = self._forked_from(below)
         start = self.origins.start(ref)
         if start and self._still_begins_at(*start, below):
-            return Base((start[0],), Why.CREATED)
+            return Base((start[0],), BaseReason.CREATED)
         if not met:
-            return Base((main,), Why.MAIN)
+            return Base((main,), BaseReason.MAIN)
         if main not in met:
-            return Base(tuple(met), Why.FORKED)
+            return Base(tuple(met), BaseReason.FORKED)
         if start and start[0] in met and start[0].published.commit == main.published.commit:
-            return Base((start[0],), Why.CREATED)  # no rebase can have moved it from one to the other
+            return Base((start[0],), BaseReason.CREATED)  # no rebase can have moved it from one to the other
         develop = self.mainlines.by_name.get(DEVELOP)
         if develop and develop in met and _have_other_tips(main, develop) and self._upstream(ref) != main:
-            return Base((main, develop), Why.FORKED)
-        return Base((main,), Why.FORKED)
+            return Base((main, develop), BaseReason.FORKED)
+        return Base((main,), BaseReason.FORKED)
 
     def _still_begins_at(self, line: Mainline, created_at: str, below: str) -> bool:
         """False once the branch has been rebased or reset to somewhere else."""

@@ -306,7 +306,7 @@ def locate(cwd: str, env: Mapping[str, str]) -> Directories:
     """As `find`, with one Git process: it reads no settings and looks for no superproject. Raises: CheckoutError."""
     clean = git.scrubbed(env)
     ask = ("--show-toplevel", "--git-dir", "--git-common-dir")
-    question = git.Question(["-C", cwd, "rev-parse", "--path-format=absolute", *ask], clean, discovers=True)
+    question = git.GitProcess(["-C", cwd, "rev-parse", "--path-format=absolute", *ask], clean, discovers=True)
     status, output, complaint = question.finish()
     if status:
         raise CheckoutError(_unusable(cwd, complaint, clean))

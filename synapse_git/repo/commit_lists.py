@@ -127,7 +127,7 @@ def one_liners(repository: git.Repository, *revisions: str, **walk: Unpack[Walk]
     return _rows(repository, _formatted("%h %s"), revisions, walk)
 
 
-def start(repository: git.Repository, *revisions: str, **walk: Unpack[Walk]) -> git.Question:
+def start(repository: git.Repository, *revisions: str, **walk: Unpack[Walk]) -> git.GitProcess:
     """Start to list the ids, as the input of another Git process. The caller checks the exit status."""
     return git.start(repository, "rev-list", *arguments(revisions, walk))
 

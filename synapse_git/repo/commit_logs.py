@@ -11,7 +11,7 @@ from synapse_git.repo import commit_lists, git
 from synapse_git.repo.commit_lists import Commit, Walk
 
 RAW_DIFF = ("-r", "-z", "--raw", "--no-abbrev", "--ignore-submodules=none")
-"""The options of a diff whose entries `FileChange.parse` takes."""
+"""The options of a diff whose entries `DiffEntry.parse` takes."""
 
 PATCH = ("--patch", "--unified=0", "--no-prefix", "--no-renames", "--full-index", "--no-color")
 """The options of `patches`, for a diff that is compared with those."""
@@ -25,7 +25,7 @@ class Message(NamedTuple):
     text: str
 
 
-class FileChange(NamedTuple):
+class DiffEntry(NamedTuple):
     """One file of a diff. The paths differ for a rename. ``letter``: Git's, such as ``D`` for a deletion."""
 
     old_path: str
@@ -33,7 +33,7 @@ class FileChange(NamedTuple):
     letter: str
 
     @classmethod
-    def parse(cls, facts: str, fields: Iterator[str]) -> FileChange:
+    def parse(cls, facts: str, fields: Iterator[str]) -> DiffEntry:
         """Parse one entry of Git's raw diff format. Its paths are the next ``fields``."""
         letter = facts.split()[-1][0]
         old_path = next(fields)
@@ -45,7 +45,7 @@ class CommitDiff(NamedTuple):
 
     id: str
     parent: str
-    changes: list[FileChange]
+    changes: list[DiffEntry]
 
 
 def messages(repository: git.Repository, *revisions: str, **walk: Unpack[Walk]) -> list[Message]:
@@ -110,7 +110,7 @@ def diffs(repository: git.Repository, *revisions: str, **walk: Unpack[Walk]) -> 
     commits: list[CommitDiff] = []
     for field in fields:
         if field.lstrip().startswith(":"):
-            commits[-1].changes.append(FileChange.parse(field, fields))
+            commits[-1].changes.append(DiffEntry.parse(field, fields))
         else:
             commit, *parents = field.split()
             commits.append(CommitDiff(commit, parents[0] if parents else "", []))

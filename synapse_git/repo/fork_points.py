@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from synapse_git.base import digests, files, layout
 from synapse_git.base.bounded import trim
-from synapse_git.base.versioned_files import Format, NewerFormat
+from synapse_git.base.versioned_files import Format, NewerFile
 from synapse_git.repo import git
 
 NAME = "fork-points.json"
@@ -91,7 +91,7 @@ def _path(common_dir: str) -> str:
 
 def _read_cache(common_dir: str, key: str) -> dict[str, ForkPoint]:
     found = {}
-    with suppress(NewerFormat):
+    with suppress(NewerFile):
         stored = _FORMAT.read(_path(common_dir))
         answers = stored.get("answers") if stored.get("tips") == key else None
         for start, answer in answers.items() if isinstance(answers, dict) else ():
@@ -105,6 +105,6 @@ def _write_cache(common_dir: str, key: str, answers: dict[str, ForkPoint]) -> No
     if not layout.has_guard(common_dir):
         return
     trim(answers, _MAX_ANSWERS)
-    with suppress(OSError, NewerFormat):
+    with suppress(OSError, NewerFile):
         files.make_folder(os.path.dirname(_path(common_dir)))
         _FORMAT.write(_path(common_dir), {"tips": key, "answers": answers})

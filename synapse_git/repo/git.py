@@ -167,7 +167,7 @@ class _Child(subprocess.Popen[bytes]):
         return super().wait()
 
 
-class Question:
+class GitProcess:
     """A running ``git`` command. Start several, then `finish` each: they run side by side."""
 
     def __init__(
@@ -175,7 +175,7 @@ class Question:
         arguments: Sequence[str],
         env: Mapping[str, str],
         *,
-        reads: Question | None = None,
+        reads: GitProcess | None = None,
         stdin: IO[bytes] | None = None,
         owns_index: bool = False,
         keeps_config: bool = False,
@@ -192,7 +192,7 @@ class Question:
         self._arguments = arguments
         self._may_repeat = drivers and _is_confined.get() and not reads and (stdin is None or stdin.seekable())
         self._stdin = stdin
-        self._again = partial(Question, arguments, env, keeps_config=keeps_config, discovers=discovers)
+        self._again = partial(GitProcess, arguments, env, keeps_config=keeps_config, discovers=discovers)
         words, env = _prepared(
             arguments, env, owns_index=owns_index, keeps_config=keeps_config, discovers=discovers, drivers=drivers
         )
@@ -261,13 +261,13 @@ def start_batch(git_dir: str) -> subprocess.Popen[bytes]:
 
 
 def ask(arguments: Sequence[str], env: Mapping[str, str]) -> tuple[int, bytes, str]:
-    """`Question` and `finish` in one. The caller must check the status. Raises: GitTimeout."""
-    return Question(arguments, env).finish()
+    """`GitProcess` and `finish` in one. The caller must check the status. Raises: GitTimeout."""
+    return GitProcess(arguments, env).finish()
 
 
 def run(arguments: Sequence[str], env: Mapping[str, str], *, ok: Collection[int] = (0,)) -> bytes:
-    """`Question` and `result` in one. Raises: GitFailed, GitTimeout."""
-    return Question(arguments, env).result(ok)
+    """`GitProcess` and `result` in one. Raises: GitFailed, GitTimeout."""
+    return GitProcess(arguments, env).result(ok)
 
 
 def offline(directory: str) -> Access:
@@ -276,11 +276,11 @@ def offline(directory: str) -> Access:
     return Access(env, ("-C", directory, *no_hooks.OPTIONS))
 
 
-def start(repository: Repository, *arguments: str) -> Question:
+def start(repository: Repository, *arguments: str) -> GitProcess:
     """Start Git in ``repository``. Raises: CheckoutError."""
     if isinstance(repository, str):
-        return Question(["-C", repository, *arguments], scrubbed(os.environ))
-    return Question([*repository.options, *arguments], repository.env)
+        return GitProcess(["-C", repository, *arguments], scrubbed(os.environ))
+    return GitProcess([*repository.options, *arguments], repository.env)
 
 
 def output(repository: Repository, *arguments: str, ok: Collection[int] = (0,)) -> str:

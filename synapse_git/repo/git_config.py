@@ -22,7 +22,7 @@ _LIST = ("config", "-z", "--list", "--show-scope", "--show-origin")
 _MAX_CACHED = 1000
 
 
-class Entry(NamedTuple):
+class ConfigEntry(NamedTuple):
     """One line of the configuration. A key without ``=`` has the value ``true``.
 
     ``scope``: such as ``global`` or ``local``. ``file``: absolute, or relative to the checkout's root.
@@ -44,12 +44,12 @@ class Entry(NamedTuple):
 class Config:
     """All entries in Git's order. ``settings``: the last values of the keys that `Checkout.settings` has."""
 
-    def __init__(self, entries: Iterable[Entry]) -> None:
+    def __init__(self, entries: Iterable[ConfigEntry]) -> None:
         self.entries = tuple(entries)
         self.settings = {entry.name: entry.value for entry in self.entries if _OF_A_CHECKOUT.fullmatch(entry.key)}
 
-    def last(self, key: str) -> Entry | None:
-        """The entry that counts for a key with one value. ``key``: as `Entry.name`."""
+    def last(self, key: str) -> ConfigEntry | None:
+        """The entry that counts for a key with one value. ``key``: as `ConfigEntry.name`."""
         return next((entry for entry in reversed(self.entries) if entry.name == key), None)
 
     def all_values(self, setting: settings.Setting) -> list[str]:
@@ -68,20 +68,20 @@ def read_file(path: str, env: Mapping[str, str]) -> Config:
 
 
 def of_git_dir(git_dir: str, env: Mapping[str, str], *, keeps_config: bool = False) -> Config:
-    """The configuration of a git dir. ``keeps_config``: as for `git.Question`. Raises: CheckoutError."""
+    """The configuration of a git dir. ``keeps_config``: as for `git.GitProcess`. Raises: CheckoutError."""
     # Git fails in a deleted working directory, which is where `recover` may be run.
     arguments = ["--git-dir", os.path.abspath(git_dir), "-C", "/", *_LIST]
-    return parse(git.Question(arguments, git.scrubbed(env), keeps_config=keeps_config).result())
+    return parse(git.GitProcess(arguments, git.scrubbed(env), keeps_config=keeps_config).result())
 
 
 def of_hook(env: Mapping[str, str]) -> Config:
     """The configuration of the Git command whose hook this process is, with its ``-c``. Raises: CheckoutError."""
-    return parse(git.Question(_LIST, env, keeps_config=True).result())
+    return parse(git.GitProcess(_LIST, env, keeps_config=True).result())
 
 
-def start(directory: str, env: Mapping[str, str]) -> git.Question:
+def start(directory: str, env: Mapping[str, str]) -> git.GitProcess:
     """Begin `read`, to run it beside another Git command. `parse` takes the output."""
-    return git.Question(["-C", directory, *_LIST], git.scrubbed(env))
+    return git.GitProcess(["-C", directory, *_LIST], git.scrubbed(env))
 
 
 def parse(listed: bytes) -> Config:
@@ -90,7 +90,7 @@ def parse(listed: bytes) -> Config:
     for scope, origin, line in zip(fields[::3], fields[1::3], fields[2::3], strict=False):
         key, has_value, value = line.partition("\n")
         if (scope, key) != ("command", "core.fsmonitor"):  # we add that to every Git command
-            entries.append(Entry(scope, origin.partition(":")[2], key, value if has_value else "true"))
+            entries.append(ConfigEntry(scope, origin.partition(":")[2], key, value if has_value else "true"))
     return Config(entries)
 
 

@@ -12,7 +12,7 @@ from synapse_git.base.claim_kinds import ClaimKind
 from synapse_git.base.errors import CheckoutError
 from synapse_git.repo import settings
 from synapse_git.repo.checkout import Checkout, read_projects
-from synapse_git.repo.settings import POLICIES, Kind, Setting
+from synapse_git.repo.settings import POLICIES, Setting, SettingType
 
 FILE = ".synapse.toml"
 MAX_FILE_BYTES = 65_536
@@ -193,7 +193,7 @@ def correction(key: str, value: str, file: str = "") -> str:
 def _likely_value(setting: Setting, invalid: str) -> str:
     import difflib
 
-    if setting.kind is Kind.DURATION:
+    if setting.kind is SettingType.DURATION:
         return "20m"
     if close := difflib.get_close_matches(invalid.lower(), setting.words, n=1):
         return close[0]
@@ -268,13 +268,13 @@ def _value(setting: Setting, given: object) -> str | None:
     """The standard spelling of a value in the tracked file, None if it is invalid."""
     if setting is settings.SHARE and isinstance(given, bool):
         return str(given)
-    if setting.kind is Kind.PATTERNS:
+    if setting.kind is SettingType.PATTERNS:
         patterns = given if isinstance(given, list) else [given]
         if all(isinstance(pattern, str) for pattern in patterns):
             return "\n".join(map(str, patterns))
         return None
     text = str(given).strip().lower()
-    if setting.kind is Kind.BOOLEAN and text not in settings.BOOLEAN_WORDS:
+    if setting.kind is SettingType.BOOLEAN and text not in settings.BOOLEAN_WORDS:
         return None  # Git would take an empty text, or any number
     return setting.parse(text)
 
@@ -282,7 +282,7 @@ def _value(setting: Setting, given: object) -> str | None:
 def _invalid_value(setting: Setting, key: str, given: object) -> str:
     if setting is settings.SHARE:
         return f"{key} is neither false nor a list of patterns"
-    if setting.kind is Kind.PATTERNS:
+    if setting.kind is SettingType.PATTERNS:
         return f"{key} is not a list of patterns"
     return f"{key} = {texts.said(given)} is not one of {', '.join(setting.words)}"
 

@@ -37,5 +37,7 @@ def _missing(common_dir: str, commits: Collection[str], *arguments: str) -> list
     with tempfile.TemporaryFile() as file:
         file.writelines(f"{commit}\n".encode() for commit in commits)
         file.seek(0)
-        printed = git.Question(["-C", common_dir, *listing, *arguments], git.scrubbed(os.environ), stdin=file).result()
+        printed = git.GitProcess(
+            ["-C", common_dir, *listing, *arguments], git.scrubbed(os.environ), stdin=file
+        ).result()
     return [line[1:].split()[0].decode("ascii") for line in printed.splitlines() if line.startswith(b"?")]

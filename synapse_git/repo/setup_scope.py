@@ -142,12 +142,12 @@ def _is_excluded(root: str, common_dir: str, config: git_config.Config) -> bool:
     return any(fnmatchcase(place, spelled) for spelled in spellings for place in places)
 
 
-def _own_settings(config: git_config.Config, common_dir: str, env: Mapping[str, str]) -> list[git_config.Entry]:
+def _own_settings(config: git_config.Config, common_dir: str, env: Mapping[str, str]) -> list[git_config.ConfigEntry]:
     own = [entry for entry in config.entries if entry.scope in ("local", "worktree")]
     return [*own, *_settings_of_submodules(common_dir, env)]
 
 
-def _is_plain(entry: git_config.Entry) -> bool:
+def _is_plain(entry: git_config.ConfigEntry) -> bool:
     return bool(_PLAIN_KEY.fullmatch(entry.key)) and not _REMOTE_HELPER.match(entry.value)
 
 
@@ -156,7 +156,7 @@ def _spellings(pattern: str) -> set[str]:
     return {pattern, os.path.realpath(pattern)} if pattern.startswith("/") else {f"*/{pattern}"}
 
 
-def _settings_of_submodules(common_dir: str, env: Mapping[str, str]) -> Iterator[git_config.Entry]:
+def _settings_of_submodules(common_dir: str, env: Mapping[str, str]) -> Iterator[git_config.ConfigEntry]:
     for depth in range(1, 5):
         for config in glob.glob(f"{glob.escape(common_dir)}/modules/{'*/' * depth}config"):
             yield from (entry for entry in git_config.read_file(config, env).entries if entry.key != "core.worktree")

@@ -6,7 +6,7 @@ from collections import Counter
 
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes.plumbing import index
-from synapse_git.changes.turns.file_versions import FileVersions, Version
+from synapse_git.changes.turns.file_versions import FileVersions, VersionRef
 from synapse_git.changes.turns.review import TurnSummary
 from synapse_git.changes.work.checkout_work import Blob, Work
 from synapse_git.history.lines import line_matching
@@ -68,7 +68,7 @@ class CommittedTurns:
         state = self._work.store.file(self._work.worktree, path)
         if state is None:  # the file is as in HEAD
             return False
-        on_disk = self._versions.load(Version.of_copy(path, state.copy))
+        on_disk = self._versions.load(VersionRef.of_copy(path, state.copy))
         at_head = self._at_head(path)
         if on_disk is None or at_head is None or on_disk == new:
             return True
@@ -83,11 +83,11 @@ class CommittedTurns:
             if is_here and stored.path not in bases and stored.entry.at_head is not None:
                 mode, _, blob = stored.entry.at_head.partition(" ")
                 entry = TreeEntry(int(mode, 8), blob) if blob else None
-                bases[stored.path] = self._versions.load(Version.of_git(stored.path, entry))
+                bases[stored.path] = self._versions.load(VersionRef.of_git(stored.path, entry))
         return bases
 
     def _at_head(self, path: str) -> Blob | None:
-        return self._versions.load(Version.of_git(path, index.file_at(self._work.tree, self._head, path)))
+        return self._versions.load(VersionRef.of_git(path, index.file_at(self._work.tree, self._head, path)))
 
 
 def _lines_in_effect(old: Blob, new: Blob, version: Blob) -> int:

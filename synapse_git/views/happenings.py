@@ -12,7 +12,7 @@ from typing import NamedTuple
 from synapse_git.base import files, texts
 from synapse_git.history.lines.writers import YOU
 from synapse_git.history.storage import activity, landed_files, location, makers, turns
-from synapse_git.history.storage.activity import Action, Activity
+from synapse_git.history.storage.activity import Activity, ActivityKind
 from synapse_git.history.storage.store import Store
 from synapse_git.landing.model import results
 from synapse_git.repo import commit_lists
@@ -21,7 +21,7 @@ from synapse_git.views.reader import Reader
 _MAX_COMMITS = 1000
 
 
-class Kind(StrEnum):
+class HappeningKind(StrEnum):
     TURN = "turn"
     COMMIT = "commit"
     UNDO = "undo"
@@ -40,7 +40,7 @@ class Happening(NamedTuple):
     """
 
     at: float
-    kind: Kind
+    kind: HappeningKind
     subject: str
     text: str
     prompt: str = ""
@@ -66,39 +66,43 @@ def _landings(common_dir: str) -> Iterator[Happening]:
     for result in results.read(common_dir):
         branch, into = texts.said(result.branch), texts.said(result.into)
         if result.failure:
-            yield Happening(result.at, Kind.FAILED_LANDING, branch, f"did not land: {texts.said(result.failure)}")
+            yield Happening(
+                result.at, HappeningKind.FAILED_LANDING, branch, f"did not land: {texts.said(result.failure)}"
+            )
         elif result.by_pr:
             request = texts.said(result.pull_request) or f"a pull request into {into}"
-            yield Happening(result.at, Kind.PUSH, branch, f"was pushed for {request}")
+            yield Happening(result.at, HappeningKind.PUSH, branch, f"was pushed for {request}")
         else:
-            yield Happening(result.at, Kind.LANDING, branch, f"landed on {into}")
+            yield Happening(result.at, HappeningKind.LANDING, branch, f"landed on {into}")
 
 
 def _turns(store: Store) -> Iterator[Happening]:
     for agent, own_turns in turns.by_agent(store).items():
         for turn in own_turns:
-            yield Happening(turn.start, Kind.TURN, texts.said(agent), f"began turn {turn.number}", turn.prompt)
+            yield Happening(turn.start, HappeningKind.TURN, texts.said(agent), f"began turn {turn.number}", turn.prompt)
 
 
 def _activities(store: Store, reader: Reader) -> Iterator[Happening]:
     for done in activity.read(store):
-        yield Happening(done.at, Kind(done.action), reader.name(done.actor), describe(done, reader))
+        yield Happening(done.at, HappeningKind(done.action), reader.name(done.actor), describe(done, reader))
 
 
 def _stale_writes(store: Store, reader: Reader) -> Iterator[Happening]:
     for revert in landed_files.all_reverts(store):
         state = "They are back" if revert.is_mended else "See: synapse-git recover"
-        yield Happening(revert.at, Kind.STALE_WRITE, reader.name(revert.writer.name), f"{revert.deed}. {state}")
+        yield Happening(
+            revert.at, HappeningKind.STALE_WRITE, reader.name(revert.writer.name), f"{revert.deed}. {state}"
+        )
 
 
 def describe(done: Activity, reader: Reader) -> str:
     """Say what was done, as the rest of a sentence that begins with the actor."""
-    if done.action is Action.RECOVERY and not done.writer:
+    if done.action is ActivityKind.RECOVERY and not done.writer:
         return f"recovered {done.files}"
     what = f"{reader.whose(done.writer)} {done.part or 'changes'} in {done.files}"
-    if done.action is Action.UNDO:
+    if done.action is ActivityKind.UNDO:
         return f"undid {what}"
-    if done.action is Action.RECOVERY:
+    if done.action is ActivityKind.RECOVERY:
         return f"redid {what}"
     if done.to == (done.actor or YOU):
         return f"adopted {what}"
@@ -124,7 +128,7 @@ def _commits(store: Store, common_dir: str, reader: Reader) -> Iterator[Happenin
         if (description := descriptions.get(commit)) and description not in told:
             told.add(description)
             subject = texts.said(description[1])
-            yield Happening(at, Kind.COMMIT, reader.name(agent), f'committed {commit[:7]}: "{subject}"')
+            yield Happening(at, HappeningKind.COMMIT, reader.name(agent), f'committed {commit[:7]}: "{subject}"')
 
 
 @lru_cache(maxsize=16)

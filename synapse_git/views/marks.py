@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from synapse_git.base import digests, files, hub_process
 from synapse_git.base.errors import CheckoutError
-from synapse_git.base.versioned_files import Format, NewerFormat
+from synapse_git.base.versioned_files import Format, NewerFile
 
 FORMAT = Format(version=1, max_bytes=1 << 20)
 _MAX_MARKS = 5000
@@ -25,7 +25,7 @@ class Marks(NamedTuple):
         """A damaged or newer file counts as empty, so that nothing is hidden."""
         try:
             return {str(subject): float(at) for subject, at in FORMAT.read(self.path(env))["marks"].items()}
-        except (NewerFormat, AttributeError, LookupError, TypeError, ValueError):
+        except (NewerFile, AttributeError, LookupError, TypeError, ValueError):
             return {}
 
     def add(self, env: Mapping[str, str], new: Mapping[str, float]) -> None:

@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from synapse_git.agents import agent_names, pending_calls
 from synapse_git.base import digests, hub_process
-from synapse_git.base.versioned_files import Format, NewerFormat
+from synapse_git.base.versioned_files import Format, NewerFile
 
 FORMAT = Format(version=1, max_bytes=1 << 16)
 LINK_S = 600.0
@@ -45,7 +45,7 @@ def take(env: Mapping[str, str], token: str) -> Grant | None:
     try:
         fields = FORMAT.read(path)
         FORMAT.remove(path)
-    except (NewerFormat, OSError):
+    except (NewerFile, OSError):
         return None
     match fields:
         case {"secret": str(secret), "repository": str(repository)} if secret and repository:

@@ -16,7 +16,7 @@ _HUNK = re.compile(r"@@ -\S+ \+(\d+)\S* @@ ?(.*)")
 _NOTES = {"new file": "new", "deleted": "deleted", "Binary": "binary", "new mode": "mode changed"}
 
 
-class Line(NamedTuple):
+class PatchLine(NamedTuple):
     """``sign``: as in the patch, ``@`` between two hunks. ``number``: in the new file, 0 for none."""
 
     sign: str
@@ -25,7 +25,7 @@ class Line(NamedTuple):
 
 
 @dataclass
-class File:
+class PatchFile:
     """``old_path``: '' unless it was renamed. ``words``: the changed ones, by the index of their line.
 
     ``rows``: likewise, where each line of text is in the patch.
@@ -34,7 +34,7 @@ class File:
     path: str
     old_path: str = ""
     notes: list[str] = field(default_factory=list)
-    lines: list[Line] = field(default_factory=list)
+    lines: list[PatchLine] = field(default_factory=list)
     words: dict[int, Ranges] = field(default_factory=dict)
     rows: dict[int, int] = field(default_factory=dict)
     added: int = 0
@@ -46,17 +46,17 @@ def sections(patch: str) -> list[str]:
     return re.split(f"^(?={_HEADER})", patch, flags=re.MULTILINE)[1:]
 
 
-def parse(patch: str, words: Mapping[int, Ranges] | None = None) -> list[File]:
+def parse(patch: str, words: Mapping[int, Ranges] | None = None) -> list[PatchFile]:
     """Split a patch into its files. ``words``: as `changed_words.find` gives them."""
-    files: list[File] = []
+    files: list[PatchFile] = []
     number = None
     for at, line in enumerate(patch.split("\n")):
         if line.startswith(_HEADER):
             names = line.removeprefix(_HEADER)  # without a rename, both halves are the same name
-            files.append(File(unquoted(names[(len(names) + 1) // 2 :])[2:]))
+            files.append(PatchFile(unquoted(names[(len(names) + 1) // 2 :])[2:]))
             number = None
         elif files and (hunk := _HUNK.match(line)):
-            files[-1].lines += [Line("@", 0, hunk[2])] if number is not None else []
+            files[-1].lines += [PatchLine("@", 0, hunk[2])] if number is not None else []
             number = int(hunk[1])
         elif files and number is None:
             _read_header(files[-1], line)
@@ -65,20 +65,20 @@ def parse(patch: str, words: Mapping[int, Ranges] | None = None) -> list[File]:
             if words and at in words:
                 file.words[len(file.lines)] = words[at]
             file.rows[len(file.lines)] = at
-            file.lines.append(Line(sign, 0 if sign == "-" else number, line[1:]))
+            file.lines.append(PatchLine(sign, 0 if sign == "-" else number, line[1:]))
             file.added += sign == "+"
             file.removed += sign == "-"
             number += sign != "-"
     return _each_once(files)
 
 
-def _each_once(files: Sequence[File]) -> list[File]:
+def _each_once(files: Sequence[PatchFile]) -> list[PatchFile]:
     """The patches of several turns follow each other, and may change the same file."""
-    by_path: dict[str, File] = {}
+    by_path: dict[str, PatchFile] = {}
     for file in files:
         first = by_path.setdefault(file.path, file)
         if first is not file:
-            first.lines.append(Line("@", 0, "and then"))
+            first.lines.append(PatchLine("@", 0, "and then"))
             for at, ranges in file.words.items():
                 first.words[len(first.lines) + at] = ranges
             for at, row in file.rows.items():
@@ -89,7 +89,7 @@ def _each_once(files: Sequence[File]) -> list[File]:
     return [*by_path.values()]
 
 
-def _read_header(file: File, line: str) -> None:
+def _read_header(file: PatchFile, line: str) -> None:
     if line.startswith("rename from "):
         file.old_path = unquoted(line.removeprefix("rename from "))
         file.notes.append(f"was {repo_paths.show(file.old_path)}")

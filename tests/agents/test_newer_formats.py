@@ -13,7 +13,7 @@ from synapse_git.agents.agent_tasks import AgentTask
 from synapse_git.agents.pending_calls import PendingCall
 from synapse_git.agents.running_calls import RunningCall
 from synapse_git.base import hub_process
-from synapse_git.base.versioned_files import NewerFormat
+from synapse_git.base.versioned_files import NewerFile
 from synapse_hooks import refresh
 from synapse_hooks.agents.configuration import Configuration
 
@@ -45,7 +45,7 @@ def test_a_newer_pending_call_gets_no_yes_and_blocks_no_other(box):
     call, other = (PendingCall("claude-1", "one", "/", command) for command in ("rm a", "rm b"))
     pending_calls.put(box.env, call)
     path = from_a_newer_release(f"{hub_process.state_dir(box.env)}/pending-calls")
-    with pytest.raises(NewerFormat):
+    with pytest.raises(NewerFile):
         pending_calls.put(box.env, call)
     assert not pending_calls.remove(box.env, call)
     refused = box.synapse("allow")
@@ -81,7 +81,7 @@ def test_a_record_of_settings_opens_without_a_marker_and_is_refused_with_a_newer
 
     record.write_text(NEWER)
     for change in (configuration.install, configuration.uninstall):
-        with pytest.raises(NewerFormat):
+        with pytest.raises(NewerFile):
             change()
     refresh.refresh([], box.env)
     assert f"{record} has format 2" in capfd.readouterr().out

@@ -9,7 +9,7 @@ from contextlib import ExitStack
 from functools import cache
 from pathlib import Path
 
-from synapse_git.client.hub_client import Line
+from synapse_git.client.hub_client import HubConnection
 from synapse_hub import hub_config
 from synapse_hub.hub_config import HubFile
 from tests.bench.measure import Row, medians
@@ -49,8 +49,8 @@ def _pair(stack: ExitStack, home: Path, url: str) -> tuple[Callable[[], None], C
     numbers, held = itertools.count(), list[str]()
 
     @cache
-    def line() -> Line:
-        return stack.enter_context(Line(hub.path(), time.monotonic() + 600))
+    def line() -> HubConnection:
+        return stack.enter_context(HubConnection(hub.path(), time.monotonic() + 600))
 
     def claim() -> None:
         held.append(f"t{next(numbers)}")

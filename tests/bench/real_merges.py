@@ -17,7 +17,7 @@ from pathlib import Path
 import msgspec
 
 from synapse_git.merging.outlines import outlining
-from synapse_git.merging.outlines.sides import Source
+from synapse_git.merging.outlines.sides import SideState
 from synapse_git.merging.outlines.survey import Survey
 from synapse_git.protocol import outline
 from synapse_git.protocol.conflict import Party
@@ -93,7 +93,7 @@ class Replay:
 
 
 def _source(commit):
-    return Source(Party("branch", commit[:16], commit[:8]), "refs/heads/side", commit)
+    return SideState(Party("branch", commit[:16], commit[:8]), "refs/heads/side", commit)
 
 
 def main(repositories):

@@ -10,7 +10,7 @@ from pathlib import Path
 from synapse_hub.clock import open_clock
 from synapse_hub.core.commands import TakeClaim
 from synapse_hub.core.state import State
-from synapse_hub.core.verdict import Question, Verdict
+from synapse_hub.core.verdict import Query, Verdict
 from synapse_hub.journal.journal import Journal
 from synapse_hub.writer import Answered, Hub
 from tests.bench.measure import Row
@@ -91,7 +91,7 @@ def _verdict(state: State, name: str) -> float:
     """Seconds for one look at many paths, in directories full of others' claims."""
     paths = [f"src/{number // 500}/{name}-{number}" for number in range(0, LIVE, LIVE // PATHS)]
     start = time.perf_counter()
-    verdict = Verdict(state, Question("ana", "", "w", "commit"), 0.0)
+    verdict = Verdict(state, Query("ana", "", "w", "commit"), 0.0)
     verdict.judge(paths)
     verdict.document()
     return time.perf_counter() - start

@@ -12,7 +12,7 @@ from pathlib import Path
 
 from websockets.asyncio.client import unix_connect
 
-from synapse_git.client.hub_client import Line
+from synapse_git.client.hub_client import HubConnection
 from tests.bench.measure import Row
 from tests.support.box import Box
 
@@ -60,7 +60,7 @@ async def _session(path: str, agent: str) -> AsyncIterator[None]:
 def _claims(path: str) -> list[float]:
     """Seconds that each of many claims took, one after another on one connection."""
     taken = []
-    with Line(path, time.monotonic() + _PATIENCE_S) as line:
+    with HubConnection(path, time.monotonic() + _PATIENCE_S) as line:
         for number in range(CLAIMS):
             body = {"task_id": f"t{number % 50}", "agent": "ana", "worktree": "w", "paths": [f"src/{number}"]}
             start = time.perf_counter()

@@ -22,7 +22,7 @@ from synapse_git.history.storage import turns
 from synapse_git.repo import checkout
 from synapse_hub.api import undo as routes
 from synapse_hub.guard.calls.intent import call_intent, call_kinds, call_steps
-from synapse_hub.guard.calls.intent.call_scopes import Surroundings
+from synapse_hub.guard.calls.intent.call_scopes import NearbyWorktrees
 from synapse_hub.guard.dialects.agent_event import AgentEvent, Moment
 from synapse_hub.watch import file_clock
 from synapse_hub.work_services.undoing import Undoing
@@ -67,7 +67,7 @@ class InProcessAgent:
 
     def _call_of(self, command):
         intent = call_intent.read_intent(AgentEvent("claude", Moment.BEFORE, "session", self._root, command=command))
-        around = Surroundings([self._root], reached=[self._root], usual=[self._root])
+        around = NearbyWorktrees([self._root], reached=[self._root], usual=[self._root])
         steps = call_steps.steps_of(intent, None, around)
         now = time.time()
         return Call(

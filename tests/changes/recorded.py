@@ -5,7 +5,7 @@ import time
 from contextlib import closing, contextmanager
 
 from synapse_git.changes.undo import undoing as undo
-from synapse_git.changes.undo.request import Request
+from synapse_git.changes.undo.request import UndoRequest
 from synapse_git.history.lines.writers import PERSON, YOU, Cause, Writer
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.history.recording.recorder import Recorder
@@ -67,7 +67,7 @@ class Recorded:
         self.with_recorder(lambda recorder: turns.record(recorder.store, agent, time.time(), **given))
 
     def undo(self, writer, *pathspecs, **options):
-        request = Request(writer, pathspecs=pathspecs, **options)
+        request = UndoRequest(writer, pathspecs=pathspecs, **options)
 
         def act(recorder):
             recorder.record(None, lambda _: Cause())

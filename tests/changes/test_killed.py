@@ -33,7 +33,7 @@ replacing._check_unchanged = lambda *given: next(checks)(*given)
 root = os.getcwd()
 store = moved_repository.open_store(os.environ, f"{root}/.git", "")
 tree = WorkingTree(root, f"{root}/.git", GitObjects(f"{root}/.git"))
-undo.undo(Recorder(store, store.worktree(root), tree), undo.Request("ana"), lambda _: Cause())
+undo.undo(Recorder(store, store.worktree(root), tree), undo.UndoRequest("ana"), lambda _: Cause())
 """
 
 

@@ -10,7 +10,7 @@ from contextlib import closing
 from typing import Any
 
 from synapse_git.base.errors import HubUnreachable
-from synapse_git.client.hub_client import Line
+from synapse_git.client.hub_client import HubConnection
 from tests.faults import history
 from tests.faults.history import Answer, Call
 from tests.faults.served import Served, ask
@@ -87,7 +87,7 @@ class Client:
         self._hub = hub
         self._agent = agent
         self._chance = chance
-        self._line: Line | None = None
+        self._line: HubConnection | None = None
         self._epochs: dict[str, list[int]] = {}
 
     def close(self) -> None:
@@ -138,12 +138,12 @@ class Client:
             self.close()
         return Call(verb, body, key, called, time.monotonic(), answer)
 
-    def _exchange(self, line: Line, verb: str, body: dict[str, Any], key: str) -> dict[str, Any]:
+    def _exchange(self, line: HubConnection, verb: str, body: dict[str, Any], key: str) -> dict[str, Any]:
         if verb == "look":
             return ask(line, f"/v2/claims?namespace=&task_id={body['task_id']}")
         return ask(line, f"/v2/{verb}", body, key)
 
-    def _connected(self) -> Line:
+    def _connected(self) -> HubConnection:
         deadline = time.monotonic() + _PATIENCE_S
         with _KNOCKING:
             while True:

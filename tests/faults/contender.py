@@ -20,7 +20,7 @@ from contextlib import contextmanager
 from websockets.exceptions import ConnectionClosed
 from websockets.sync.client import ClientConnection, connect
 
-from synapse_git.client.hub_client import Line
+from synapse_git.client.hub_client import HubConnection
 
 NAME = "one"
 TURN = "turn"
@@ -76,7 +76,7 @@ def _alone(mark: str) -> Iterator[None]:
 
 def _try_without_secret(path: str) -> None:
     body = json.dumps({"agent": NAME, "body": "it is me"}).encode()
-    with Line(path, time.monotonic() + _PATIENCE_S) as line:
+    with HubConnection(path, time.monotonic() + _PATIENCE_S) as line:
         if json.loads(line.ask("POST", "/v2/messages", [_JSON], body).body).get("reason") != "NAME_OWNED":
             print("somebody acted under the name without its secret", flush=True)
 

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any, Self
 
 from synapse_git.base.errors import HubUnreachable
-from synapse_git.client.hub_client import Line
+from synapse_git.client.hub_client import HubConnection
 from tests.faults import child, tree
 
 JSON = ("Content-Type", "application/json")
@@ -87,17 +87,17 @@ class Served:
         assert self._process is not None
         self._process.send_signal(number)
 
-    def line(self, seconds: float) -> Line:
+    def line(self, seconds: float) -> HubConnection:
         """A connection. Raises: OSError, HubUnreachable."""
         path = os.fsdecode((self.state / "address").read_bytes().removesuffix(b"\n"))
-        return Line(path, time.monotonic() + seconds)
+        return HubConnection(path, time.monotonic() + seconds)
 
     def path(self) -> str:
         """Of its socket."""
         return os.fsdecode((self.state / "address").read_bytes().removesuffix(b"\n"))
 
 
-def ask(line: Line, target: str, body: Mapping[str, Any] | None = None, key: str = "") -> dict[str, Any]:
+def ask(line: HubConnection, target: str, body: Mapping[str, Any] | None = None, key: str = "") -> dict[str, Any]:
     """One exchange: the answer's members, and its status as ``http``."""
     headers = [JSON] + ([("Idempotency-Key", key)] if key else [])
     method, raw = ("GET", b"") if body is None else ("POST", json.dumps(body).encode())

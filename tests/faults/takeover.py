@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any, Self
 
 from synapse_git.base.errors import HubUnreachable
-from synapse_git.client.hub_client import Line
+from synapse_git.client.hub_client import HubConnection
 from synapse_hub import hub_config
 from synapse_hub.hub_config import HubFile
 from tests.faults.clients import Client, Crowd
@@ -119,10 +119,10 @@ class Member(Client):
         super().__init__(hub, agent, chance)
         self._at = chance.randrange(2)
 
-    def _connected(self) -> Line:
+    def _connected(self) -> HubConnection:
         return self.owners.hubs[self._at].line(_PATIENCE_S)
 
-    def _exchange(self, line: Line, verb: str, body: dict[str, Any], key: str) -> dict[str, Any]:
+    def _exchange(self, line: HubConnection, verb: str, body: dict[str, Any], key: str) -> dict[str, Any]:
         line._deadline = time.monotonic() + _PATIENCE_S
         answer = super()._exchange(line, verb, body, key)
         if answer["http"] == 503:

@@ -14,7 +14,7 @@ from contextlib import closing
 from pathlib import Path
 from typing import Any
 
-from synapse_git.client.hub_client import Line
+from synapse_git.client.hub_client import HubConnection
 from tests.faults.clients import Client
 from tests.faults.history import Call, older
 from tests.faults.served import ask
@@ -43,7 +43,7 @@ class Talker(Client):
             return "read", body
         return "ack", body | {"seq": self._read if chance.random() < 0.8 else chance.randrange(self._read)}
 
-    def _exchange(self, line: Line, verb: str, body: dict[str, Any], key: str) -> dict[str, Any]:
+    def _exchange(self, line: HubConnection, verb: str, body: dict[str, Any], key: str) -> dict[str, Any]:
         if verb == "read":
             answer = ask(line, f"/v2/messages?agent={self._agent}")
             if answer["messages"]:

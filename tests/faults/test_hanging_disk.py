@@ -14,7 +14,7 @@ import pytest
 from synapse_git import __version__
 from synapse_git.base.errors import SynapseError
 from synapse_git.client import hook_protocol, hub_client
-from synapse_git.client.hub_client import Line
+from synapse_git.client.hub_client import HubConnection
 from tests.faults.scale import long_only
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import InstalledHooks
@@ -105,7 +105,7 @@ def test_an_agent_whose_check_hangs_is_told_so_before_it_gives_up(repo: Path, bo
 def _post(address: str, question: bytes) -> bool:
     """Does the hub answer within two seconds?"""
     try:
-        with Line(address, time.monotonic() + 2) as line:
+        with HubConnection(address, time.monotonic() + 2) as line:
             return bool(line.ask("POST", "/v2/hooks", [("Content-Type", "application/octet-stream")], question).body)
     except SynapseError:
         return False

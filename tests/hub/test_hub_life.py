@@ -19,7 +19,7 @@ import pytest
 
 from synapse_git.base import hub_process, processes
 from synapse_git.base.errors import HubUnreachable, SynapseError
-from synapse_git.client.hub_client import Line, connect
+from synapse_git.client.hub_client import HubConnection, connect
 from tests.faults.scale import times
 from tests.support.box import Box
 from tests.support.waiting import until
@@ -279,4 +279,4 @@ def test_the_client_refuses_a_socket_that_others_can_use(box: Box) -> None:
     path = ask(box, "GET", "/v2/health")["socket"]
     os.chmod(path, 0o666)
     with pytest.raises(HubUnreachable, match="open to other users"):
-        Line(path, time.monotonic() + 5)
+        HubConnection(path, time.monotonic() + 5)

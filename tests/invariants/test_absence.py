@@ -14,7 +14,7 @@ from synapse_git.cli import app
 from synapse_git.cli.common.context import Context
 from synapse_hub.core.commands import BindName, EndSessions, ExtendLeases
 from synapse_hub.core.refusals import Refusal
-from synapse_hub.core.verdict import Question, Verdict
+from synapse_hub.core.verdict import Query, Verdict
 from synapse_hub.guard.line_authors.git_operation import Operation
 from synapse_hub.guard.rules.model.facts import ChangeContext
 from tests.hub.guard.git_hooks.refusals import refusal_of
@@ -37,7 +37,7 @@ def rig(tmp_path: Path) -> Iterator[Rig]:
 def quiet(rig: Rig, after_s: float) -> float:
     """What the guard's refusal says of it, and that of a claim."""
     rig.clock.at += after_s
-    verdict = Verdict(rig.hub.state, Question("ben", "", "wt:1", "commit"), rig.clock.at)
+    verdict = Verdict(rig.hub.state, Query("ben", "", "wt:1", "commit"), rig.clock.at)
     verdict.judge(["src/a"])
     (found,) = verdict.document()["conflicts"]
     refused = rig.do(take("t2", "ben", ("src/b",)))

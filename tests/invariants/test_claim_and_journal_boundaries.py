@@ -23,7 +23,7 @@ from synapse_hub.core.decide import decide
 from synapse_hub.core.events import LeaseExtended
 from synapse_hub.core.refusals import Refusal
 from synapse_hub.core.state import State, apply, apply_all
-from synapse_hub.core.verdict import Question, Verdict
+from synapse_hub.core.verdict import Query, Verdict
 from synapse_hub.journal import export_and_repair, journal
 from synapse_hub.journal.export_and_repair import import_journal
 from synapse_hub.journal.journal import Journal, JournalBroken, MarkFile, checked
@@ -118,7 +118,7 @@ def test_inv_cr_1_a_key_outlives_the_next_one(tmp_path: Path) -> None:
 def test_a_change_in_anothers_scope_is_refused_and_put_on_record_once() -> None:
     """Not warned of, and not written down again within the minute."""
     state = after(State(), take("t1"), 0.0)
-    verdict = Verdict(state, Question("ben", "", "wt:1", "commit"), 1.0)
+    verdict = Verdict(state, Query("ben", "", "wt:1", "commit"), 1.0)
     verdict.judge(["src/a"])
     assert verdict.word == "refuse"
     denial = RecordEvent(verdict.evidence())
@@ -318,6 +318,6 @@ def test_inv_ll_1_a_claim_of_ones_own_that_is_over_covers_nothing() -> None:
     """At the instant of its expiry a path is unclaimed again, also for whoever held it."""
     state = after(State(), take(ttl_s=60.0), 0.0)
     for now, unclaimed in ((59.9, 0), (60.0, 1)):
-        verdict = Verdict(state, Question("ana", "", "wt:1", "commit", "refuse"), now)
+        verdict = Verdict(state, Query("ana", "", "wt:1", "commit", "refuse"), now)
         verdict.judge(["src/a.py"])
         assert (verdict.unclaimed.total, len(verdict.to_extend())) == (unclaimed, 0 if unclaimed else 1)

@@ -16,7 +16,7 @@ from synapse_git.base.constants import (
 from synapse_hub.core.commands import AdoptClaim, ExpireDue, HandOff, Heartbeat, RegisterWorktree
 from synapse_hub.core.namespace_owners import Governed, Team
 from synapse_hub.core.persistent_map import Map
-from synapse_hub.core.verdict import Question, Verdict
+from synapse_hub.core.verdict import Query, Verdict
 from synapse_hub.service.fields import clamp_ttl
 from tests.hub.services import FakeClock, give, running, take
 
@@ -131,7 +131,7 @@ def test_inv_me_3_the_earlier_claim_commits_only_outside_a_team(tmp_path: Path, 
         rig.answer(take("t", "ben", ("src/a",), namespace="one"))
         rig.answer(take("s", "ana", ("src",), worktree="", namespace="one"))
         team = Team(Map({"one": Governed("a", mine=True)})) if in_team else Team()
-        verdict = Verdict(replace(rig.hub.state, team=team), Question("ben", "one", "wt:1", "commit"), rig.hub.now())
+        verdict = Verdict(replace(rig.hub.state, team=team), Query("ben", "one", "wt:1", "commit"), rig.hub.now())
         verdict.judge(["src/a"])
         assert verdict.refused is in_team
 
@@ -144,7 +144,7 @@ def test_inv_me_3_a_handoff_keeps_the_order_and_puts_no_claim_behind_a_shared_on
         assert rig.reason(HandOff(agent="ana", task_id="late", to="ben")) == "SCOPE_CONFLICT"
         assert rig.reason(HandOff(agent="ana", task_id="s", to="ben")) == "SCOPE_CONFLICT"
         rig.answer(HandOff(agent="ana", task_id="early", to="ben"))
-        verdict = Verdict(rig.hub.state, Question("ben", "", "wt:1", "commit"), rig.hub.now())
+        verdict = Verdict(rig.hub.state, Query("ben", "", "wt:1", "commit"), rig.hub.now())
         verdict.judge(["src/a"])
         assert not verdict.refused
 
@@ -155,7 +155,7 @@ def test_inv_me_3_claims_keep_their_order_when_they_move_to_another_namespace(tm
         rig.answer(take("s", "ana", ("src",), worktree="", namespace="one"))
         rig.answer(AdoptClaim(task=("one", "s"), take=take("s", "ana", ("src",), worktree="", namespace="two")))
         rig.answer(AdoptClaim(task=("one", "t"), take=take("t", "ben", ("src/a",), namespace="two")))
-        verdict = Verdict(rig.hub.state, Question("ben", "two", "wt:1", "commit"), rig.hub.now())
+        verdict = Verdict(rig.hub.state, Query("ben", "two", "wt:1", "commit"), rig.hub.now())
         verdict.judge(["src/a"])
         assert not verdict.refused
 

@@ -31,7 +31,7 @@ from synapse_hub.core.commands import (
 from synapse_hub.core.events import NameBound, NameDisconnected, NameReleased
 from synapse_hub.core.refusals import Decided
 from synapse_hub.core.state import State, apply_all
-from synapse_hub.core.verdict import Question, Verdict
+from synapse_hub.core.verdict import Query, Verdict
 from synapse_hub.journal.rows_and_snapshots import capture, restore
 from synapse_hub.service.roster import Link, Roster
 from tests.hub.services import FakeClock, Rig, give, keyed, running, take
@@ -114,12 +114,12 @@ def test_the_guard_refuses_an_impostor_and_puts_it_on_record(tmp_path: Path) -> 
         rig.answer(bind())
         now = rig.hub.now()
         for session, word in (("", "refuse"), (OTHER, "refuse"), (MINE, "allow")):
-            verdict = Verdict(rig.hub.state, Question("ana", "", "wt:1", "commit", session=session), now)
+            verdict = Verdict(rig.hub.state, Query("ana", "", "wt:1", "commit", session=session), now)
             verdict.judge(["src/a", "free"])
             assert verdict.document()["verdict"] == word
             if word == "refuse":
                 assert verdict.document()["reason"] == "NAME_OWNED"
-        verdict = Verdict(rig.hub.state, Question("ana", "", "wt:1", "commit"), now)
+        verdict = Verdict(rig.hub.state, Query("ana", "", "wt:1", "commit"), now)
         verdict.judge(["free"])
         assert kinds(rig, RecordEvent(verdict.evidence())) == ["GuardDenied"]
 

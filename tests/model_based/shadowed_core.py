@@ -23,7 +23,7 @@ from synapse_hub.core.decide import decide
 from synapse_hub.core.events import ClaimGranted, Event, TaskHandedOff
 from synapse_hub.core.refusals import Decided, Outcome, Refusal
 from synapse_hub.core.state import State, apply_all
-from synapse_hub.core.verdict import Question, Verdict
+from synapse_hub.core.verdict import Query, Verdict
 from synapse_hub.journal.rows_and_snapshots import GENESIS, seal
 from tests.model_based.shadow import CAP, Shadow, parts
 
@@ -174,7 +174,7 @@ class CoreMachine(RuleBasedStateMachine):
     @rule(agent=AGENTS, namespace=st.sampled_from(["", "acme"]), tree=TREES, paths=st.lists(PATHS, max_size=4))
     def guard(self, agent: str, namespace: str, tree: str, paths: list[str]) -> None:
         """Refused if and only if a path overlaps a live claim of another agent; uncovered paths are named."""
-        verdict = Verdict(self.state, Question(agent, namespace, tree, "commit"), self.now)
+        verdict = Verdict(self.state, Query(agent, namespace, tree, "commit"), self.now)
         verdict.judge(paths)
         due = {key for path in paths for key in self.shadow.conflicts(self.now, agent, namespace, tree, path)}
         assert {conflict.claim.key for conflict in verdict.conflicts()} == due

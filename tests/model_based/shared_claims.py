@@ -13,7 +13,7 @@ from synapse_hub.core.commands import HandOff, ReleaseClaim, TakeClaim
 from synapse_hub.core.decide import decide
 from synapse_hub.core.refusals import Decided
 from synapse_hub.core.state import State, apply_all
-from synapse_hub.core.verdict import Question, Verdict
+from synapse_hub.core.verdict import Query, Verdict
 from synapse_hub.journal.rows_and_snapshots import GENESIS, capture, restore, seal
 
 PROJECT = "local:1"
@@ -137,7 +137,7 @@ class SharedClaimsMachine(RuleBasedStateMachine):
         self.state = restore(capture(self.state, b""))
 
     def shared_claims_against(self, agent, worktree, file):
-        verdict = Verdict(self.state, Question(agent, PROJECT, worktree, "commit"), self.now)
+        verdict = Verdict(self.state, Query(agent, PROJECT, worktree, "commit"), self.now)
         verdict.judge([file])
         return {conflict.claim.task_id for conflict in verdict.conflicts() if conflict.claim.worktree == SHARED}
 

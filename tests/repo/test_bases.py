@@ -3,7 +3,7 @@
 import pytest
 
 from synapse_git.repo import bases, fork_points, mainlines
-from synapse_git.repo.bases import Why
+from synapse_git.repo.bases import BaseReason
 from tests.support.box import Box
 
 SAVE = 'save() { echo "$1" >"$1"; git add -A; git commit -qm "$1"; }; '
@@ -43,30 +43,38 @@ def base_of(known, name="x"):
 @pytest.mark.parametrize(
     ("script", "names", "why"),
     [
-        ("git switch -qc x; save x", ["main"], Why.CREATED),
-        ("git switch -qc x origin/release/1; save x", ["release/1"], Why.UPSTREAM),
-        ("git switch -qc x --no-track origin/develop; save x", ["develop"], Why.CREATED),
-        ("git switch -qc x $(git rev-parse origin/release/1); save x", ["release/1"], Why.FORKED),
-        ("git switch -qc x origin/main; save x; git rebase -q --onto origin/release/1 main", ["release/1"], Why.FORKED),
-        ("git switch -qc x; save x; git merge -q origin/release/1 -m m", ["main"], Why.CREATED),
-        ("git branch x; git config branch.x.synapseBase origin/develop", ["develop"], Why.REMEMBERED),
+        ("git switch -qc x; save x", ["main"], BaseReason.CREATED),
+        ("git switch -qc x origin/release/1; save x", ["release/1"], BaseReason.UPSTREAM),
+        ("git switch -qc x --no-track origin/develop; save x", ["develop"], BaseReason.CREATED),
+        ("git switch -qc x $(git rev-parse origin/release/1); save x", ["release/1"], BaseReason.FORKED),
+        (
+            "git switch -qc x origin/main; save x; git rebase -q --onto origin/release/1 main",
+            ["release/1"],
+            BaseReason.FORKED,
+        ),
+        ("git switch -qc x; save x; git merge -q origin/release/1 -m m", ["main"], BaseReason.CREATED),
+        ("git branch x; git config branch.x.synapseBase origin/develop", ["develop"], BaseReason.REMEMBERED),
         # A release that was just cut has no commit of its own, so only the reflogs tell.
-        ("git switch -qc 2.x; git switch -qc x; save x", ["2.x"], Why.CREATED),
-        ("git switch -qc 2.x; git worktree add -q ../x -b x", ["2.x"], Why.CREATED),
+        ("git switch -qc 2.x; git switch -qc x; save x", ["2.x"], BaseReason.CREATED),
+        ("git switch -qc 2.x; git worktree add -q ../x -b x", ["2.x"], BaseReason.CREATED),
         ("git worktree add -q ../x -b x; sleep 0.02; git switch -qc 2.x", ["main"], None),
-        ("git branch 2.x; git worktree add -q ../x -b x", ["main"], Why.CREATED),
-        ("git branch 2.x; git branch x $(git rev-parse main)", ["main"], Why.FORKED),
+        ("git branch 2.x; git worktree add -q ../x -b x", ["main"], BaseReason.CREATED),
+        ("git branch 2.x; git branch x $(git rev-parse main)", ["main"], BaseReason.FORKED),
         # Ties.
-        ("git branch 2.x main~; git switch -qc x 2.x; git branch -f 2.x main; git rebase -q 2.x", ["2.x"], Why.CREATED),
-        ("git branch x main~", ["main", "develop"], Why.FORKED),
-        ("git branch 1.1.x origin/release/1; git branch x 1.1.x^0", ["1.1.x", "release/1"], Why.FORKED),
+        (
+            "git branch 2.x main~; git switch -qc x 2.x; git branch -f 2.x main; git rebase -q 2.x",
+            ["2.x"],
+            BaseReason.CREATED,
+        ),
+        ("git branch x main~", ["main", "develop"], BaseReason.FORKED),
+        ("git branch 1.1.x origin/release/1; git branch x 1.1.x^0", ["1.1.x", "release/1"], BaseReason.FORKED),
         # The branch's own commits are on another long-lived branch too.
-        ("git switch -qc x; save x; git branch 3.x; git branch staging", ["main"], Why.CREATED),
-        ("git switch -qc x --no-track origin/production; save x", ["production"], Why.CREATED),
-        ("git switch -qc x origin/production^0; git rebase -q main", ["main"], Why.FORKED),
-        ("git switch -qc x; save x; git push -qu . x:refs/heads/staging", ["main"], Why.CREATED),
+        ("git switch -qc x; save x; git branch 3.x; git branch staging", ["main"], BaseReason.CREATED),
+        ("git switch -qc x --no-track origin/production; save x", ["production"], BaseReason.CREATED),
+        ("git switch -qc x origin/production^0; git rebase -q main", ["main"], BaseReason.FORKED),
+        ("git switch -qc x; save x; git push -qu . x:refs/heads/staging", ["main"], BaseReason.CREATED),
         # A stack leads to where its lowest branch does.
-        ("git switch -qc lower origin/develop; save l; git switch -qc x; save x", ["develop"], Why.FORKED),
+        ("git switch -qc lower origin/develop; save l; git switch -qc x; save x", ["develop"], BaseReason.FORKED),
     ],
 )
 def test_the_base_of_a_branch(clone, script, names, why):

@@ -10,7 +10,7 @@ from synapse_git.base import constants
 from synapse_git.base.errors import CheckoutError
 from synapse_git.repo import guard_settings
 from synapse_git.repo.checkout import Checkout
-from synapse_git.repo.git_config import Config, Entry
+from synapse_git.repo.git_config import Config, ConfigEntry
 from synapse_git.repo.settings import POLICIES
 
 
@@ -19,7 +19,7 @@ def _of(root: Path, tracked: str | bytes = "", **settings: str) -> guard_setting
     if tracked:
         (root / guard_settings.FILE).write_bytes(tracked if isinstance(tracked, bytes) else tracked.encode())
     here = Checkout(str(root), str(root / ".git"), str(root / ".git"), {})
-    entries = [Entry("local", "", f"synapse.{name.replace('_', '.')}", value) for name, value in settings.items()]
+    entries = [ConfigEntry("local", "", f"synapse.{name.replace('_', '.')}", value) for name, value in settings.items()]
     here.settings = Config(entries).settings
     return guard_settings.of(here)
 

@@ -16,7 +16,7 @@ from typing import Any
 from synapse_git import __version__
 from synapse_git.agents.programs import PROGRAMS
 from synapse_git.client import hook_protocol
-from synapse_git.client.hub_client import Line
+from synapse_git.client.hub_client import HubConnection
 from tests.simulated_agent.programs import NODE, installed_as
 from tests.support.box import Box, Result
 
@@ -59,7 +59,7 @@ class StraightToHub(Route):
     def fire(self, event: str, raw: bytes, tool: str, env: dict[str, str]) -> list[Result]:
         sender = (hook_protocol.AGENT_HOOK, str(os.getpid()), str(self._cwd))
         request = hook_protocol.request(*sender, [self._program, event], self._box.env | env, raw, __version__)
-        with Line(self._box.address(), time.monotonic() + _TIMEOUT_S) as line:
+        with HubConnection(self._box.address(), time.monotonic() + _TIMEOUT_S) as line:
             body = line.ask("POST", "/v2/hooks", [("Content-Type", "application/octet-stream")], request).body
         return [Result(0, body[body.index(b"{") :].decode(), "")]
 

@@ -141,7 +141,7 @@ def _warm_up() -> None:
         with suppress(ImportError):  # psycopg is an extra
             import_module(module)
     add_host_routes(make_app(mock.Mock()), mock.Mock(), mock.Mock())
-    selection.Selection.read("/")
+    selection.RecordingRules.read("/")
     for kind_of_file in (selection.is_compiled, selection.is_generated, selection.is_settings):
         kind_of_file("name")
     sharing.Rule(None).applies_to("name")

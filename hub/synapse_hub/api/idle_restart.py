@@ -58,7 +58,7 @@ class HubUse(NamedTuple):
         return False
 
 
-class Growth:
+class RestartPolicy:
     """Decides when to restart. ``is_restarted``: this hub is the result of such a restart. Times are monotonic."""
 
     def __init__(self, is_idle: Callable[[], bool], resident_bytes: int, now: float, *, is_restarted: bool) -> None:

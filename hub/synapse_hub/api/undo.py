@@ -83,7 +83,7 @@ async def ask(host: Host, services: Services, request: Request) -> Response:
         if not (0 < lines.first <= lines.last and paths and matches(path, paths)):
             raise Rejected("INVALID_REQUEST", "each of lines needs a file among paths, and 1 <= first <= last")
         ranges.append(undo_request.LineRange(path, lines.first, lines.last))
-    asked = undo_request.Request(
+    asked = undo_request.UndoRequest(
         body.writer,
         body.agent,
         paths,

@@ -37,28 +37,28 @@ class Paths:
         return path in self._above or any(above in self._paths for above in repo_paths.upwards(path))
 
 
-class Changed(NamedTuple):
+class ChangedPaths(NamedTuple):
     """``paths`` change in the checkout, ``shared`` of them in the tree that all checkouts of a project share."""
 
     paths: list[str]
     shared: list[str]
 
 
-def staged(env: Mapping[str, str], merged: Sequence[str]) -> Changed:
+def staged(env: Mapping[str, str], merged: Sequence[str]) -> ChangedPaths:
     """What the index changes against ``HEAD``, and against every parent if it is a merge with the commits ``merged``.
 
     Raises:
         CheckoutError: Git cannot tell.
     """
-    questions = [git.Question([*_STAGED, parent, "--"], env) for parent in ("HEAD", *merged)]
+    questions = [git.GitProcess([*_STAGED, parent, "--"], env) for parent in ("HEAD", *merged)]
     answers = [question.finish() for question in questions]
     if answers[0][0] and not _resolved(env, "HEAD"):
         answers[0] = git.ask([*_STAGED, empty_tree(env), "--"], env)  # before the first commit everything is new
     paths, *others = [_split(_output(*answer)) for answer in answers]
     if not others:
-        return Changed(paths, paths)
+        return ChangedPaths(paths, paths)
     known = [frozenset(found) for found in others]
-    return Changed(paths, [path for path in paths if all(path in found for found in known)])
+    return ChangedPaths(paths, [path for path in paths if all(path in found for found in known)])
 
 
 def staged_since(env: Mapping[str, str], commit: str) -> set[str]:
@@ -89,7 +89,7 @@ def between(env: Mapping[str, str], old: str, new: str) -> list[str]:
     return _split(_output(*git.ask([*_BETWEEN, old, new, "--"], env)))
 
 
-def brought_in(env: Mapping[str, str], here: Checkout, ref: str, old: str, new: str) -> Changed:
+def brought_in(env: Mapping[str, str], here: Checkout, ref: str, old: str, new: str) -> ChangedPaths:
     """What an update of ``ref`` changes by commits that come or go with it.
 
     Nothing where all commits were there already, so that nobody edits anything. ``old`` '': whatever ``ref`` is now.
@@ -99,12 +99,12 @@ def brought_in(env: Mapping[str, str], here: Checkout, ref: str, old: str, new: 
     """
     brought = [new, "--not", "--all", "--reflog", *_fetched(here)]
     if not _output(*commit_lists.start(git.Access(env), *brought, missing="skip", limit=1).finish()):
-        return Changed([], [])
+        return ChangedPaths([], [])
     in_tree, in_shared = (_each(kind, brought, env) for kind in (_IN_TREE, _IN_SHARED))
     old = old or _resolved(env, ref + "^{commit}")
     dropped = _each(_IN_SHARED, [old, "--not", new], env) if old else frozenset[str]()
     differing = frozenset(between(env, old or empty_tree(env), new))
-    return Changed(sorted(differing & (in_tree | dropped)), sorted(differing & (in_shared | dropped)))
+    return ChangedPaths(sorted(differing & (in_tree | dropped)), sorted(differing & (in_shared | dropped)))
 
 
 def pushed(env: Mapping[str, str], tips: Sequence[str], known: Sequence[str], remote: str) -> list[str]:
@@ -172,7 +172,7 @@ def _each(kind: str, revisions: Sequence[str], env: Mapping[str, str]) -> frozen
     """The paths that commits change, by plumbing: ``git log`` stumbles over settings that are of no concern."""
     # Git keeps no list of what it was told to fetch and may since have thrown away.
     listed = commit_lists.start(git.Access(env), *revisions, missing="skip")
-    found = git.Question([*_EACH, kind, "--"], env, reads=listed).finish()
+    found = git.GitProcess([*_EACH, kind, "--"], env, reads=listed).finish()
     _output(*listed.finish())
     return frozenset(_split(_output(*found)))
 
@@ -225,7 +225,7 @@ def _repository_at(path: str) -> str | None:
 # ---- which checkouts an update of references moves ----
 
 
-class Update(NamedTuple):
+class RefUpdate(NamedTuple):
     """``ref`` goes from ``old`` ('': whatever it is now) to ``new``, which moves the checkout of ``git_dir``."""
 
     git_dir: str
@@ -234,12 +234,12 @@ class Update(NamedTuple):
     new: str
 
 
-def moved_checkouts(here: Checkout, lines: str) -> list[Update]:
+def moved_checkouts(here: Checkout, lines: str) -> list[RefUpdate]:
     """Of ``OLD NEW REF`` lines the last for each checkout of this repository that gets another commit."""
     return list({update.git_dir: update for update in _concerning(here, lines)}.values())
 
 
-def _concerning(here: Checkout, lines: str) -> Iterator[Update]:
+def _concerning(here: Checkout, lines: str) -> Iterator[RefUpdate]:
     standing = []
     for git_dir in checkout.every(here.common_dir) if "refs/heads/" in lines else []:
         with suppress(git.GitFailed):  # a worktree that is half made or half removed is on no branch
@@ -251,10 +251,10 @@ def _concerning(here: Checkout, lines: str) -> Iterator[Update]:
             continue
         known = old if old.strip("0") and not old.startswith("ref:") else ""
         if git_dir := _headed(here, ref):
-            yield Update(git_dir, ref, known, new)
+            yield RefUpdate(git_dir, ref, known, new)
         for git_dir, branch in standing:
             if branch == ref:
-                yield Update(git_dir, ref, known, new)
+                yield RefUpdate(git_dir, ref, known, new)
 
 
 def _headed(here: Checkout, ref: str) -> str:

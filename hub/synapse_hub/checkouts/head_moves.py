@@ -21,7 +21,7 @@ _WINDOW_ENTRIES = 200
 _LAST_ENTRIES = 25
 
 
-class Action(NamedTuple):
+class ReflogMessage(NamedTuple):
     """A reflog message ``VERB ARGUMENTS (STEP): DETAIL``. The detail is often a commit's subject, so any text."""
 
     verb: str
@@ -29,7 +29,7 @@ class Action(NamedTuple):
     detail: str = ""
 
     @classmethod
-    def parse(cls, message: str) -> Action:
+    def parse(cls, message: str) -> ReflogMessage:
         command, _, detail = message.partition(": ")
         step = re.search(r" \((\w[\w -]*)\)$| (finish)ed$| --(abort)$", command)
         return cls(command.partition(" ")[0], step[step.lastindex or 0] if step else "", detail)
@@ -57,7 +57,7 @@ class Action(NamedTuple):
         return self.verb in ("cherry-pick", "rebase") and self.detail == "fast-forward"
 
 
-class Move(NamedTuple):
+class ReflogMove(NamedTuple):
     """``HEAD`` went from commit ``old`` to ``new``. ``how``: the reflog message. ``at``: the log's size before."""
 
     old: str
@@ -66,8 +66,8 @@ class Move(NamedTuple):
     at: int = 0
 
     @property
-    def action(self) -> Action:
-        return Action.parse(self.how)
+    def action(self) -> ReflogMessage:
+        return ReflogMessage.parse(self.how)
 
     @property
     def commits(self) -> bool:
@@ -94,7 +94,7 @@ class HeadMoves:
         self._seen: dict[str, _Seen] = {}
 
     def log_size(self, git_dir: str) -> int:
-        """The position that the next move will have as `Move.at`."""
+        """The position that the next move will have as `ReflogMove.at`."""
         if git_dir not in self._seen:
             self.look(git_dir)
         if refs.uses_reftable(git_dir):
@@ -110,7 +110,7 @@ class HeadMoves:
         seen = self._seen.get(git_dir)
         return seen is not None and seen.stamp == refs.stamp(git_dir)
 
-    def look(self, git_dir: str) -> list[Move]:
+    def look(self, git_dir: str) -> list[ReflogMove]:
         """The moves since the last look, oldest first."""
         read = _read_tables if refs.uses_reftable(git_dir) else _read_file
         seen, moves = read(git_dir, self._seen.get(git_dir))
@@ -121,15 +121,15 @@ class HeadMoves:
         return moves
 
 
-def last_moves(git_dir: str) -> list[Move]:
+def last_moves(git_dir: str) -> list[ReflogMove]:
     """About the last 25 entries of HEAD's reflog, oldest first. Raises: CheckoutError.
 
-    With reftable, Git is asked, and `Move.at` is the entry's Unix time.
+    With reftable, Git is asked, and `ReflogMove.at` is the entry's Unix time.
     """
     if refs.uses_reftable(git_dir):
         moves, old = [], _NONE
         for entry in reversed(refs.head_log(git_dir, _LAST_ENTRIES)):
-            moves.append(Move(old, entry.commit, entry.message, entry.at))
+            moves.append(ReflogMove(old, entry.commit, entry.message, entry.at))
             old = entry.commit
         return moves
     try:
@@ -140,13 +140,13 @@ def last_moves(git_dir: str) -> list[Move]:
         return []
 
 
-def last_move(git_dir: str) -> Move | None:
+def last_move(git_dir: str) -> ReflogMove | None:
     """The newest entry of HEAD's reflog, if there is one. Raises: CheckoutError."""
     moves = last_moves(git_dir)
     return moves[-1] if moves else None
 
 
-def _read_file(git_dir: str, seen: _Seen | None) -> tuple[_Seen, list[Move]]:
+def _read_file(git_dir: str, seen: _Seen | None) -> tuple[_Seen, list[ReflogMove]]:
     stamp = refs.stamp(git_dir)
     try:
         with open(git_dir + "/logs/HEAD", "rb") as log:
@@ -162,10 +162,10 @@ def _read_file(git_dir: str, seen: _Seen | None) -> tuple[_Seen, list[Move]]:
     if whole:
         return now, moves
     # A log that was rewritten also holds what was read before.
-    return now, [Move(seen.head, head, moves[-1].how if moves else "")] if seen and seen.head != head else []
+    return now, [ReflogMove(seen.head, head, moves[-1].how if moves else "")] if seen and seen.head != head else []
 
 
-def _read_tables(git_dir: str, seen: _Seen | None) -> tuple[_Seen, list[Move]]:
+def _read_tables(git_dir: str, seen: _Seen | None) -> tuple[_Seen, list[ReflogMove]]:
     stamp = refs.stamp(git_dir)
     recent = refs.head_log(git_dir, _WINDOW_ENTRIES)
     if not recent:
@@ -175,7 +175,7 @@ def _read_tables(git_dir: str, seen: _Seen | None) -> tuple[_Seen, list[Move]]:
     moves = []
     old = seen.head
     for position, entry in enumerate(reversed(recent[: _count_new(recent, seen.recent)]), seen.size):
-        moves.append(Move(old, entry.commit, entry.message, position))
+        moves.append(ReflogMove(old, entry.commit, entry.message, position))
         old = entry.commit
     return _Seen(stamp, recent[0].commit, seen.size + len(moves), recent=recent), moves
 
@@ -190,18 +190,18 @@ def _count_new(recent: Sequence[refs.LogEntry], known: Sequence[refs.LogEntry]) 
     return len(recent)
 
 
-def _without_log(git_dir: str, seen: _Seen | None, stamp: object) -> tuple[_Seen, list[Move]]:
+def _without_log(git_dir: str, seen: _Seen | None, stamp: object) -> tuple[_Seen, list[ReflogMove]]:
     head = refs.head(git_dir) or _NONE
-    return _Seen(stamp, head), [Move(seen.head, head, "commit")] if seen and seen.head != head else []
+    return _Seen(stamp, head), [ReflogMove(seen.head, head, "commit")] if seen and seen.head != head else []
 
 
-def _parsed(lines: bytes, at: int) -> list[Move]:
+def _parsed(lines: bytes, at: int) -> list[ReflogMove]:
     """Of ``OLD NEW NAME <MAIL> TIME ZONE<TAB>MESSAGE`` lines, the first of which begins ``at`` there; no half ones."""
     moves = []
     for line in lines.splitlines(keepends=True):
         fields, _, how = line.decode("utf-8", "replace").partition("\t")
         old, new, *_ = [*fields.split(" ", 2), ""]
         if len(old) == len(new) >= len(_NONE):
-            moves.append(Move(old, new, how.rstrip("\n"), at))
+            moves.append(ReflogMove(old, new, how.rstrip("\n"), at))
         at += len(line)
     return moves

@@ -81,4 +81,4 @@ def _run_with_input(root: str, arguments: Sequence[str], records: Sequence[str])
         file.writelines(repo_paths.to_bytes(record) + b"\0" for record in records)
         file.seek(0)
         words = ["-C", root, "-c", f"core.hooksPath={os.devnull}", *arguments]
-        git.Question(words, git.scrubbed(os.environ), stdin=file).result()
+        git.GitProcess(words, git.scrubbed(os.environ), stdin=file).result()

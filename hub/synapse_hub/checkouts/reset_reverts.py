@@ -22,7 +22,7 @@ from synapse_git.repo import ancestry, commit_lists, git, reflogs, refs, uncommi
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.git_objects import GitObjects, TreeEntry
 from synapse_hub.checkouts import changed_paths, head_moves, index_entries
-from synapse_hub.checkouts.head_moves import Move
+from synapse_hub.checkouts.head_moves import ReflogMove
 
 _MAX_RESETS = 256
 _RESET = "reset: moving to "
@@ -41,7 +41,7 @@ class Reverted(NamedTuple):
 class _Reset:
     """``watched``: the files in which it brought changes, and that were not yet seen to have them."""
 
-    move: Move
+    move: ReflogMove
     merge_base: str
     watched: frozenset[str]
 
@@ -51,7 +51,7 @@ class ResetReverts:
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
-        self._resets: dict[tuple[str, Move], _Reset] = {}
+        self._resets: dict[tuple[str, ReflogMove], _Reset] = {}
 
     def find(self, here: Checkout, env: Mapping[str, str], target: str = "HEAD") -> Reverted | None:
         """What a commit of the index in ``env`` would revert. ``target``: where a soft reset moves HEAD first."""
@@ -63,7 +63,7 @@ class ResetReverts:
         if not head or not parent:
             return None
         if parent != head:
-            resets.append(_examine(here, Move(head, parent, _RESET + target)))
+            resets.append(_examine(here, ReflogMove(head, parent, _RESET + target)))
         changed = changed_paths.staged_since(env, parent)
         for reset in resets:
             if paths := _reverted_files(here, env, reset, parent, sorted(reset.watched & changed)):
@@ -102,7 +102,7 @@ class ResetReverts:
         return found[::-1]
 
 
-def _examine(here: Checkout, move: Move) -> _Reset:
+def _examine(here: Checkout, move: ReflogMove) -> _Reset:
     """Find the files in which a reset brings changes from another branch."""
     harmless = _Reset(move, "", frozenset())
     if move.how.removeprefix(_RESET).startswith(_STEPS_BACK):

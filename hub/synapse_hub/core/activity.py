@@ -27,7 +27,7 @@ class _Edit(NamedTuple):
         return at < min(self.end, self.start + EDIT_INTENT_SECONDS)
 
 
-class Activity:
+class CheckoutActivity:
     """The agents and announced edits of one checkout.
 
     ``active``: when each agent last worked here. ``foreign``: the paths whose last change violated a claim.

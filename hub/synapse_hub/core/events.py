@@ -42,7 +42,7 @@ def event_from(kind: type[E], command: msgspec.Struct, at: float, **fields: Any)
 
 
 class Holder(msgspec.Struct, frozen=True, gc=False):
-    """A claim that blocked a change, as `Evidence` names it."""
+    """A claim that blocked a change, as `AuditEvent` names it."""
 
     namespace: str
     task_id: str
@@ -71,7 +71,7 @@ class TaskEvent(Event, frozen=True):
         return (self.namespace, self.task_id)
 
 
-class Evidence(Event, frozen=True):
+class AuditEvent(Event, frozen=True):
     """The base of audit events, which change no lease. Spec: INV-RR-3.
 
     ``paths``: the first paths that ``agent`` changed or tried to change. ``holders``: the claims on them.
@@ -134,7 +134,7 @@ class LeaseExpired(TaskEvent, frozen=True, tag="lease_expired"):
     epoch: int
 
 
-class ClaimDenied(Evidence, frozen=True, tag="claim_denial"):
+class ClaimDenied(AuditEvent, frozen=True, tag="claim_denial"):
     """A claim was refused. ``waits``: its agent has asked to wait for the holders."""
 
     task_id: str
@@ -158,7 +158,7 @@ def ended(claim: Claim, now: float) -> ClaimReleased:
     return event_from(ClaimReleased, claim, now, by=claim.owner, forced=claim.checkpoint is not None)
 
 
-class GuardDenied(Evidence, frozen=True, tag="guard_denial"):
+class GuardDenied(AuditEvent, frozen=True, tag="guard_denial"):
     """A change was refused. ``moved``: nothing was refused, the files had changed already.
 
     ``reason_text``: what its author was told, if no claim was in the way.
@@ -172,7 +172,7 @@ class GuardDenied(Evidence, frozen=True, tag="guard_denial"):
     warned: bool = False
 
 
-class GuardOverridden(Evidence, frozen=True, tag="guard_override"):
+class GuardOverridden(AuditEvent, frozen=True, tag="guard_override"):
     """A change was let through against the guard, for the reason its author gave; ``spooled_at`` when no hub was there.
 
     ``paths`` are the first of the ``paths_total`` that the ``holders`` hold, of ``changed_total``; where none does, of
@@ -188,7 +188,7 @@ class GuardOverridden(Evidence, frozen=True, tag="guard_override"):
     call_s: float = 0.0
 
 
-class ForeignEditSeen(Evidence, frozen=True, tag="foreign_edit"):
+class ForeignEditSeen(AuditEvent, frozen=True, tag="foreign_edit"):
     """An edit of what another agent has claimed, which nothing stopped; ``agent`` '' is whoever it was.
 
     ``may_be_own``: the holder has no hooks that announce its edits, so this one raises no alarm.
@@ -198,7 +198,7 @@ class ForeignEditSeen(Evidence, frozen=True, tag="foreign_edit"):
     may_be_own: bool = False
 
 
-class WorkLost(Evidence, frozen=True, tag="work_lost"):
+class WorkLost(AuditEvent, frozen=True, tag="work_lost"):
     """An agent has discarded uncommitted work of ``owners``, which survives nowhere else.
 
     An empty name is the person's.
@@ -441,13 +441,13 @@ RETIRED: dict[str, type[Event]] = {
 
 KINDS: dict[str, type[Event]] = {
     kind_of(kind): kind
-    for base in (Event, TaskEvent, Evidence)
+    for base in (Event, TaskEvent, AuditEvent)
     for kind in base.__subclasses__()
-    if kind not in (TaskEvent, Evidence, Retired)
+    if kind not in (TaskEvent, AuditEvent, Retired)
 } | RETIRED
 
 # Kinds that are kept when what they stand among is compacted.
 _ENDINGS = (LeaseExpired, ClaimReleased, ClaimRevoked, NameReclaimed, IncarnationStarted)
 AUDIT_KINDS = tuple(
-    kind for kind, event in KINDS.items() if issubclass(event, (Evidence, *_ENDINGS, *get_args(OwnershipEvent)))
+    kind for kind, event in KINDS.items() if issubclass(event, (AuditEvent, *_ENDINGS, *get_args(OwnershipEvent)))
 )

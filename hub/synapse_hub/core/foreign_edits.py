@@ -13,7 +13,7 @@ from synapse_git.base.claim_kinds import ClaimKind
 from synapse_git.base.constants import MAX_NAMED_CONFLICTS
 from synapse_git.base.repo_paths import to_wire
 from synapse_hub.core import path_index
-from synapse_hub.core.activity import Activity
+from synapse_hub.core.activity import CheckoutActivity
 from synapse_hub.core.claim import Claim, comparable, tree_key
 from synapse_hub.core.commands import RecordEvent
 from synapse_hub.core.events import ForeignEditSeen, Holder
@@ -36,7 +36,7 @@ class SeenChange(msgspec.Struct, frozen=True):
     restored: bool = False
 
 
-class Finding(msgspec.Struct, frozen=True):
+class EditFinding(msgspec.Struct, frozen=True):
     """A change of a file in ``claim``, and its author ``agent``: the holder, another agent, or `UNKNOWN`.
 
     ``sure``: no later report can change the author. ``may_be_own``: as in `ForeignEditSeen`.
@@ -77,14 +77,14 @@ class JudgedCheckout(msgspec.Struct, frozen=True):
     namespace: str
     worktree: str
     present: frozenset[str]
-    activity: Activity
+    activity: CheckoutActivity
     settled: bool
     clock_ahead: float
     person: str = ""
     edits_unannounced: Callable[[str], bool] = lambda _: False
 
 
-def find(place: JudgedCheckout, changes: Iterable[SeenChange], claims_at: ClaimsAt) -> Iterator[Finding]:
+def find(place: JudgedCheckout, changes: Iterable[SeenChange], claims_at: ClaimsAt) -> Iterator[EditFinding]:
     """Attribute each of ``changes`` that lies in a claim to its author."""
     for seen in changes:
         claims = claims_at(seen.path)
@@ -108,7 +108,7 @@ def claims_at(state: State, namespace: str, worktree: str, now: float) -> Claims
     return found
 
 
-def _judged(place: JudgedCheckout, seen: SeenChange, claim: Claim) -> Finding | None:
+def _judged(place: JudgedCheckout, seen: SeenChange, claim: Claim) -> EditFinding | None:
     """Attribute one change; None if it does not matter. It is the holder's if nobody else works here."""
     if claim.kind is ClaimKind.LANDING:  # the tests of a landing write there
         return None
@@ -117,24 +117,24 @@ def _judged(place: JudgedCheckout, seen: SeenChange, claim: Claim) -> Finding | 
         return None
     makers = seen.agents or place.activity.announcers(seen.path, seen.at)
     if any(agent_names.related(agent, claim.owner) for agent in makers) or place.present == {claim.owner}:
-        return Finding(seen, claim, claim.owner, sure=True)
+        return EditFinding(seen, claim, claim.owner, sure=True)
     # Agents with hooks announce their edits. If nobody else is here, an unannounced one is the person's.
     if claim.owner == place.person and not makers and all(map(_has_hooks, place.present - {claim.owner})):
-        return Finding(seen, claim, claim.owner, sure=True)
+        return EditFinding(seen, claim, claim.owner, sure=True)
     agent = min(makers) if len(makers) == 1 else UNKNOWN
     # What was put back may come again, as a hook before a commit does it.
     sure = place.settled or (agent != UNKNOWN and not seen.restored)
     may_be_own = not makers and not seen.restored and place.edits_unannounced(claim.owner)
-    return Finding(seen, claim, agent, sure, may_be_own)
+    return EditFinding(seen, claim, agent, sure, may_be_own)
 
 
 def _has_hooks(agent: str) -> bool:
     return agent_names.is_session(agent) and program_of(agent) is not None
 
 
-def evidence(place: JudgedCheckout, findings: Iterable[Finding]) -> list[RecordEvent]:
+def evidence(place: JudgedCheckout, findings: Iterable[EditFinding]) -> list[RecordEvent]:
     """Make the commands that record the foreign edits that are sure, one for each writer and holder."""
-    groups: dict[tuple[str, str, bool], list[Finding]] = {}
+    groups: dict[tuple[str, str, bool], list[EditFinding]] = {}
     for finding in findings:
         if finding.foreign and finding.sure:
             groups.setdefault((finding.agent, finding.claim.owner, finding.may_be_own), []).append(finding)

@@ -31,7 +31,7 @@ def is_checkout(worktree: str) -> bool:
 
 def is_plain(claim: Claim) -> bool:
     """Is it a typed claim in a checkout?"""
-    return claim.kind is ClaimKind.TYPED and is_checkout(claim.worktree)
+    return claim.kind is ClaimKind.EXPLICIT and is_checkout(claim.worktree)
 
 
 def epochs_of(claim: Claim) -> Epochs:
@@ -66,7 +66,7 @@ def earliest(first: Epochs, second: Epochs) -> Epochs:
 
 def carried_over(epochs: Epochs, claim: Claim) -> tuple[tuple[WirePath, int], ...]:
     """Make `Claim.since` for ``claim``, from the ``epochs`` of what its task has held before."""
-    if claim.kind is not ClaimKind.TYPED or not epochs:
+    if claim.kind is not ClaimKind.EXPLICIT or not epochs:
         return ()
     kept = {path: int(held_since(epochs, path)) for path in common(epochs, folded(claim.scope()))}
     # A path needs no entry if a directory above it is as old. Otherwise the entries would pile up.

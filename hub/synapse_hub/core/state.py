@@ -107,7 +107,7 @@ class State(msgspec.Struct, frozen=True):
         """The principal last seen for that name, or ''."""
         return self.principals.value(agent, "")
 
-    def denied_lately(self, event: events.Evidence) -> bool:
+    def denied_lately(self, event: events.AuditEvent) -> bool:
         """Is the same evidence on record from the last minute? A loop must not flood the journal."""
         return self.denials.added_within(denial_key(event), event.at, constants.DENIAL_COALESCE_SECONDS)
 
@@ -139,7 +139,7 @@ def _change(state: State, event: events.Event) -> State:  # noqa: C901 - one cas
             return _drop(state, event.key)  # a finished task takes its checkpoint along
         case events.ClaimReleased() | events.LeaseExpired():
             return _retain(state, event.key, event.at)
-        case events.Evidence():
+        case events.AuditEvent():
             return _remember_evidence(state, event)
         case events.CommandAnswered():
             return _remember_answer(state, event)
@@ -256,7 +256,7 @@ def _cede(state: State, event: events.NamespaceCeded) -> State:
     return replace(reduce(_drop, held, state), checkpoints=checkpoints, team=with_ownership(state.team, event))
 
 
-def _remember_evidence(state: State, event: events.Evidence) -> State:
+def _remember_evidence(state: State, event: events.AuditEvent) -> State:
     key = denial_key(event)
     keep_s, capacity = constants.DENIAL_COALESCE_SECONDS, constants.MAX_REMEMBERED_DENIALS
     state = replace(state, denials=state.denials.put(key, event.at, None, keep_s=keep_s, capacity=capacity))
@@ -266,7 +266,7 @@ def _remember_evidence(state: State, event: events.Evidence) -> State:
     return replace(state, foreign_edits=state.foreign_edits.put(key, event.at, event, keep_s=keep_s, capacity=capacity))
 
 
-def denial_key(event: events.Evidence) -> str:
+def denial_key(event: events.AuditEvent) -> str:
     """Make the key under which equal evidence within a minute is recorded only once."""
     match event:
         case events.ClaimDenied(waits=True):

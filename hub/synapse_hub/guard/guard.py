@@ -14,7 +14,7 @@ from synapse_hub.guard.claims.presence import Presence
 from synapse_hub.guard.line_authors.authorship import Authorship
 from synapse_hub.guard.line_authors.checkouts import CheckoutLookup, Checkouts
 from synapse_hub.guard.line_authors.work_owners import WorkOwners
-from synapse_hub.guard.rules.model.scene import Scene
+from synapse_hub.guard.rules.model.scene import CheckContext
 from synapse_hub.guard.sessions.authors import Author
 from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.service.services import Services
@@ -36,15 +36,15 @@ class Guard:
         """Was ``agent`` started in ``here``, did it make that worktree, or has it written there?"""
         return self.sessions.may_work(agent, here.root) or self.presence.has_worked_in(agent, here)
 
-    def scene(self, author: Author, here: Checkout) -> Scene:
+    def context(self, author: Author, here: Checkout) -> CheckContext:
         """Begin the look-ups for a check that has no tool call of its own, such as that of a Git hook."""
-        return self.scene_of_call(author, here, CheckoutLookup(self.checkouts, here), directory="", began=math.inf)
+        return self.call_context(author, here, CheckoutLookup(self.checkouts, here), directory="", began=math.inf)
 
-    def scene_of_call(
+    def call_context(
         self, author: Author, home: Checkout | None, checkouts: CheckoutLookup, directory: str, began: float
-    ) -> Scene:
-        """Begin the look-ups for a tool call. `Scene` explains the arguments."""
-        return Scene(
+    ) -> CheckContext:
+        """Begin the look-ups for a tool call. `CheckContext` explains the arguments."""
+        return CheckContext(
             author,
             home,
             checkouts,

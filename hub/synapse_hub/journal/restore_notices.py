@@ -18,7 +18,7 @@ def for_lost_claims(replaced: State, restored: State) -> Iterator[MessageSent]:
     """Make a notice for each typed claim that this machine's agents lose. A team's members tell their own agents."""
     now = restored.last_at
     for key, claim in sorted(replaced.claims.items()):
-        if claim.kind is not ClaimKind.TYPED or not claim.live(now) or peer_of(claim.principal):
+        if claim.kind is not ClaimKind.EXPLICIT or not claim.live(now) or peer_of(claim.principal):
             continue
         if _is_kept(claim, restored.claims.get(key)):
             continue

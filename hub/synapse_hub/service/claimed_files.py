@@ -10,7 +10,7 @@ from synapse_git.agents import agent_names
 from synapse_git.base.bounded import trim
 from synapse_hub.core.claim import Claim, tree_key
 from synapse_hub.core.commands import ExtendLeases
-from synapse_hub.core.foreign_edits import Finding, JudgedCheckout, SeenChange, claims_at, evidence, find
+from synapse_hub.core.foreign_edits import EditFinding, JudgedCheckout, SeenChange, claims_at, evidence, find
 from synapse_hub.service.services import Services
 
 _MAX_AHEAD_OF_FEED = 1000
@@ -18,7 +18,7 @@ _MAX_AHEAD_OF_FEED = 1000
 
 async def judge(
     services: Services, namespace: str, worktree: str, changes: Sequence[SeenChange], *, settled: bool = True
-) -> list[Finding]:
+) -> list[EditFinding]:
     """Record and return the ``changes`` that violate a claim. ``settled``: see `JudgedCheckout`."""
     state, now, moment = services.hub.state, services.hub.now(), time.time()
     tree = tree_key(namespace, worktree)

@@ -21,23 +21,23 @@ from synapse_hub.shell.files import file_changes, reversed_patches
 from synapse_hub.shell.files.new_checkouts import made_checkout
 from synapse_hub.shell.files.programs import READERS, SIGNALLERS, writes_besides
 from synapse_hub.shell.language import comparisons, expansion, syntax
-from synapse_hub.shell.language.scope import Scope
+from synapse_hub.shell.language.scope import ShellScope
 from synapse_hub.shell.language.syntax import Stage, text_of
 from synapse_hub.shell.language.unknown_words import Outlines
 from synapse_hub.shell.language.word_sources import WordSources
 from synapse_hub.shell.launchers import new_worktrees, private_copies, wrappers
-from synapse_hub.shell.model.command import Command, FileChange, Order, TooComplex, Word, joined, program_of
+from synapse_hub.shell.model.command import FileChange, Order, ShellCommand, TooComplex, Word, joined, program_of
 from synapse_hub.shell.model.disk import Disk, OutOfTime
 from synapse_hub.shell.model.limits import Budget, Limit
 from synapse_hub.shell.output import find, listings, text_filters
 from synapse_hub.shell.output.outputs import Output, found_after_move, output_of
 from synapse_hub.shell.processes import process_listings
 
-__all__ = ["Command", "TooComplex", "read"]
+__all__ = ["ShellCommand", "TooComplex", "read"]
 
 _MAX_ROUNDS = 100
 _MAX_WORDS = 200_000
-# Limits on what `Command.input` takes from earlier commands.
+# Limits on what `ShellCommand.input` takes from earlier commands.
 _MAX_TYPED_COMMANDS = 100
 _MAX_TYPED_WORDS = 200
 _MAX_STAGES = 3 * MAX_COMMAND_STEPS
@@ -50,7 +50,7 @@ _CONSTANT_CONDITIONS = {"true": True, ":": True, "false": False}
 _NEED_ARGUMENTS = ("cd", "pushd", "echo", "printf", "set", "realpath", "readlink", "dirname", "basename", "env", "exec")
 
 
-def read(line: str, directory: str, *, asks_git: bool = False) -> list[Command]:
+def read(line: str, directory: str, *, asks_git: bool = False) -> list[ShellCommand]:
     """The commands in ``line``, which is about to be run in ``directory``, in their order.
 
     ``asks_git``: where later words depend on one of Git's `listings`, the state of the checkout is read. So is
@@ -64,7 +64,7 @@ def read(line: str, directory: str, *, asks_git: bool = False) -> list[Command]:
     may_delete = bool(_DELETING_PROGRAM.search(line))
     found = _Line(asks_git, budget, Disk(budget), lists_processes=asks_git and "kill" in line, may_delete=may_delete)
     try:
-        _Shell(found, Scope(directory, {"HOME": (os.path.expanduser("~"),)}), 0).run_to_exit(line)
+        _Shell(found, ShellScope(directory, {"HOME": (os.path.expanduser("~"),)}), 0).run_to_exit(line)
     except RecursionError:
         raise TooComplex("the command is nested too deeply. Simplify it") from None
     return found.commands
@@ -103,7 +103,7 @@ class _Line:
     disk: Disk
     lists_processes: bool
     may_delete: bool
-    commands: list[Command] = field(default_factory=list)
+    commands: list[ShellCommand] = field(default_factory=list)
     patterns: set[str] = field(default_factory=set)
     outlines: Outlines = field(default_factory=Outlines)
     sources: WordSources = field(default_factory=WordSources)
@@ -131,16 +131,16 @@ class _Line:
 class _Shell:
     """One shell process or subshell. ``depth``: how many scripts are around it."""
 
-    def __init__(self, line: _Line, scope: Scope, depth: int, stdin: Output = _unknown) -> None:
+    def __init__(self, line: _Line, scope: ShellScope, depth: int, stdin: Output = _unknown) -> None:
         self.budget = line.budget
         self._line = line
         self._disk = line.disk
         self._scope = scope
         self._depth = depth
         self._stdin = stdin
-        self._typed: tuple[str, ...] = ()  # see `Command.input`
-        self._outlines: tuple[str, ...] = ()  # see `Command.outlines`
-        self._sources = 0  # of the last words; see `Command.sources`
+        self._typed: tuple[str, ...] = ()  # see `ShellCommand.input`
+        self._outlines: tuple[str, ...] = ()  # see `ShellCommand.outlines`
+        self._sources = 0  # of the last words; see `ShellCommand.sources`
         self._is_in_loop = False
         self._searches = True
         self._calling = set[str]()
@@ -255,7 +255,7 @@ class _Shell:
         self._line.input_sources |= self._line.sources_since(start, stage.redirects)
         if changes := file_changes.recorded(written, self._disk):
             position = len(self._line.commands)
-            self._line.commands.append(Command([], self._scope.directory, changes))
+            self._line.commands.append(ShellCommand([], self._scope.directory, changes))
         if stage.node is None:
             outcome = _SILENT
         elif stage.node.type == "command":
@@ -575,7 +575,7 @@ class _Shell:
         words, moves, more = wrappers.unwrapped(typed)
         env = env | more
         for move in moves:
-            if move is wrappers.Move.INTO_PRIVATE_COPY:
+            if move is wrappers.DirectoryChange.INTO_PRIVATE_COPY:
                 directory = private_copies.enter(directory, self._disk)
             elif isinstance(move, new_worktrees.IntoWorktree):
                 directory = new_worktrees.enter(directory, move, self._disk)
@@ -679,7 +679,7 @@ class _Shell:
         patterns = frozenset(word for word in words if word and word in self._line.patterns)
         changes = file_changes.changes_of(words, directory, self._disk, patterns)
         order = Order(len(self._line.commands), self._line.succeeded, self._line.repeats)
-        command = Command(words, directory, changes, patterns, env, self._disk.new_checkouts, self._typed, order)
+        command = ShellCommand(words, directory, changes, patterns, env, self._disk.new_checkouts, self._typed, order)
         applies = reversed_patches.source_of(command, self._line.commands)
         sources = self._sources | self._line.input_sources
         command = command._replace(

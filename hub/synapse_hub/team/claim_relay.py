@@ -17,7 +17,7 @@ from synapse_hub.core.events import ClaimGranted, Event, TaskHandedOff
 from synapse_hub.core.messages import Mail, Message
 from synapse_hub.core.state import State
 from synapse_hub.team.change_log import ChangeLog
-from synapse_hub.team.feed_lines import Claimed, Freed, Letter, encode_line
+from synapse_hub.team.feed_lines import Claimed, FeedMessage, Freed, encode_line
 from synapse_hub.team.membership import Membership
 
 # A peer that is behind by more tasks gets a snapshot.
@@ -83,7 +83,7 @@ class ClaimRelay:
             trim(self._lines, MAX_CACHED_CLAIMS)
         return line
 
-    def letters(self, peer: str, state: State, after: int) -> list[Letter]:
+    def letters(self, peer: str, state: State, after: int) -> list[FeedMessage]:
         """List the messages that wait for agents of ``peer``, from the one after number ``after`` on."""
         if state.mail is not self._mail:
             self._mail, self._mail_by_host = state.mail, _by_host(state.mail)
@@ -95,10 +95,10 @@ class ClaimRelay:
         renamed = claim.renamed(lambda name: self._team.names.told_to(peer, name))
         return Claimed(host, msgspec.structs.replace(renamed, principal="", checkpoint=checkpoint))
 
-    def _letter(self, peer: str, message: Message) -> Letter:
+    def _letter(self, peer: str, message: Message) -> FeedMessage:
         sent, names = message.sent, self._team.names
         sender = sent.sender if sent.sender == HUB_AGENT else names.told_to(peer, sent.sender)
-        return Letter(message.seq, sender, names.told_to(peer, sent.to or ""), sent.body)
+        return FeedMessage(message.seq, sender, names.told_to(peer, sent.to or ""), sent.body)
 
 
 def _tasks(events: Iterable[Event]) -> Iterator[TaskKey]:

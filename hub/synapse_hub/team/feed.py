@@ -24,7 +24,7 @@ from synapse_hub.core.events import Event
 from synapse_hub.core.state import State
 from synapse_hub.hub_config import HubFile
 from synapse_hub.team.claim_relay import ClaimRelay
-from synapse_hub.team.feed_lines import Outlines, Snapshot, UpTo, encode_line
+from synapse_hub.team.feed_lines import BatchEnd, FeedStart, Outlines, encode_line
 from synapse_hub.team.membership import Membership
 from synapse_hub.team.outline_board import OutlineBoard
 from synapse_hub.team.outline_relay import OutlineRelay, RelayPosition
@@ -176,7 +176,7 @@ class Feed:
         listener.sharing, listener.scope, listener.seq = sharing, sharing.scope, state.seq
 
         if before is None or changed is None:
-            yield encode_line(Snapshot(self._hub.hub_id, state.seq, clock, resumed=changed is not None))
+            yield encode_line(FeedStart(self._hub.hub_id, state.seq, clock, resumed=changed is not None))
             listener.letters = 0
         for key in state.claims if changed is None else changed:
             if key[0] in sharing.edits:
@@ -204,9 +204,9 @@ class Feed:
             machines=tuple(sorted(team.members_of(shared))),
         )
 
-    def _end(self, listener: Listener, sharing: _Sharing, before: _Sharing | None) -> UpTo:
+    def _end(self, listener: Listener, sharing: _Sharing, before: _Sharing | None) -> BatchEnd:
         knows_machines = before is not None and before.machines == sharing.machines
-        return UpTo(
+        return BatchEnd(
             listener.seq,
             listener.now,
             owns=sharing.owned,

@@ -24,17 +24,17 @@ from synapse_hub.core.claim import Claim, TaskKey, TreeKey, comparable, tree_key
 from synapse_hub.team.membership import Membership
 
 
-class Moment(msgspec.Struct, frozen=True):
+class ClockReading(msgspec.Struct, frozen=True):
     """A time by both of this machine's clocks: ``lease``, which nobody sets, and ``wall``, which never stops."""
 
     lease: float
     wall: float
 
-    def after(self, seconds: float) -> Moment:
+    def after(self, seconds: float) -> ClockReading:
         """The moment so many seconds later."""
-        return Moment(self.lease + seconds, self.wall + seconds)
+        return ClockReading(self.lease + seconds, self.wall + seconds)
 
-    def since(self, other: Moment) -> float:
+    def since(self, other: ClockReading) -> float:
         """Return the seconds since ``other``, by the clock that shows fewer."""
         return min(self.lease - other.lease, self.wall - other.wall)
 
@@ -42,10 +42,10 @@ class Moment(msgspec.Struct, frozen=True):
 class OwnerClock(msgspec.Struct, frozen=True):
     """The clock of an owner: it showed ``now`` when it answered a request that left at ``sent``."""
 
-    sent: Moment
+    sent: ClockReading
     now: float
 
-    def moment(self, at: float) -> Moment:
+    def moment(self, at: float) -> ClockReading:
         """Convert the owner's time ``at`` to the earliest local time that it can mean, allowing for drift."""
         passed = at - self.now
         return self.sent.after(passed - abs(passed) * CLOCK_DRIFT_SHARE)
@@ -75,7 +75,7 @@ class CachedClaim(msgspec.Struct, frozen=True, gc=False):
     claim: Claim | None = None
     host: str = ""
     seq: int = 0
-    at: Moment | None = None
+    at: ClockReading | None = None
 
 
 class ClaimIndex:
@@ -148,20 +148,20 @@ def _places(claim: Claim | None) -> list[tuple[TreeKey, str]]:
 class _Unanswered(msgspec.Struct, frozen=True):
     """A command that may reach the owner ``until`` then. ``waiter``: its agent, if it is a claim that waits."""
 
-    until: Moment
+    until: ClockReading
     waiter: str
 
 
 class OwnerClaims:
     """The cached claims of one owner. ``me``: this hub's name in its team; ``started``: when this process did."""
 
-    def __init__(self, me: str, started: Moment) -> None:
+    def __init__(self, me: str, started: ClockReading) -> None:
         self._me = me
         self._trusted_from = started.after(IN_FLIGHT_SECONDS)
         self._index = ClaimIndex(me)
         # Up to which event of the owner the feed has told everything, and when that was so.
         self._seq = 0
-        self._told_at: Moment | None = None
+        self._told_at: ClockReading | None = None
         # Tasks that are free by an answer of which the feed has not told yet.
         self._freed: set[TaskKey] = set()
         # Commands without an answer, by task and idempotency key.
@@ -174,7 +174,7 @@ class OwnerClaims:
 
     # ---- commands that are sent to the owner ----
 
-    def begin(self, task: TaskKey, key: str, now: Moment, patience_s: float, waiter: str = "") -> bool:
+    def begin(self, task: TaskKey, key: str, now: ClockReading, patience_s: float, waiter: str = "") -> bool:
         """Record that a command is in flight, for up to ``patience_s``. Its task covers nothing until `finish`.
 
         ``waiter``: the agent of a claim that waits. That cannot change another holder's lease, which still counts.
@@ -220,7 +220,7 @@ class OwnerClaims:
         self._index, self.hub_id = index, hub_id
         return [claim for key, claim in before.own.items() if key not in index.own and not claim.revoked]
 
-    def update(self, changes: Iterable[CachedClaim], seq: int, at: Moment) -> list[Claim]:
+    def update(self, changes: Iterable[CachedClaim], seq: int, at: ClockReading) -> list[Claim]:
         """Apply a batch of the feed, which is complete up to the event ``seq`` and the time ``at``.
 
         Returns the revoked claims of agents here. The owner waits for this hub to confirm those.
@@ -302,12 +302,12 @@ class OwnerClaims:
                 found[claim.key] = claim
         return [*found.values()]
 
-    def covers(self, agent: str, namespace: str, worktree: str, path: str, now: Moment) -> bool:
+    def covers(self, agent: str, namespace: str, worktree: str, path: str, now: ClockReading) -> bool:
         """May ``agent`` change ``path`` without another question to the owner?"""
         found = self._index.covering(namespace, worktree, path)
         return any(one.claim and one.claim.owner == agent and self.is_trusted(one.key, now) for one in found)
 
-    def is_trusted(self, task: TaskKey, now: Moment) -> bool:
+    def is_trusted(self, task: TaskKey, now: ClockReading) -> bool:
         """Can the cached lease of this hub's agent on ``task`` be trusted without asking the owner?"""
         cached, claim = self._index.by_task.get(task), self._index.own.get(task)
         if cached is None or claim is None or claim.revoked:
@@ -325,7 +325,7 @@ class OwnerClaims:
 class LeaseCache:
     """The cached claims of all owners. ``started``: when this process started."""
 
-    def __init__(self, team: Membership, started: Moment) -> None:
+    def __init__(self, team: Membership, started: ClockReading) -> None:
         self._team = team
         self._started = started
         self._owners: dict[str, OwnerClaims] = {}
@@ -334,7 +334,7 @@ class LeaseCache:
         """The cache for one owner, made at first use."""
         if owner not in self._owners:
             asked_before = owner in (self._team.peers_at_start or ())
-            started = self._started if asked_before else Moment(0.0, 0.0)
+            started = self._started if asked_before else ClockReading(0.0, 0.0)
             return self._owners.setdefault(owner, OwnerClaims(self._team.id, started))
         return self._owners[owner]
 

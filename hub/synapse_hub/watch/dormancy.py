@@ -37,7 +37,7 @@ _MAX_REST_S = 3.0
 log = logging.getLogger("synapse_hub")
 
 
-class Repository(Protocol):
+class WatchedRepository(Protocol):
     """What `Dormancy` needs of a `RepositoryHistory`."""
 
     store: Store
@@ -73,7 +73,7 @@ class Dormancy:
     ``lock``: that of the repository's list of checkouts. A worktree leaves one list and enters the other under it.
     """
 
-    def __init__(self, repository: Repository, lock: AbstractContextManager[object]) -> None:
+    def __init__(self, repository: WatchedRepository, lock: AbstractContextManager[object]) -> None:
         self._repository = repository
         self._lock = lock
         # By git dir.

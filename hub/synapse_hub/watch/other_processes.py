@@ -94,4 +94,4 @@ def _started_at(pid: int) -> float:
 
 
 def _is_ours(process: psutil.Process) -> bool:
-    return any(name in word for word in process_table.Entry(process.pid).cmdline() for name in _OWN)
+    return any(name in word for word in process_table.SafeProcess(process.pid).cmdline() for name in _OWN)

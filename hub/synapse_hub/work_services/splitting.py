@@ -10,7 +10,7 @@ from typing import NamedTuple
 from synapse_git.agents.consent import Degree
 from synapse_git.agents.known_actors import KnownActors
 from synapse_git.base.errors import CheckoutError
-from synapse_git.changes.undo.request import Outcome, Request
+from synapse_git.changes.undo.request import UndoRequest, UndoResult
 from synapse_git.changes.work import approved_work
 from synapse_git.changes.work.checkout_work import Work, by
 from synapse_git.changes.work.relations import Viewpoint
@@ -26,9 +26,9 @@ class Splitting(NamedTuple):
 
     histories: Histories
     checkout_at: Callable[[str], Checkout]
-    after: Callable[[Checkout, Checkout, Request, Outcome, float], None]
+    after: Callable[[Checkout, Checkout, UndoRequest, UndoResult, float], None]
 
-    def split(self, root: str, worktree: str, request: Request) -> Outcome:
+    def split(self, root: str, worktree: str, request: UndoRequest) -> UndoResult:
         """Not for the event loop. Raises: Rejected, SynapseError."""
         here, there, began = self.checkout_at(root), self.checkout_at(worktree), time.time()
         outcome = _split_in(self.histories, here, there, request)
@@ -36,7 +36,7 @@ class Splitting(NamedTuple):
         return outcome
 
 
-def _check_writer(here: Checkout, work: Work, request: Request, view: Viewpoint) -> None:
+def _check_writer(here: Checkout, work: Work, request: UndoRequest, view: Viewpoint) -> None:
     """An agent needs the person's approval to move changes that are not its to take. Raises: Rejected."""
     if not request.actor or view.may_act_for(request.writer, here.outer.root):
         return
@@ -47,7 +47,7 @@ def _check_writer(here: Checkout, work: Work, request: Request, view: Viewpoint)
         raise Rejected("NOT_OWNER", "an agent needs the user's approval to move another writer's changes")
 
 
-def _split_in(histories: Histories, here: Checkout, there: Checkout, request: Request) -> Outcome:
+def _split_in(histories: Histories, here: Checkout, there: Checkout, request: UndoRequest) -> UndoResult:
     if not here.outer.installed():
         raise CheckoutError(f"{here.root} has no guard. Install it: synapse-git install")
     if not os.path.samefile(here.common_dir, there.common_dir) or os.path.samefile(here.git_dir, there.git_dir):

@@ -11,11 +11,11 @@ from typing import NamedTuple
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.undo import undoing as undo
 from synapse_git.changes.undo.held_lines import Targets
-from synapse_git.changes.undo.request import Outcome, Request
+from synapse_git.changes.undo.request import UndoRequest, UndoResult
 from synapse_git.changes.undo_key import reasons, redoing, standing_undos
 from synapse_git.changes.undo_key.redo_request import Redone, RedoRequest
 from synapse_git.changes.work.checkout_work import Work
-from synapse_git.history.recording.recorder import CauseOf, Change, Recorder
+from synapse_git.history.recording.recorder import CauseOf, RecordedChange, Recorder
 from synapse_git.history.storage import activity
 from synapse_git.history.storage.store import Store
 from synapse_git.repo.checkout import Checkout
@@ -35,20 +35,20 @@ class Undoing(NamedTuple):
 
     histories: Histories
     checkout_at: Callable[[str], Checkout]
-    after: Callable[[Checkout, Request, Outcome, float], None]
+    after: Callable[[Checkout, UndoRequest, UndoResult, float], None]
     check_claims: Callable[[str, Checkout, Sequence[str]], None]
     check_removal: Callable[[str, Checkout, str, Sequence[str]], None]
-    check_undo: Callable[[Checkout, Request, Work, Targets], None]
-    check_redo: Callable[[Checkout, Request, Work, Targets], None]
-    after_redo: Callable[[Checkout, Sequence[Change]], None]
+    check_undo: Callable[[Checkout, UndoRequest, Work, Targets], None]
+    check_redo: Callable[[Checkout, UndoRequest, Work, Targets], None]
+    after_redo: Callable[[Checkout, Sequence[RecordedChange]], None]
 
     def undo(
         self,
         root: str,
-        request: Request,
+        request: UndoRequest,
         check: Callable[[Work], None] | None = None,
-        accepts: Callable[[Outcome], bool] | None = None,
-    ) -> Outcome:
+        accepts: Callable[[UndoResult], bool] | None = None,
+    ) -> UndoResult:
         """Check and carry out an undo, and log it. Not for the event loop. Raises: Rejected, SynapseError.
 
         ``check``: sees the checkout as the undo will, and stops it by raising. ``accepts``: see `undo.undo`.
@@ -88,14 +88,14 @@ class Undoing(NamedTuple):
                 self.check_claims(request.actor, here, standing.paths)
             require_yes = partial(self.check_removal, request.actor, here, "redo") if request.actor else None
             check_targets = partial(
-                self.check_redo, here, Request(standing.writer, request.actor, dry_run=request.dry_run)
+                self.check_redo, here, UndoRequest(standing.writer, request.actor, dry_run=request.dry_run)
             )
             with self._recording(here, "redo") as (recorder, cause_of):
                 redone, changes = redoing.redo(
                     recorder, request, cause_of, require_yes, check_targets=check_targets, before_writing=before_writing
                 )
             if changes:
-                action, part = activity.Action.RECOVERY, _turns_in_words(standing.turns)
+                action, part = activity.ActivityKind.RECOVERY, _turns_in_words(standing.turns)
                 activity.record(recorder.store, action, request.actor, redone.paths, writer=standing.writer, part=part)
                 self.after_redo(here, changes)
         return redone
@@ -119,7 +119,7 @@ class Undoing(NamedTuple):
                 watched.wake()
 
 
-def _log_undo(store: Store, request: Request, outcome: Outcome) -> None:
+def _log_undo(store: Store, request: UndoRequest, outcome: UndoResult) -> None:
     has_rest = request.only_sure or any(place.why != "doubtful" for place in outcome.left)
     whole_turns = () if request.pathspecs or outcome.changes or has_rest else tuple(outcome.turns)
     part = _turns_in_words(outcome.turns)
@@ -127,7 +127,7 @@ def _log_undo(store: Store, request: Request, outcome: Outcome) -> None:
         part += " (a part)"
     activity.record(
         store,
-        activity.Action.UNDO,
+        activity.ActivityKind.UNDO,
         request.actor,
         [file.path for file in outcome.done],
         writer=request.writer,

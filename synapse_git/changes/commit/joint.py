@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from synapse_git.agents import agent_names, agent_tasks
 from synapse_git.changes.commit.committing import Part
 from synapse_git.changes.work.checkout_work import Work, by
-from synapse_git.client.commit_requests import CommitRequest, Terms
+from synapse_git.client.commit_requests import CommitRequest, RequestedCommit
 from synapse_git.history.lines import extensions, line_matching
 from synapse_git.history.storage.store import FileSet
 
@@ -61,7 +61,7 @@ def in_writing_order(env: Mapping[str, str], work: Work, requests: Sequence[Comm
     return sorted(requests, key=first_write)
 
 
-def git_options(terms: Sequence[Terms]) -> list[str]:
+def git_options(terms: Sequence[RequestedCommit]) -> list[str]:
     """The options of `git commit` that satisfy all. The first message gives the subject."""
     options = [f"--message={message([asked.message for asked in terms])}"]
     if all("--no-verify" in asked.flags for asked in terms):

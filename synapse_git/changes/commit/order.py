@@ -1,6 +1,7 @@
 """Find the agents whose work a commit needs, and those of them who can commit before it.
 
-Nothing records who has built on whom. Commits of groups of agents are planned instead, so every kind of tie counts.
+Nothing records who has built on whom. Commits of groups of agents are planned instead, so every kind of dependency
+counts.
 """
 
 from __future__ import annotations
@@ -11,7 +12,7 @@ from itertools import combinations
 from typing import NamedTuple
 
 from synapse_git.changes.commit import tied_doubts
-from synapse_git.changes.commit.planning import Plan, Request
+from synapse_git.changes.commit.planning import CommitSpec, Plan
 from synapse_git.changes.work.checkout_work import Work, by
 from synapse_git.history.lines.writers import NOBODY, PERSON, Writers, sessions_of
 
@@ -36,7 +37,7 @@ class Trials:
     Methods may raise `CheckoutError`.
     """
 
-    def __init__(self, work: Work, request: Request, known: Plan | None = None) -> None:
+    def __init__(self, work: Work, request: CommitSpec, known: Plan | None = None) -> None:
         self._work = work
         self._request = request
         self._plans: dict[frozenset[str], Plan] = {frozenset(request.writers): known} if known else {}
@@ -63,7 +64,7 @@ class Trials:
                 return None
             others += more
             is_exact &= len(more) == 1
-        # A tie names all who have changed its place. If those are several, some may be later writers.
+        # A dependency names all who have changed its place. If those are several, some may be later writers.
         for group in () if is_exact else _groups(others):
             if not self.plan([*own, *group]).ties:
                 return group
@@ -73,12 +74,12 @@ class Trials:
         """Plan the request if these are its writers, and else a commit of all their work."""
         key = frozenset(writers)
         if key not in self._plans:
-            request = self._request if key == set(self._request.writers) else Request(writers)
+            request = self._request if key == set(self._request.writers) else CommitSpec(writers)
             self._plans[key] = tied_doubts.plan(self._as_seen_by(writers), request)
         return self._plans[key]
 
     def _corrected_agents(self, plan: Plan) -> Writers:
-        """A tie to the person may be one to a correction, which goes in with the commit of the corrected agent."""
+        """A dependency on the person may be on a correction, which goes in with the corrected agent's commit."""
         if not self._work.corrected_agents or PERSON not in plan.others:
             return NOBODY
         return NOBODY.union(*(line.corrects for cut in plan.cuts for line in cut.lines))

@@ -5,22 +5,22 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from synapse_git.changes.commit import planning
-from synapse_git.changes.commit.planning import Plan, Request, WriterInFile
+from synapse_git.changes.commit.planning import CommitSpec, Plan, WriterInFile
 from synapse_git.changes.work.checkout_work import Work, by, names_of
 
 
-def find(work: Work, request: Request, tied: Plan) -> list[WriterInFile]:
+def find(work: Work, request: CommitSpec, tied: Plan) -> list[WriterInFile]:
     """``tied``: the plan of ``request``. Raises: CheckoutError."""
 
     def suffices(changes: Sequence[WriterInFile]) -> bool:
         return not planning.plan(work, request._replace(included=changes)).ties
 
     at_ties = []
-    for tie in tied.ties:
-        at_ties += [WriterInFile(name, tie.path) for name in names_of(tie.left_out)]
+    for dependency in tied.ties:
+        at_ties += [WriterInFile(name, dependency.path) for name in names_of(dependency.left_out)]
     if suffices(at_ties):
         return at_ties
-    # A tie tells where a name is used, but not which file defines it, nor what that file needs in turn.
+    # A dependency tells where a name is used, but not which file defines it, nor what that file needs in turn.
     needed = []
     for file in work.files():
         needed += [WriterInFile(name, file.path) for name in names_of(file.others(by(*request.writers)))]

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from synapse_git.changes.commit import index_parts, planning, prerequisites
-from synapse_git.changes.commit.planning import Plan, Request
+from synapse_git.changes.commit.planning import CommitSpec, Plan
 from synapse_git.changes.turns.chosen_turns import TurnWork
 from synapse_git.changes.work.checkout_work import TakenDoubt, Work, by, matches
 from synapse_git.history.lines.writers import BY_AGENTS_HOOK, YOU
 
 
-def plan(work: Work, request: Request) -> Plan:
+def plan(work: Work, request: CommitSpec) -> Plan:
     """As `planning.plan`. It leaves what it has added in `Work.taken_doubts`. Raises: CheckoutError."""
     planned = _with_doubts(work, request)
     if isinstance(work, TurnWork):  # what only the index has is in no turn
@@ -17,7 +17,7 @@ def plan(work: Work, request: Request) -> Plan:
     return planned._replace(parts=index_parts.added_to(planned.parts, work, by(*request.writers), request.pathspecs))
 
 
-def _with_doubts(work: Work, request: Request) -> Plan:
+def _with_doubts(work: Work, request: CommitSpec) -> Plan:
     work.taken_doubts.clear()
     if not request.without_corrections:
         _take_changes_of_hooks(work, request)
@@ -39,7 +39,7 @@ def _with_doubts(work: Work, request: Request) -> Plan:
     return planned
 
 
-def _take_changes_of_hooks(work: Work, request: Request) -> None:
+def _take_changes_of_hooks(work: Work, request: CommitSpec) -> None:
     for file in work.files():
         doubtful = [writer for writer in file.owners if writer.is_doubtful]
         for name in request.writers if doubtful and matches(file.path, request.pathspecs) else ():

@@ -8,13 +8,13 @@ from typing import NamedTuple
 from synapse_git.changes.commit import later_edits
 from synapse_git.changes.commit.committing import Part
 from synapse_git.changes.dividing import file_cuts
-from synapse_git.changes.dividing.cuts import Cut, Tie
+from synapse_git.changes.dividing.cuts import Cut, Dependency
 from synapse_git.changes.turns import file_versions
 from synapse_git.changes.turns.chosen_turns import TurnSpan, TurnWork
 from synapse_git.changes.turns.file_versions import Write
 from synapse_git.changes.work import pending_renames
 from synapse_git.changes.work.checkout_work import Blob, FileWork, Work, by
-from synapse_git.changes.work.separation import Selection
+from synapse_git.changes.work.separation import KeptLines
 from synapse_git.history.lines import extensions, import_owners, line_matching, line_owners
 from synapse_git.history.lines.line_matching import is_significant
 from synapse_git.history.lines.line_owners import Line
@@ -26,11 +26,14 @@ _REWRITTEN = "the line was rewritten, and its earlier text is not in the file an
 
 
 class TurnResult(NamedTuple):
-    """``cut``: for the check of names, None for a binary file. ``rewritten``: the ties that ``--force`` overrides."""
+    """``cut``: for the check of names, None for a binary file.
+
+    ``rewritten``: the dependencies that ``--force`` overrides.
+    """
 
     part: Part
     cut: Cut | None
-    rewritten: list[Tie]
+    rewritten: list[Dependency]
     lacks_lines: bool = False
 
 
@@ -47,12 +50,12 @@ def of(work: TurnWork, file: FileWork) -> TurnResult | None:
 
 
 def _of_binary(work: TurnWork, file: FileWork, span: TurnSpan) -> TurnResult:
-    ties = []
+    dependencies = []
     if (span.left.content or b"") != file.content:
         own = frozenset({Writer((work.agent,))})
         later = frozenset(write.writer for write in span.later)
-        ties.append(Tie(file.path, 0, "superseded", own, later, "the file was rewritten"))
-    return TurnResult(_part(file, span.left), None, ties)
+        dependencies.append(Dependency(file.path, 0, "superseded", own, later, "the file was rewritten"))
+    return TurnResult(_part(file, span.left), None, dependencies)
 
 
 def _of_text(work: TurnWork, file: FileWork, span: TurnSpan) -> TurnResult | None:
@@ -66,25 +69,30 @@ def _of_text(work: TurnWork, file: FileWork, span: TurnSpan) -> TurnResult | Non
     if has_broken_syntax or not line_owners.owners(lines):
         return None
     added = {index: line.text for index, line in enumerate(left) if line.added_by and index not in deleted}
-    ties = _rewritten_lines(work, file, span, added)
-    selection = Selection(lines, [not line.removed_by for line in lines])
+    dependencies = _rewritten_lines(work, file, span, added)
+    selection = KeptLines(lines, [not line.removed_by for line in lines])
     cut = Cut(file_cuts.paths_of(file), selection, kept, lambda _: True, is_earlier=True)
-    return TurnResult(_part(file, Blob(span.left.mode, kept)), cut, ties, lacks_lines=bool(deleted))
+    return TurnResult(_part(file, Blob(span.left.mode, kept)), cut, dependencies, lacks_lines=bool(deleted))
 
 
-def _rewritten_lines(work: TurnWork, file: FileWork, span: TurnSpan, added: Mapping[int, bytes]) -> list[Tie]:
-    """Make a tie for each place where the turns' lines were rewritten since. ``added``: those lines, by index."""
+def _rewritten_lines(work: TurnWork, file: FileWork, span: TurnSpan, added: Mapping[int, bytes]) -> list[Dependency]:
+    """Make a dependency for each place where the turns' lines were rewritten since.
+
+    ``added``: those lines, by index.
+    """
     own = frozenset({Writer((work.agent,))})
     later = frozenset(write.writer for write in span.later)
     removers = {line.text: line.removed_by & later for line in file.owned.lines or ()}
     harmless = _renamed_or_extended(work, file) if later else set()
     left, present = line_matching.split(span.left.content or b""), line_matching.split(file.content or b"")
-    ties = []
+    dependencies = []
     for number, indexes in later_edits.rewritten(left, present):
         texts = [added[index] for index in indexes if index in added and added[index] not in harmless]
         if texts:
-            ties.append(Tie(file.path, number, "superseded", own, removers.get(texts[0]) or later, _REWRITTEN))
-    return ties
+            dependencies.append(
+                Dependency(file.path, number, "superseded", own, removers.get(texts[0]) or later, _REWRITTEN)
+            )
+    return dependencies
 
 
 def _renamed_or_extended(work: TurnWork, file: FileWork) -> set[bytes]:

@@ -9,7 +9,7 @@ from typing import Literal, NamedTuple
 
 from synapse_git.base import repo_paths
 from synapse_git.changes.work import separation
-from synapse_git.changes.work.separation import Selection
+from synapse_git.changes.work.separation import KeptLines
 from synapse_git.history.lines.line_owners import Line, is_changed
 from synapse_git.history.lines.writers import NOBODY, Writers
 from synapse_git.languages import parsers
@@ -30,11 +30,11 @@ Reason = Literal[
     "unverified",
     "unparsed",
 ]
-# These ties are only a doubt, so `commit --force` and `split --force` override them.
+# These dependencies are only a doubt, so `commit --force` and `split --force` override them.
 DOUBTS: tuple[Reason, ...] = ("name", "needs", "unparsed")
 
 
-class Tie(NamedTuple):
+class Dependency(NamedTuple):
     """Why the changes of ``kept`` cannot be in the result without those of ``left_out``.
 
     ``line``: 1-based in the file as it is, 0 for the whole file. ``detail``: the reason in words, without the writers.
@@ -54,7 +54,7 @@ class Tie(NamedTuple):
 
 
 @dataclass(frozen=True)
-class Version:
+class CutVersion:
     """One version of a file. ``path``: '' if there is no file. ``indexes``: of its lines among those of the `Cut`."""
 
     path: str
@@ -96,7 +96,7 @@ class Cut:
     """
 
     paths: Paths
-    selection: Selection
+    selection: KeptLines
     content: bytes
     stays: Callable[[Writers], bool]
     is_earlier: bool = False
@@ -111,20 +111,20 @@ class Cut:
         return self.selection.lines
 
     @cached_property
-    def base(self) -> Version:
+    def base(self) -> CutVersion:
         return self._version(self.paths.base, [not line.added_by for line in self.lines])
 
     @cached_property
-    def whole(self) -> Version:
+    def whole(self) -> CutVersion:
         return self._version(self.paths.whole, [not line.removed_by for line in self.lines])
 
     @cached_property
-    def result(self) -> Version:
+    def result(self) -> CutVersion:
         indexes = [index for index, is_kept in enumerate(self.selection.kept) if is_kept]
         for version in (self.whole, self.base):  # then it is parsed only once
             if (version.path, version.indexes, version.content) == (self.paths.result, indexes, self.content):
                 return version
-        return Version(self.paths.result, indexes, self.content)
+        return CutVersion(self.paths.result, indexes, self.content)
 
     @cached_property
     def is_divided(self) -> bool:
@@ -151,6 +151,6 @@ class Cut:
         """1-based in the file as it is. A removed line has that of the line below it."""
         return 1 + sum(not line.removed_by for line in self.lines[:index])
 
-    def _version(self, path: str, has_line: Sequence[bool]) -> Version:
+    def _version(self, path: str, has_line: Sequence[bool]) -> CutVersion:
         indexes = [index for index, is_there in enumerate(has_line) if is_there]
-        return Version(path, indexes, separation.join([self.lines[index].text for index in indexes]))
+        return CutVersion(path, indexes, separation.join([self.lines[index].text for index in indexes]))

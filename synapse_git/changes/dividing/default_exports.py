@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 
 from synapse_git.base import repo_paths
 from synapse_git.changes.dividing import names
-from synapse_git.changes.dividing.cuts import Cut, Tie
+from synapse_git.changes.dividing.cuts import Cut, Dependency
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.languages import parsers
 
@@ -19,7 +19,7 @@ _IMPORT = re.compile(
 )
 
 
-def ties(tree: WorkingTree, cuts: Sequence[Cut]) -> Iterator[Tie]:
+def ties(tree: WorkingTree, cuts: Sequence[Cut]) -> Iterator[Dependency]:
     """Find the new imports of such an export. ``cuts``: as for `divide`. Raises: CheckoutError."""
     scripts = [cut for cut in cuts if parsers.family(cut.path) == "JavaScript" and cut.paths.result]
     exporters = {cut.path: lines for cut in scripts if (lines := _left_out_exports(cut))}
@@ -34,7 +34,9 @@ def ties(tree: WorkingTree, cuts: Sequence[Cut]) -> Iterator[Tie]:
                 if supplier.path in exporters:
                     _, left_out = supplier.sides(exporters[supplier.path])
                     detail = f"it uses the default export of {repo_paths.show(supplier.path)}, which would be missing"
-                    yield Tie(cut.path, cut.line_number(index), "name", cut.lines[index].added_by, left_out, detail)
+                    yield Dependency(
+                        cut.path, cut.line_number(index), "name", cut.lines[index].added_by, left_out, detail
+                    )
 
 
 def _left_out_exports(cut: Cut) -> list[int]:

@@ -19,7 +19,7 @@ from synapse_git.changes.dividing import (
     package_ties,
     touching,
 )
-from synapse_git.changes.dividing.cuts import Cut, Tie
+from synapse_git.changes.dividing.cuts import Cut, Dependency
 from synapse_git.changes.dividing.earlier_versions import EarlierVersions
 from synapse_git.changes.work import separation
 from synapse_git.changes.work.checkout_work import Work
@@ -28,73 +28,75 @@ from synapse_git.languages import parsers
 _UNPARSED = "the changes touch, and no parser can check one without the other in this file"
 
 
-def divide(work: Work, cuts: Sequence[Cut]) -> list[Tie]:
+def divide(work: Work, cuts: Sequence[Cut]) -> list[Dependency]:
     """Why the results of ``cuts`` must not be written, sorted by place. Empty if they may. Raises: CheckoutError.
 
     ``cuts``: the changed text files, also those that stay whole or are left out whole, since they may define a name.
     """
-    ties: list[Tie] = []
+    dependencies: list[Dependency] = []
     for cut in cuts:
         if cut.is_divided and not cut.is_earlier:
-            ties += _in_one_file(work, cut)
-    ties += names.ties(work.tree, cuts)
-    ties += default_exports.ties(work.tree, cuts)
-    ties += package_ties.ties(cuts)
-    ties += lock_ties.to_manifests(work, cuts)
-    ties = move_ties.added_to(ties, cuts)
-    return sorted(dict.fromkeys(ties), key=lambda tie: (tie.path, tie.line, tie.detail))
+            dependencies += _in_one_file(work, cut)
+    dependencies += names.ties(work.tree, cuts)
+    dependencies += default_exports.ties(work.tree, cuts)
+    dependencies += package_ties.ties(cuts)
+    dependencies += lock_ties.to_manifests(work, cuts)
+    dependencies = move_ties.added_to(dependencies, cuts)
+    return sorted(
+        dict.fromkeys(dependencies), key=lambda dependency: (dependency.path, dependency.line, dependency.detail)
+    )
 
 
-def _in_one_file(work: Work, cut: Cut) -> list[Tie]:
+def _in_one_file(work: Work, cut: Cut) -> list[Dependency]:
     kept, left_out = cut.sides(range(len(cut.lines)))
     versions = EarlierVersions(work, cut)
-    if package_managers.is_lock_file(cut.path) and (ties := lock_ties.between_installs(cut, versions)):
-        # `--force` overrides these ties, but never a syntax error.
-        return [*ties, *_by_syntax(cut)]
+    if package_managers.is_lock_file(cut.path) and (dependencies := lock_ties.between_installs(cut, versions)):
+        # `--force` overrides these dependencies, but never a syntax error.
+        return [*dependencies, *_by_syntax(cut)]
     git_agrees = git_merge.agrees(work.tree, cut)
     # Changes that Git merges cleanly do not touch.
-    if not git_agrees and (ties := _by_units(cut, versions)):
-        return ties
-    if (ties := [*moved_blocks.ties(cut)]) and not versions.include_result:
-        return ties
-    if ties := _by_syntax(cut):
-        return ties
+    if not git_agrees and (dependencies := _by_units(cut, versions)):
+        return dependencies
+    if (dependencies := [*moved_blocks.ties(cut)]) and not versions.include_result:
+        return dependencies
+    if dependencies := _by_syntax(cut):
+        return dependencies
     if git_agrees is False and not versions.include_result:
-        return [Tie(cut.path, 0, "unverified", kept, left_out, "Git's three-way merge divides it differently")]
+        return [Dependency(cut.path, 0, "unverified", kept, left_out, "Git's three-way merge divides it differently")]
     if git_agrees is None and cut.lacks_parser and not versions.include_result:
         return _without_parser(cut, versions)
     return []
 
 
-def _by_syntax(cut: Cut) -> list[Tie]:
+def _by_syntax(cut: Cut) -> list[Dependency]:
     if not breaks_syntax(cut):
         return []
     detail = f"the result would not be valid {parsers.language(cut.path)}"
-    return [Tie(cut.path, _first_shared_line(cut), "syntax", *cut.sides(range(len(cut.lines))), detail)]
+    return [Dependency(cut.path, _first_shared_line(cut), "syntax", *cut.sides(range(len(cut.lines))), detail)]
 
 
-def _by_units(cut: Cut, versions: EarlierVersions) -> list[Tie]:
-    ties = {}
-    for block, tie in touching.ties(cut):
-        if tie.reason == "rewrite" or not layout.is_all_that_stays(cut, block):
-            ties[block] = tie
-    new = versions.new_places(block for block, tie in ties.items() if tie.reason != "rewrite")
-    return [tie for block, tie in ties.items() if tie.reason == "rewrite" or block in new]
+def _by_units(cut: Cut, versions: EarlierVersions) -> list[Dependency]:
+    dependencies = {}
+    for block, dependency in touching.ties(cut):
+        if dependency.reason == "rewrite" or not layout.is_all_that_stays(cut, block):
+            dependencies[block] = dependency
+    new = versions.new_places(block for block, dependency in dependencies.items() if dependency.reason != "rewrite")
+    return [dependency for block, dependency in dependencies.items() if dependency.reason == "rewrite" or block in new]
 
 
-def _without_parser(cut: Cut, versions: EarlierVersions) -> list[Tie]:
+def _without_parser(cut: Cut, versions: EarlierVersions) -> list[Dependency]:
     """Tie the changes that touch, unless the file once had their place as the result has it."""
     blocks = _shared_blocks(cut)
     if not blocks:  # Git has a conflict all the same, as among repeated lines
         runs = list(separation.blocks(cut.lines))
         blocks = [range(runs[0].start, runs[-1].stop)]
-    ties = []
+    dependencies = []
     for block in versions.new_places(block for block in blocks if _is_mixed(cut, block)):
         if layout.is_all_that_stays(cut, block):
             continue
         kept, left_out = versions.out_of_order(*cut.sides(block))
-        ties.append(Tie(cut.path, cut.line_number(block.start), "unparsed", kept, left_out, _UNPARSED))
-    return ties
+        dependencies.append(Dependency(cut.path, cut.line_number(block.start), "unparsed", kept, left_out, _UNPARSED))
+    return dependencies
 
 
 def _is_mixed(cut: Cut, block: range) -> bool:

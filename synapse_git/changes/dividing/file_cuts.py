@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterator, Sequence
 from functools import lru_cache
 
 from synapse_git.base import package_managers
-from synapse_git.changes.dividing.cuts import Paths, Tie
+from synapse_git.changes.dividing.cuts import Dependency, Paths
 from synapse_git.changes.work.checkout_work import FileWork, Work
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import NOBODY, Writers
@@ -59,10 +59,10 @@ def paths_of(file: FileWork) -> Paths:
     return Paths(base if file.original else "", now, now)
 
 
-def damage(file: FileWork, kept: Writers, left_out: Writers) -> Tie | None:
+def damage(file: FileWork, kept: Writers, left_out: Writers) -> Dependency | None:
     """For a text file whose recorded lines do not add up to HEAD's version."""
     original = b"".join(line.text for line in file.owned.lines or () if not line.added_by)
     fits = has_content(file.original, original) if file.original else not original
     if fits:
         return None
-    return Tie(file.path, 0, "unverified", kept, left_out, "its line owners do not fit the committed version")
+    return Dependency(file.path, 0, "unverified", kept, left_out, "its line owners do not fit the committed version")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from synapse_git.changes.dividing.cuts import Cut, Tie, Version
+from synapse_git.changes.dividing.cuts import Cut, CutVersion, Dependency
 from synapse_git.changes.dividing.earlier_versions import EarlierVersions
 from synapse_git.changes.work import separation
 from synapse_git.changes.work.checkout_work import Work
@@ -15,7 +15,7 @@ from synapse_git.history.lines.line_owners import Line, head_texts
 from synapse_git.history.lines.writers import NOBODY
 
 
-def ties(work: Work, cuts: Sequence[Cut]) -> Iterator[Tie]:
+def ties(work: Work, cuts: Sequence[Cut]) -> Iterator[Dependency]:
     """Tie the extractions that the history could not record as a move."""
     for cut in cuts:
         if not cut.is_divided or cut.is_earlier:
@@ -26,7 +26,7 @@ def ties(work: Work, cuts: Sequence[Cut]) -> Iterator[Tie]:
                 yield from _replaced_by_call(cut, block, cuts)
 
 
-def _emptied(work: Work, cut: Cut, block: range) -> Iterator[Tie]:
+def _emptied(work: Work, cut: Cut, block: range) -> Iterator[Dependency]:
     """Tie a function that was made of another writer's new lines alone. One that was written empty may stay so."""
     for index in block:
         header = cut.lines[index]
@@ -38,10 +38,10 @@ def _emptied(work: Work, cut: Cut, block: range) -> Iterator[Tie]:
         _, left_out = cut.sides(_body(cut, cut.whole, index))
         if left_out and EarlierVersions(work, cut).new_places([block]):
             detail = f"the new function {name.decode()} would be empty"
-            yield Tie(cut.path, cut.line_number(index), "move", header.added_by, left_out, detail)
+            yield Dependency(cut.path, cut.line_number(index), "move", header.added_by, left_out, detail)
 
 
-def _replaced_by_call(cut: Cut, block: range, cuts: Sequence[Cut]) -> Iterator[Tie]:
+def _replaced_by_call(cut: Cut, block: range, cuts: Sequence[Cut]) -> Iterator[Dependency]:
     """Tie an edit to the call that has replaced it, if the called function has got a line like it.
 
     All that is left of the edit here is the removal of HEAD's line. So the editor alone would commit a deletion, and
@@ -62,7 +62,7 @@ def _replaced_by_call(cut: Cut, block: range, cuts: Sequence[Cut]) -> Iterator[T
         for line in _added_to(name, cuts):
             if fingerprint(line.text) not in neighbours and extractions.is_reworded(line.text, originals):
                 detail = f"a changed line seems to have been extracted into {name.decode()}"
-                yield Tie(cut.path, cut.line_number(block.start), "move", *cut.sides(block), detail)
+                yield Dependency(cut.path, cut.line_number(block.start), "move", *cut.sides(block), detail)
                 return
 
 
@@ -76,7 +76,7 @@ def _added_to(name: bytes, cuts: Sequence[Cut]) -> Iterator[Line]:
                 yield from (line for line in body if line.added_by)
 
 
-def _body(cut: Cut, version: Version, header: int) -> list[int]:
+def _body(cut: Cut, version: CutVersion, header: int) -> list[int]:
     """List the indexes of the significant lines that ``version`` has in the function at the index ``header``."""
     below = version.indexes[version.rows[header] + 1 :]
     length = extractions.body_length(cut.lines[header].text, (cut.lines[index].text for index in below))

@@ -8,10 +8,10 @@ from collections.abc import Callable, Iterable, Sequence
 from functools import cache
 
 from synapse_git.base import files, repo_paths
-from synapse_git.changes.dividing.cuts import Cut, Version
+from synapse_git.changes.dividing.cuts import Cut, CutVersion
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.languages import parsers
-from synapse_git.languages.imports.bindings import Bindings, State
+from synapse_git.languages.imports.bindings import Bindings, BindingState
 from synapse_git.languages.imports.project_files import LANDMARKS
 from synapse_git.languages.symbols import Declarations
 from synapse_git.repo import git
@@ -44,12 +44,12 @@ class CutImports:
 
         None if the name is not found in any version, or if the result may have only its type in a .d.ts.
         """
-        if self._result.in_module(cut.paths.result, module, name).state is State.BOUND:
+        if self._result.in_module(cut.paths.result, module, name).state is BindingState.BOUND:
             has_several_files = len(self._result.resolver.resolve(cut.paths.result, module)) > 1
             return None if has_several_files else []
         for bindings in (self._whole, self._base):
             found = bindings.in_module(cut.paths.result, module, name)
-            if found.state is State.BOUND:
+            if found.state is BindingState.BOUND:
                 return self._changed(path for path, _ in reversed(found.links))
         return None
 
@@ -86,7 +86,7 @@ class _Disk:
 class _CutFiles:
     """A `ProjectFiles` with one version of each cut."""
 
-    def __init__(self, disk: _Disk, cuts: dict[str, Cut], version: Callable[[Cut], Version]) -> None:
+    def __init__(self, disk: _Disk, cuts: dict[str, Cut], version: Callable[[Cut], CutVersion]) -> None:
         self._disk = disk
         self._cuts = cuts
         self._version = version

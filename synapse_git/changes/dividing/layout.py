@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from itertools import pairwise
 
-from synapse_git.changes.dividing.cuts import Cut, Version
+from synapse_git.changes.dividing.cuts import Cut, CutVersion
 from synapse_git.history.lines.line_matching import indentation, meaning
 from synapse_git.history.lines.line_owners import is_changed
 
@@ -40,7 +40,7 @@ def _with_neighbours(cut: Cut, block: range) -> range:
     return range(start, last + 1)
 
 
-def _texts(cut: Cut, version: Version, indexes: range) -> list[bytes]:
+def _texts(cut: Cut, version: CutVersion, indexes: range) -> list[bytes]:
     return [cut.lines[index].text for index in indexes if index in version.rows]
 
 

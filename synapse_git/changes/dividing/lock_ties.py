@@ -10,7 +10,7 @@ from typing import TypeVar
 
 from synapse_git.base import package_managers, repo_paths, texts
 from synapse_git.changes.dividing import package_ties
-from synapse_git.changes.dividing.cuts import Cut, Tie, Version
+from synapse_git.changes.dividing.cuts import Cut, CutVersion, Dependency
 from synapse_git.changes.dividing.earlier_versions import EarlierVersions
 from synapse_git.changes.work.checkout_work import Work
 from synapse_git.history.lines.line_order import overlap
@@ -22,7 +22,7 @@ from synapse_git.languages.packages.lock_entries import PROJECT, Entries
 _Key = TypeVar("_Key")
 
 
-def between_installs(cut: Cut, versions: EarlierVersions) -> list[Tie]:
+def between_installs(cut: Cut, versions: EarlierVersions) -> list[Dependency]:
     """Tie the installs in a divided lock file, unless they are known to be unrelated."""
     if cut.content in (cut.base.content, cut.whole.content) or versions.include_result:
         return []
@@ -33,7 +33,7 @@ def between_installs(cut: Cut, versions: EarlierVersions) -> list[Tie]:
         detail = f"both installs need or change {texts.few([*map(texts.said, sorted(shared))])}"
     else:
         return []
-    return [Tie(cut.path, 0, "needs", *versions.out_of_order(*_sides(cut)), detail)]
+    return [Dependency(cut.path, 0, "needs", *versions.out_of_order(*_sides(cut)), detail)]
 
 
 def _shared_packages(base: Entries, result: Entries, whole: Entries) -> set[str]:
@@ -56,7 +56,7 @@ def _lines_only_in(entries: Entries, other: Entries) -> Iterator[str]:
             yield from Counter(lines) - Counter(other.get(name, ()))
 
 
-def to_manifests(work: Work, cuts: Sequence[Cut]) -> Iterator[Tie]:
+def to_manifests(work: Work, cuts: Sequence[Cut]) -> Iterator[Dependency]:
     """Tie a declaration and another writer's install of it to each other, and an install to earlier settings."""
     locks = [cut for cut in cuts if package_managers.is_lock_file(cut.path) and cut.paths.result]
     for manifest in cuts:
@@ -86,7 +86,7 @@ def _overridden(manifest: Cut, lock: Cut) -> set[str]:
     return (named & locked.keys()) - {PROJECT}
 
 
-def _not_locked(manifest: Cut, lock: Cut, packages: Iterable[str]) -> Iterator[Tie]:
+def _not_locked(manifest: Cut, lock: Cut, packages: Iterable[str]) -> Iterator[Dependency]:
     """Find a declaration that stays, while its change of the lock file is left out."""
     kept_installers, installers = _sides(lock)
     for package in sorted(packages):
@@ -96,11 +96,11 @@ def _not_locked(manifest: Cut, lock: Cut, packages: Iterable[str]) -> Iterator[T
             continue
         if locked == _mentions(lock.base, package) != _mentions(lock.whole, package):
             detail = f"it changes the package {texts.said(package)}, and {repo_paths.show(lock.path)} would lack that"
-            yield Tie(manifest.path, 0, "needs", declarers, installers, detail)
+            yield Dependency(manifest.path, 0, "needs", declarers, installers, detail)
             return
 
 
-def _not_declared(work: Work, manifest: Cut, lock: Cut, packages: Iterable[str]) -> Iterator[Tie]:
+def _not_declared(work: Work, manifest: Cut, lock: Cut, packages: Iterable[str]) -> Iterator[Dependency]:
     """Find a declaration that is left out, while an install that stays has locked it."""
     installers, left_out_installers = _sides(lock)
     for package in sorted(packages) if installers else ():
@@ -112,11 +112,11 @@ def _not_declared(work: Work, manifest: Cut, lock: Cut, packages: Iterable[str])
         # Before the declaration, the install can have had the package only as a dependency of another.
         if EarlierVersions(work, manifest).last_write(declarers) < EarlierVersions(work, lock).last_write(installers):
             detail = f"it locks a change of {texts.said(package)} that {repo_paths.show(manifest.path)} would lack"
-            yield Tie(lock.path, 0, "needs", installers, declarers, detail)
+            yield Dependency(lock.path, 0, "needs", installers, declarers, detail)
             return
 
 
-def _without_setting(work: Work, manifest: Cut, lock: Cut, left_out_packages: set[str]) -> Iterator[Tie]:
+def _without_setting(work: Work, manifest: Cut, lock: Cut, left_out_packages: set[str]) -> Iterator[Dependency]:
     """Find a setting that is left out, such as an override, while an install that stays has read it."""
     installers, _ = _sides(lock)
     if not installers or manifest.content == manifest.whole.content or not _is_in_workspace(manifest, lock):
@@ -132,7 +132,7 @@ def _without_setting(work: Work, manifest: Cut, lock: Cut, left_out_packages: se
             _, setters = package_ties.declarers(manifest, keys[-1])
             setting = texts.said(".".join(keys))
             detail = f"it may lock a change of {setting} that {repo_paths.show(manifest.path)} would lack"
-            yield Tie(lock.path, 0, "needs", installers, setters or _sides(manifest)[1], detail)
+            yield Dependency(lock.path, 0, "needs", installers, setters or _sides(manifest)[1], detail)
             return
 
 
@@ -144,7 +144,7 @@ def _is_in_workspace(manifest: Cut, lock: Cut) -> bool:
     return repo_paths.to_bytes(posixpath.basename(folder)) in lock.content
 
 
-def _mentions(lock: Version, package: str) -> list[str]:
+def _mentions(lock: CutVersion, package: str) -> list[str]:
     """Find the places that name ``package``, each with the version that follows it."""
     name = re.escape(declared.normalized(package))
     text = declared.normalized(lock.content.decode(errors="replace"))

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import re
 
-from synapse_git.changes.dividing.cuts import Cut, Version
+from synapse_git.changes.dividing.cuts import Cut, CutVersion
 from synapse_git.history.lines import line_touch_ups
 from synapse_git.languages import parsers
 from synapse_git.languages.source import Mention
@@ -32,7 +32,7 @@ def lost_definition(user: Cut, use: Mention, supplier: Cut) -> int | None:
     return None
 
 
-def _declared(version: Version) -> Declarations | None:
+def _declared(version: CutVersion) -> Declarations | None:
     return version.source.declarations() if version.path else _NOTHING
 
 
@@ -68,7 +68,7 @@ def _is_meant(user: Cut, use: Mention, member: Definition, path: str, *, is_rena
     return False
 
 
-def _types_around(version: Version, row: int) -> set[str]:
+def _types_around(version: CutVersion, row: int) -> set[str]:
     """The type whose method has this row, and its bases."""
     declared = _declared(version) or _NOTHING
     types = set()
@@ -77,7 +77,7 @@ def _types_around(version: Version, row: int) -> set[str]:
     return types
 
 
-def _is_instance(receiver: str, owner: str, version: Version) -> bool:
+def _is_instance(receiver: str, owner: str, version: CutVersion) -> bool:
     """Is the receiver named after the type, or does the file declare or construct it as one?"""
     if receiver.replace("_", "").lower() == owner.lower():
         return True

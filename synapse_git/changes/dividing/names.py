@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.changes.dividing import members
-from synapse_git.changes.dividing.cuts import Cut, Tie, Version
+from synapse_git.changes.dividing.cuts import Cut, CutVersion, Dependency
 from synapse_git.history.lines import line_matching, line_owners
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.languages import parsers
@@ -45,7 +45,7 @@ class _Lost(NamedTuple):
     is_in_whole: bool
 
 
-def ties(tree: WorkingTree, cuts: Sequence[Cut]) -> Iterator[Tie]:
+def ties(tree: WorkingTree, cuts: Sequence[Cut]) -> Iterator[Dependency]:
     """Find the uses of names whose definitions would be missing. ``cuts``: all changed files. Raises: CheckoutError."""
     imports = cache(partial(_read_imports, tree, cuts))
     by_family = defaultdict[str, list[Cut]](list)
@@ -85,7 +85,7 @@ def related(cuts: Iterable[Cut], others: Sequence[Cut]) -> list[Cut]:
     return [other for other in others if suspects & (added[other.path] | removed[other.path])]
 
 
-def _definitions(version: Version, words: set[str]) -> set[tuple[str, Role, int]]:
+def _definitions(version: CutVersion, words: set[str]) -> set[tuple[str, Role, int]]:
     """Each definition of these words with its role and its depth."""
     found = set()
     for mention in version.source.mentions(words) if version.path and words else ():
@@ -116,7 +116,7 @@ class _Family:
             for directory in set(cut.path.split("/")[:-1]):
                 self._by_directory[directory].append(cut)
 
-    def ties(self) -> Iterator[Tie]:
+    def ties(self) -> Iterator[Dependency]:
         for cut in self._cuts:
             yield from self._in_unchanged_lines(cut)
             if not self._brought[cut.path]:
@@ -126,10 +126,10 @@ class _Family:
                 if _is_rewound(cut) and _word_of(name) not in self._brought[cut.path]:
                     continue
                 uses = [use for use in mentions if cut.result.indexes[use.row] in brought]
-                if tie := self._first_tie(cut, uses):
-                    yield tie
+                if dependency := self._first_tie(cut, uses):
+                    yield dependency
 
-    def _in_unchanged_lines(self, cut: Cut) -> Iterator[Tie]:
+    def _in_unchanged_lines(self, cut: Cut) -> Iterator[Dependency]:
         """A change that stays may remove a definition whose replacement, such as an import, is left out."""
         for name in sorted(self._replaced[cut.path]):
             for use in self._in(cut.result).get(name, ()):
@@ -141,7 +141,7 @@ class _Family:
                     yield _tie(cut, index, name, lost)._replace(kept=removers)
                     break
 
-    def _first_tie(self, cut: Cut, uses: Iterable[Mention]) -> Tie | None:
+    def _first_tie(self, cut: Cut, uses: Iterable[Mention]) -> Dependency | None:
         found: dict[object, _Lost | None] = {}
         for use in sorted(uses, key=lambda use: use.row):
             # What a member means depends on what stands before it in its line.
@@ -203,7 +203,7 @@ class _Family:
                 return _Lost(cut, min(meant), origin is cut.whole)
         return None
 
-    def _bindings(self, version: Version, use: Mention) -> set[int]:
+    def _bindings(self, version: CutVersion, use: Mention) -> set[int]:
         """The indexes of the lines that give ``use`` its value."""
         return {version.indexes[binding.row] for binding in use.bindings(self._in(version)[use.name])}
 
@@ -307,20 +307,22 @@ class _Family:
     def _is_offered(self, name: str) -> bool:
         return any(self._may_define(cut.result, name, (Role.OFFERS,)) for cut in self._cuts)
 
-    def _may_define(self, version: Version, name: str, roles: Sequence[Role], *, only_top: bool = False) -> bool:
+    def _may_define(self, version: CutVersion, name: str, roles: Sequence[Role], *, only_top: bool = False) -> bool:
         if not parsers.language(version.path) or not _has_word(version, name):
             return False
         if self._defines(version, name, roles, only_top=only_top):
             return True
         return parsers.lacks_parser(version.path, version.content)
 
-    def _defines(self, version: Version, name: str, roles: Sequence[Role], *, only_top: bool = False) -> Mention | None:
+    def _defines(
+        self, version: CutVersion, name: str, roles: Sequence[Role], *, only_top: bool = False
+    ) -> Mention | None:
         for mention in self._in(version).get(name, ()):
             if mention.role in roles and not (only_top and mention.scopes):
                 return mention
         return None
 
-    def _in(self, version: Version) -> dict[str, list[Mention]]:
+    def _in(self, version: CutVersion) -> dict[str, list[Mention]]:
         if id(version) not in self._mentions:
             by_name = defaultdict[str, list[Mention]](list)
             for mention in self._parse(version).mentions(self._suspects) if version.path else ():
@@ -328,19 +330,19 @@ class _Family:
             self._mentions[id(version)] = by_name
         return self._mentions[id(version)]
 
-    def _parse(self, version: Version) -> Source:
+    def _parse(self, version: CutVersion) -> Source:
         if len(self._mentions) < _MAX_KEPT_TREES:
             return version.source
         return parsers.source(version.path, version.content)
 
 
-def _tie(cut: Cut, index: int, name: str, lost: _Lost) -> Tie:
+def _tie(cut: Cut, index: int, name: str, lost: _Lost) -> Dependency:
     kept, left_out = cut.sides([index])
     definers = lost.cut.sides(range(len(lost.cut.lines)) if lost.at is None else [lost.at])
     where = "" if lost.cut is cut else f" in {repo_paths.show(lost.cut.path)}"
     what = "module" if lost.at is None else "definition"
     detail = f"it uses {texts.said(name)}, whose {what}{where} would be missing"
-    return Tie(cut.path, cut.line_number(index), "name", kept or definers[0], left_out | definers[1], detail)
+    return Dependency(cut.path, cut.line_number(index), "name", kept or definers[0], left_out | definers[1], detail)
 
 
 def _is_from_another_package(cut: Cut, use: Mention, path: str) -> bool:
@@ -447,5 +449,5 @@ def _word_of(name: str) -> str:
     return name.partition("=")[0]
 
 
-def _has_word(version: Version, name: str) -> bool:
+def _has_word(version: CutVersion, name: str) -> bool:
     return _word_of(name).encode() in version.content

@@ -10,7 +10,7 @@ from functools import cached_property
 
 from synapse_git.base import package_managers, repo_paths
 from synapse_git.changes.dividing import names
-from synapse_git.changes.dividing.cuts import Cut, Tie
+from synapse_git.changes.dividing.cuts import Cut, Dependency
 from synapse_git.changes.work.checkout_work import FileWork, Work
 from synapse_git.languages import file_kinds, parsers
 from synapse_git.repo import git
@@ -28,7 +28,7 @@ _REVISION = re.compile(rb"""^(?:revision(?: *: *\w+)? *=| +"id":) *["']([^"']+)"
 _HAS_PARENT = re.compile(rb'^down_revision\b|^ +"prevId":', re.MULTILINE)
 
 
-def ties(work: Work, cuts: Sequence[Cut], missing: Sequence[FileWork]) -> Iterator[Tie]:
+def ties(work: Work, cuts: Sequence[Cut], missing: Sequence[FileWork]) -> Iterator[Dependency]:
     """Find the added lines that need one of the new files ``missing``, which the result lacks.
 
     Raises: CheckoutError.
@@ -44,7 +44,9 @@ def ties(work: Work, cuts: Sequence[Cut], missing: Sequence[FileWork]) -> Iterat
             if file.path not in reported:
                 reported.add(file.path)
                 detail = f"it {relation} {repo_paths.show(file.path)}, which would be missing"
-                yield Tie(cut.path, cut.line_number(index), "needs", cut.lines[index].added_by, file.owners, detail)
+                yield Dependency(
+                    cut.path, cut.line_number(index), "needs", cut.lines[index].added_by, file.owners, detail
+                )
 
 
 def possible_users(files: Iterable[FileWork], missing: Sequence[FileWork]) -> Iterator[str]:

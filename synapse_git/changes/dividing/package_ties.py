@@ -7,12 +7,12 @@ from collections.abc import Iterator, Sequence
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.changes.dividing import names
-from synapse_git.changes.dividing.cuts import Cut, Tie
+from synapse_git.changes.dividing.cuts import Cut, Dependency
 from synapse_git.history.lines.writers import Writers
 from synapse_git.languages.packages import declared, imported, lock_entries
 
 
-def ties(cuts: Sequence[Cut]) -> Iterator[Tie]:
+def ties(cuts: Sequence[Cut]) -> Iterator[Dependency]:
     """Find the new imports of packages that only left-out changes declare. ``cuts``: as for `divide`."""
     manifests = [cut for cut in cuts if declared.ecosystem(cut.path)]
     incomplete = [cut for cut in manifests if cut.content != cut.whole.content]
@@ -56,7 +56,7 @@ def _serves(manifest: Cut, cut: Cut) -> bool:
     return is_inside and imported.ecosystem(cut.path) == declared.ecosystem(manifest.path)
 
 
-def _first_import(cut: Cut, manifest: Cut, package: str) -> Iterator[Tie]:
+def _first_import(cut: Cut, manifest: Cut, package: str) -> Iterator[Dependency]:
     pattern = imported.pattern(imported.ecosystem(cut.path), package)
     if pattern.search(cut.base.content):
         return  # it has worked without the declaration, as a dependency of another package
@@ -64,5 +64,7 @@ def _first_import(cut: Cut, manifest: Cut, package: str) -> Iterator[Tie]:
         line = cut.lines[index]
         if pattern.search(line.text):
             detail = f"it imports {texts.said(package)}, which {repo_paths.show(manifest.path)} would lack"
-            yield Tie(cut.path, cut.line_number(index), "needs", line.added_by, declarers(manifest, package)[1], detail)
+            yield Dependency(
+                cut.path, cut.line_number(index), "needs", line.added_by, declarers(manifest, package)[1], detail
+            )
             return

@@ -10,7 +10,7 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from synapse_git.base import texts
-from synapse_git.changes.dividing.cuts import Cut, Tie, Version
+from synapse_git.changes.dividing.cuts import Cut, CutVersion, Dependency
 from synapse_git.changes.work import separation
 from synapse_git.history.lines import line_touch_ups
 from synapse_git.history.lines.line_owners import Line
@@ -29,13 +29,13 @@ class _Rename(NamedTuple):
     is_of_member: bool
 
 
-def ties(cuts: Sequence[Cut]) -> Iterator[Tie]:
+def ties(cuts: Sequence[Cut]) -> Iterator[Dependency]:
     """At most one for each file."""
     code = [cut for cut in cuts if cut.lacks_parser or parsers.family(cut.path)]
     renames = _left_out_renames(code)
     for cut in code:
-        if renames and not cut.is_earlier and (tie := next(_uses(cut, renames), None)):
-            yield tie
+        if renames and not cut.is_earlier and (dependency := next(_uses(cut, renames), None)):
+            yield dependency
 
 
 def _left_out_renames(cuts: Sequence[Cut]) -> dict[Swap, _Rename]:
@@ -68,15 +68,15 @@ def _new_lines(cut: Cut) -> Iterator[int]:
             yield index
 
 
-def _mentions(version: Version, word: bytes) -> list[Mention]:
+def _mentions(version: CutVersion, word: bytes) -> list[Mention]:
     return list(version.source.mentions([word.decode()])) if word in version.content else []
 
 
-def _is_only_local(version: Version, word: bytes) -> bool:
+def _is_only_local(version: CutVersion, word: bytes) -> bool:
     return not any(mention.role in (Role.OFFERS, Role.REACHES) for mention in _mentions(version, word))
 
 
-def _member_definitions(version: Version, word: bytes) -> set[int]:
+def _member_definitions(version: CutVersion, word: bytes) -> set[int]:
     """The indexes of the lines that define a method or a field of this name."""
     mentions = [mention for mention in _mentions(version, word) if mention.name == word.decode()]
     offered = {mention.row for mention in mentions if mention.role is Role.OFFERS}
@@ -97,7 +97,7 @@ def _left_out_edits(cut: Cut) -> Iterator[tuple[Line, Line]]:
         yield from zip(old, new, strict=False)
 
 
-def _uses(cut: Cut, renames: dict[Swap, _Rename]) -> Iterator[Tie]:
+def _uses(cut: Cut, renames: dict[Swap, _Rename]) -> Iterator[Dependency]:
     for index in _new_lines(cut):
         line = cut.lines[index]
         words = names_in(_COMMENT.sub(b"", line.text))
@@ -105,7 +105,7 @@ def _uses(cut: Cut, renames: dict[Swap, _Rename]) -> Iterator[Tie]:
             if swap.new in words and _follows_rename(cut, index, swap.new, rename):
                 old, new = texts.said(swap.old.decode()), texts.said(swap.new.decode())
                 detail = f"it uses {new}, which would still be called {old}"
-                yield Tie(cut.path, cut.line_number(index), "name", line.added_by, rename.writers, detail)
+                yield Dependency(cut.path, cut.line_number(index), "name", line.added_by, rename.writers, detail)
 
 
 def _follows_rename(cut: Cut, index: int, word: bytes, rename: _Rename) -> bool:

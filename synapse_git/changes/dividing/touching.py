@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 
-from synapse_git.changes.dividing.cuts import Cut, Tie, Version
+from synapse_git.changes.dividing.cuts import Cut, CutVersion, Dependency
 from synapse_git.changes.work import separation
 from synapse_git.history.lines import line_matching, line_order
 from synapse_git.history.lines.line_matching import is_significant
@@ -19,7 +19,7 @@ _REWRITE = "one change rewrites the other"
 _TOUCH = "both changes are in the same statement or block"
 
 
-def ties(cut: Cut) -> Iterator[tuple[range, Tie]]:
+def ties(cut: Cut) -> Iterator[tuple[range, Dependency]]:
     """At most one for each run of changed lines, with the indexes of that run."""
     units = None
     for block in separation.blocks(cut.lines):
@@ -28,12 +28,12 @@ def ties(cut: Cut) -> Iterator[tuple[range, Tie]]:
             continue
         lines = cut.lines[block.start : block.stop]
         if writers := _across(cut, _rewrites(lines)):
-            yield block, Tie(cut.path, cut.line_number(block.start), "rewrite", *writers, _REWRITE)
+            yield block, Dependency(cut.path, cut.line_number(block.start), "rewrite", *writers, _REWRITE)
             continue
         units = units or _Units(cut)
         # A line in the middle of a rewrite has no known place in the old text.
         if _across(cut, _unordered(lines)) or not units.are_whole(block):
-            yield block, Tie(cut.path, cut.line_number(block.start), "touch", kept, left_out, _TOUCH)
+            yield block, Dependency(cut.path, cut.line_number(block.start), "touch", kept, left_out, _TOUCH)
 
 
 def _rewrites(lines: Sequence[Line]) -> Iterator[tuple[Writers, Writers]]:
@@ -146,7 +146,7 @@ class _Units:
                     return True
         return False
 
-    def _anchor(self, version: Version, index: int) -> Anchor | None:
+    def _anchor(self, version: CutVersion, index: int) -> Anchor | None:
         """With an index in place of the row, which is the same for a line and for an edit of it."""
         row = version.rows[index]
         anchor = self._sources[id(version)].anchor(row)
@@ -164,7 +164,7 @@ class _Units:
         target = version.indexes[anchor.row]
         return anchor._replace(row=self._originals.get(target, target))
 
-    def _commented(self, version: Version, row: int) -> int:
+    def _commented(self, version: CutVersion, row: int) -> int:
         """If the line is a comment directly above code, the row of that code. Otherwise 0."""
         if not version.source.is_valid:
             return 0

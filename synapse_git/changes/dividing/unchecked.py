@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from synapse_git.base import package_managers, repo_paths, texts
 from synapse_git.changes.dividing import names
-from synapse_git.changes.dividing.cuts import Cut, Version
+from synapse_git.changes.dividing.cuts import Cut, CutVersion
 from synapse_git.languages import parsers
 
 _SHOWN = 10
@@ -34,7 +34,7 @@ def note(unchecked: Sequence[str]) -> str:
     return f"could not fully check for undefined names in {listed} (no parser, or a syntax error). Test the result"
 
 
-def _linked(cuts: Sequence[Cut], origins: Sequence[Version], opposites: Sequence[Version]) -> set[str]:
+def _linked(cuts: Sequence[Cut], origins: Sequence[CutVersion], opposites: Sequence[CutVersion]) -> set[str]:
     """The files with a word that the results both take and drop, among the lines that only ``origins`` have."""
     taken, dropped = {}, {}
     for cut, origin, opposite in zip(cuts, origins, opposites, strict=True):

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator, Sequence
 
 from synapse_git.base import texts
-from synapse_git.changes.dividing.cuts import Cut, Tie, Version
+from synapse_git.changes.dividing.cuts import Cut, CutVersion, Dependency
 from synapse_git.changes.dividing.names import words_at
 from synapse_git.history.lines import import_statements
 from synapse_git.history.lines.import_statements import Imported
@@ -14,7 +14,7 @@ from synapse_git.languages import parsers
 from synapse_git.languages.source import Role
 
 
-def ties(cuts: Sequence[Cut]) -> Iterator[Tie]:
+def ties(cuts: Sequence[Cut]) -> Iterator[Dependency]:
     """Find the unused imports of Go, and the uses of a name that is now imported as something else."""
     for cut in cuts:
         if not cut.is_divided or cut.is_earlier:
@@ -29,17 +29,17 @@ def ties(cuts: Sequence[Cut]) -> Iterator[Tie]:
                 yield from _redefined(cut)
 
 
-def _unused(cut: Cut) -> Iterator[Tie]:
+def _unused(cut: Cut) -> Iterator[Dependency]:
     for alias, (_, index) in _imports(cut.result).items():
         uses = _uses(cut.whole, alias)
         if uses and alias != "_" and not _uses(cut.result, alias):
             kept, left_out = cut.sides([index, *uses, *_uses(cut.base, alias)])
             detail = f"the import of {texts.said(alias)} would be unused, which Go does not compile"
             if kept:
-                yield Tie(cut.path, cut.line_number(index), "name", kept, left_out, detail)
+                yield Dependency(cut.path, cut.line_number(index), "name", kept, left_out, detail)
 
 
-def _redefined(cut: Cut) -> Iterator[Tie]:
+def _redefined(cut: Cut) -> Iterator[Dependency]:
     present = _imports(cut.whole)
     for alias, (old, _) in _imports(cut.result).items():
         if alias not in present:
@@ -54,11 +54,11 @@ def _redefined(cut: Cut) -> Iterator[Tie]:
             line = cut.lines[index]
             if line.added_by and not line.removed_by and (is_other_object or _uses_value(line.text, old.alias)):
                 detail = f"it uses {texts.said(alias)}, whose changed import would be missing"
-                yield Tie(cut.path, cut.line_number(index), "name", *cut.sides([index, import_index]), detail)
+                yield Dependency(cut.path, cut.line_number(index), "name", *cut.sides([index, import_index]), detail)
                 break
 
 
-def _shadowed(cut: Cut) -> Iterator[Tie]:
+def _shadowed(cut: Cut) -> Iterator[Dependency]:
     """Find the new uses of a committed name that a left-out import binds again.
 
     That import cannot go along, since it would also change what the committed code means.
@@ -77,7 +77,7 @@ def _shadowed(cut: Cut) -> Iterator[Tie]:
             if len(rows) > 1 and max(rows) == row:
                 detail = f"it uses {texts.said(alias)}, whose new import would be missing"
                 sides = cut.sides([index, cut.whole.indexes[row]])
-                yield Tie(cut.path, cut.line_number(index), "name", *sides, detail)
+                yield Dependency(cut.path, cut.line_number(index), "name", *sides, detail)
                 break
 
 
@@ -91,7 +91,7 @@ def _left_out_names(cut: Cut) -> Iterator[tuple[str, int]]:
                 yield entry.alias.decode(errors="replace"), statement.row_of(entry)
 
 
-def _imports(version: Version) -> dict[str, tuple[Imported, int]]:
+def _imports(version: CutVersion) -> dict[str, tuple[Imported, int]]:
     """By alias, its first import and the index of that line."""
     found: dict[str, tuple[Imported, int]] = {}
     for statement in import_statements.read([version.content]):
@@ -100,7 +100,7 @@ def _imports(version: Version) -> dict[str, tuple[Imported, int]]:
     return found
 
 
-def _uses(version: Version, name: str) -> list[int]:
+def _uses(version: CutVersion, name: str) -> list[int]:
     """The indexes of the lines that use ``name``."""
     return sorted(version.indexes[use.row] for use in version.source.mentions([name]) if use.role is Role.USES)
 

@@ -20,7 +20,7 @@ from synapse_git.repo import refs
 _MAX_BYTES = 4096
 
 
-class Holder(msgspec.Struct, frozen=True):
+class LockHolder(msgspec.Struct, frozen=True):
     """``token``: in the names of the holder's temporary files. ``head``: the commit when it took the lock."""
 
     synapse_git_lock: Literal[1]
@@ -38,7 +38,7 @@ def take(git_dir: str, token: str) -> int | None:
     lock, draft = path(git_dir), f"{git_dir}/{PRIVATE_INDEX}{token}-lock{os.urandom(4).hex()}"
     if os.path.lexists(lock):
         return None
-    holder = msgspec.json.encode(Holder(1, os.uname().nodename, token, refs.head(git_dir)))
+    holder = msgspec.json.encode(LockHolder(1, os.uname().nodename, token, refs.head(git_dir)))
     try:
         # Through a hard link the lock appears with its content, so a kill cannot leave it anonymous.
         descriptor = _create(draft, holder)
@@ -68,13 +68,13 @@ def remove(git_dir: str, descriptor: int) -> None:
 
 
 @contextmanager
-def abandoned(git_dir: str, patience_s: float) -> Iterator[tuple[Holder, int] | None]:
+def abandoned(git_dir: str, patience_s: float) -> Iterator[tuple[LockHolder, int] | None]:
     """If the lock is ours and its holder has died: that holder, and a descriptor for `remove`."""
     with ExitStack() as stack:
         dead = None
         with suppress(OSError, ValueError):
             file = stack.enter_context(open_file(path(git_dir)))
-            holder = msgspec.json.decode(file.read(_MAX_BYTES), type=Holder)
+            holder = msgspec.json.decode(file.read(_MAX_BYTES), type=LockHolder)
             # Not every shared file system passes on the `flock` of another machine.
             is_local = holder.host == os.uname().nodename
             if is_local and files.lock(file.fileno(), patience_s) and _is_in_place(git_dir, file.fileno()):
@@ -85,7 +85,7 @@ def abandoned(git_dir: str, patience_s: float) -> Iterator[tuple[Holder, int] | 
 def is_ours(git_dir: str) -> bool:
     """Has one of our commands on this machine taken the lock?"""
     with suppress(OSError, ValueError):
-        return msgspec.json.decode(files.read(path(git_dir), _MAX_BYTES), type=Holder).host == os.uname().nodename
+        return msgspec.json.decode(files.read(path(git_dir), _MAX_BYTES), type=LockHolder).host == os.uname().nodename
     return False
 
 

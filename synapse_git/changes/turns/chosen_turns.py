@@ -10,7 +10,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from synapse_git.changes.turns import file_versions, review, undo_reversals
-from synapse_git.changes.turns.file_versions import Change, FileVersions, Version, Write
+from synapse_git.changes.turns.file_versions import FileStep, FileVersions, VersionRef, Write
 from synapse_git.changes.work.checkout_work import Blob, FileWork, Work, by
 from synapse_git.history.lines import line_matching, line_owners, new_head
 from synapse_git.history.lines.line_owners import Line
@@ -218,14 +218,14 @@ class TurnWork(Work):
         """The version before ``entries``, and the writes that have led from it to the file, with Git's line ends."""
         versions = self._versions
 
-        def load(version: Version) -> Blob | None:
+        def load(version: VersionRef) -> Blob | None:
             blob = versions.load(version)
             if blob and blob.content and file.state.stored:
                 return blob._replace(content=blob.content.replace(b"\r\n", b"\n"))
             return blob
 
-        now = Version.of_copy(file.path, file.state.copy)
-        changes = versions.without_gaps([*map(versions.change, entries), Change(now, now)])[:-1]
+        now = VersionRef.of_copy(file.path, file.state.copy)
+        changes = versions.without_gaps([*map(versions.change, entries), FileStep(now, now)])[:-1]
         first = load(changes[0].before)
         writes = []
         for change in changes:

@@ -28,7 +28,7 @@ MAX_HEAD_MOVES = 200
 _MASK = b"\0"
 
 
-class Version(NamedTuple):
+class VersionRef(NamedTuple):
     """A reference to one version of a file.
 
     ``mode``: Git's, 0 if there was no file. ``blob``: of the history or, with ``in_git``, of the repository.
@@ -43,21 +43,21 @@ class Version(NamedTuple):
     outdated: bool = False
 
     @classmethod
-    def of_copy(cls, path: str, copy: Copy) -> Version:
+    def of_copy(cls, path: str, copy: Copy) -> VersionRef:
         """The version that a copy in the history holds."""
         return cls(path, git_mode(copy.mode), copy.blob if copy.mode else "", copy.size, outdated=copy.outdated)
 
     @classmethod
-    def of_git(cls, path: str, entry: TreeEntry | None) -> Version:
+    def of_git(cls, path: str, entry: TreeEntry | None) -> VersionRef:
         """The version that an entry of a Git tree holds."""
         return cls(path, entry.mode, entry.id, in_git=True) if entry else cls(path)
 
 
-class Change(NamedTuple):
+class FileStep(NamedTuple):
     """A step from one version to the next. ``stored``: None between two entries, where the writer is unknown."""
 
-    before: Version
-    after: Version
+    before: VersionRef
+    after: VersionRef
     stored: Stored | None = None
 
     @property
@@ -76,20 +76,20 @@ class FileVersions:
         self._store = store
         self._tree = tree
         self._max_bytes = max_bytes
-        self._loaded: dict[Version, Blob | None] = {}
+        self._loaded: dict[VersionRef, Blob | None] = {}
 
-    def change(self, stored: Stored) -> Change:
+    def change(self, stored: Stored) -> FileStep:
         """The versions before and after a recorded change."""
         entry = stored.entry
         if entry.before:
-            before = Version.of_copy(stored.path, entry.before)
+            before = VersionRef.of_copy(stored.path, entry.before)
         elif entry.late and (previous := self._store.entry_before(stored)):
             before = self._after(previous)
         else:
             before = self.at_head(stored)
-        return Change(before, self._after(stored), stored)
+        return FileStep(before, self._after(stored), stored)
 
-    def at_head(self, stored: Stored) -> Version:
+    def at_head(self, stored: Stored) -> VersionRef:
         """What HEAD had when the change was made."""
         at_head = stored.entry.at_head
         if at_head is None and (previous := self._store.entry_before(stored)):
@@ -97,24 +97,24 @@ class FileVersions:
         if at_head is None:
             return self._by_reflog(stored)
         mode, _, blob = at_head.partition(" ")
-        return Version.of_git(stored.path, TreeEntry(int(mode, 8), blob) if blob else None)
+        return VersionRef.of_git(stored.path, TreeEntry(int(mode, 8), blob) if blob else None)
 
-    def without_gaps(self, changes: Iterable[Change]) -> list[Change]:
+    def without_gaps(self, changes: Iterable[FileStep]) -> list[FileStep]:
         """Chain the changes. What happened between two of them becomes a change of its own."""
-        chain: list[Change] = []
+        chain: list[FileStep] = []
         for change in changes:
             if chain and not self.is_same(chain[-1].after, change.before):
-                chain.append(Change(chain[-1].after, change.before))
+                chain.append(FileStep(chain[-1].after, change.before))
             chain.append(change)
         return chain
 
-    def is_same(self, first: Version, second: Version) -> bool:
+    def is_same(self, first: VersionRef, second: VersionRef) -> bool:
         """Do both have the same mode and content?"""
         if (first.mode, first.blob) == (second.mode, second.blob):
             return True
         return first.in_git != second.in_git and self.load(first) == self.load(second) is not None
 
-    def check_out(self, versions: Iterable[Version]) -> None:
+    def check_out(self, versions: Iterable[VersionRef]) -> None:
         """Have Git convert those that are its own. Without this, `load` gives them as Git stores them."""
         from synapse_git.changes.work import worktree_files  # slow to load, and `diff` seldom needs it
 
@@ -130,14 +130,14 @@ class FileVersions:
             self._loaded |= {batch[path]: blob for path, blob in blobs.items()}
             waiting.difference_update(batch.values())
 
-    def load(self, version: Version) -> Blob | None:
+    def load(self, version: VersionRef) -> Blob | None:
         """The mode and content of a version. None if its content was not kept."""
         if version not in self._loaded:
             content = self._content(version) if version.mode else b""
             self._loaded[version] = None if content is None else Blob(version.mode, content)
         return self._loaded[version]
 
-    def preload(self, versions: Iterable[Version]) -> None:
+    def preload(self, versions: Iterable[VersionRef]) -> None:
         """Makes `load` quicker for many versions."""
         wanted = {one for one in versions if one.in_git and self._may_be_kept(one) and one not in self._loaded}
         contents = self._tree.objects.read_all({one.blob for one in wanted}, self._max_bytes)
@@ -145,40 +145,40 @@ class FileVersions:
             content = contents[one.blob]
             self._loaded[one] = None if content is None else Blob(one.mode, content)
 
-    def _may_be_kept(self, version: Version) -> bool:
+    def _may_be_kept(self, version: VersionRef) -> bool:
         is_too_large = version.size > self._max_bytes
         return bool(version.blob) and not (version.outdated or is_too_large or version.mode == GITLINK)
 
-    def _content(self, version: Version) -> bytes | None:
+    def _content(self, version: VersionRef) -> bytes | None:
         if not self._may_be_kept(version):
             return None
         if version.in_git:
             return self._tree.objects.read(version.blob, self._max_bytes)
         return self._store.blobs.get(version.blob)
 
-    def _after(self, stored: Stored) -> Version:
-        after = Version.of_copy(stored.path, stored.entry.after)
+    def _after(self, stored: Stored) -> VersionRef:
+        after = VersionRef.of_copy(stored.path, stored.entry.after)
         return self.at_head(stored) if stored.entry.clean and after.mode else after
 
-    def _by_reflog(self, stored: Stored) -> Version:
+    def _by_reflog(self, stored: Stored) -> VersionRef:
         """The reflog counts whole seconds. A commit in that second came after the entry if it has a later result."""
         entry, path = stored.entry, stored.path
         moves = [move for move in self._head_moves if move.at <= entry.at]
         for move in moves:
-            version = Version.of_git(path, index.file_at(self._tree, move.commit, path))
+            version = VersionRef.of_git(path, index.file_at(self._tree, move.commit, path))
             if move.at < int(entry.at) or entry.clean or not self._is_result_since(stored, version):
                 return version
         if not self._head_moves:
-            return Version.of_git(path, index.file_at(self._tree, refs.head(self._tree.git_dir), path))
+            return VersionRef.of_git(path, index.file_at(self._tree, refs.head(self._tree.git_dir), path))
         is_before_first_commit = self._head_moves[-1].message.startswith("commit (initial)")
-        return Version(path) if is_before_first_commit else Version(path, stat.S_IFREG, outdated=True)
+        return VersionRef(path) if is_before_first_commit else VersionRef(path, stat.S_IFREG, outdated=True)
 
-    def _is_result_since(self, first: Stored, version: Version) -> bool:
+    def _is_result_since(self, first: Stored, version: VersionRef) -> bool:
         """Has this entry, or a later one of the same second, left the file as ``version``?"""
         latest = self._store.latest_entries_of(first.worktree, first.path, MAX_HEAD_MOVES)
         later = (stored for stored in latest if stored.id > first.id and stored.entry.at < int(first.entry.at) + 1)
         results = (stored.entry.after for stored in (first, *later) if not stored.entry.clean)
-        return any(self.is_same(version, Version.of_copy(first.path, result)) for result in results)
+        return any(self.is_same(version, VersionRef.of_copy(first.path, result)) for result in results)
 
     @cached_property
     def _head_moves(self) -> list[refs.LogEntry]:

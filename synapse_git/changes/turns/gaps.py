@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes.turns.chosen_turns import TurnWork, turn_number
-from synapse_git.changes.turns.file_versions import MISSING, FileVersions, Version
+from synapse_git.changes.turns.file_versions import MISSING, FileVersions, VersionRef
 from synapse_git.changes.work.checkout_work import FileWork, by, matches
 from synapse_git.history.lines import line_matching
 from synapse_git.history.lines.line_matching import fingerprint, is_significant
@@ -124,7 +124,7 @@ class _Search:
         path = entries[0].path
         present = self._code(self._committed(path))
         if file := self._work.file(path):
-            present |= self._code(Version.of_copy(path, file.state.copy))
+            present |= self._code(VersionRef.of_copy(path, file.state.copy))
         left = self._code(self._versions.change(entries[-1]).after)
         return set(self._added_lines(entries) & (left - present))
 
@@ -135,10 +135,10 @@ class _Search:
             added.subtract(self._code(change.before))
         return +added
 
-    def _committed(self, path: str) -> Version:
-        return Version.of_git(path, self._work.tree.objects.entry(self._head, path))
+    def _committed(self, path: str) -> VersionRef:
+        return VersionRef.of_git(path, self._work.tree.objects.entry(self._head, path))
 
-    def _code(self, version: Version) -> Counter[bytes]:
+    def _code(self, version: VersionRef) -> Counter[bytes]:
         lines = line_matching.split((self._versions.load(version) or MISSING).content or b"")
         return Counter(map(fingerprint, filter(is_significant, lines)))
 

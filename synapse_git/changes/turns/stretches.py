@@ -6,7 +6,7 @@ from bisect import bisect_left
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
-from synapse_git.changes.turns.file_versions import Change, FileVersions
+from synapse_git.changes.turns.file_versions import FileStep, FileVersions
 from synapse_git.changes.work.checkout_work import Blob
 from synapse_git.changes.work.patches import Sides
 from synapse_git.history.storage.store import Status
@@ -20,12 +20,12 @@ class Stretch(NamedTuple):
     new: Blob
 
 
-def unbroken_runs(versions: FileVersions, changes: Sequence[Change]) -> list[list[Change]]:
+def unbroken_runs(versions: FileVersions, changes: Sequence[FileStep]) -> list[list[FileStep]]:
     """Join the changes to one file, oldest first, while each starts where the last one ended.
 
     A change that only brings lines back is left out, unless it cancels a discard of its run.
     """
-    runs: list[list[Change]] = []
+    runs: list[list[FileStep]] = []
     for change in changes:
         is_joined = bool(runs) and versions.is_same(runs[-1][-1].after, change.before)
         if change.moved:
@@ -38,7 +38,7 @@ def unbroken_runs(versions: FileVersions, changes: Sequence[Change]) -> list[lis
     return runs
 
 
-def _has_discard_to_cancel(run: Sequence[Change]) -> bool:
+def _has_discard_to_cancel(run: Sequence[FileStep]) -> bool:
     """Has the run discarded others' lines that are back by now, more often than it has brought some back?"""
     waiting = 0
     for change in run:
@@ -49,7 +49,7 @@ def _has_discard_to_cancel(run: Sequence[Change]) -> bool:
     return waiting > 0
 
 
-def position(changes: Sequence[Change]) -> int:
+def position(changes: Sequence[FileStep]) -> int:
     """The id of the first entry, or of the last if the file ends up deleted."""
     stored = changes[0].stored if changes[-1].after.mode else changes[-1].stored
     return stored.id if stored else 0

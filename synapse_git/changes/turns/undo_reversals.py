@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from msgspec.structs import replace
 
-from synapse_git.changes.turns.file_versions import Change, FileVersions
+from synapse_git.changes.turns.file_versions import FileStep, FileVersions
 from synapse_git.changes.turns.footprints import Footprint
 from synapse_git.history.storage.records import REDO_CALL, UNDO_CALL, Entry, EntryKind
 from synapse_git.history.storage.store import Store, Stored
@@ -67,7 +67,7 @@ def _may_bring_lines_back(entry: Entry) -> bool:
     return entry.kind is EntryKind.RECOVERY
 
 
-def _reversed_by(versions: FileVersions, undos: Sequence[Stored], later: Change) -> Iterator[Stored]:
+def _reversed_by(versions: FileVersions, undos: Sequence[Stored], later: FileStep) -> Iterator[Stored]:
     call = later.stored.entry.call if later.stored else ""
     if call.startswith(REDO_CALL):  # a redo names its undo
         yield from (undo for undo in undos if undo.entry.call == UNDO_CALL + call.removeprefix(REDO_CALL))
@@ -81,7 +81,7 @@ def _reversed_by(versions: FileVersions, undos: Sequence[Stored], later: Change)
             yield stored
 
 
-def _brings_back(versions: FileVersions, undo: Change, later: Change) -> bool:
+def _brings_back(versions: FileVersions, undo: FileStep, later: FileStep) -> bool:
     with_lines, without_lines = versions.load(undo.before), versions.load(undo.after)
     before, after = versions.load(later.before), versions.load(later.after)
     if not (with_lines and without_lines and before and after and after.mode):

@@ -9,7 +9,7 @@ from collections.abc import Iterator, Sequence
 from itertools import takewhile
 
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
-from synapse_git.changes.turns.file_versions import MISSING, FileVersions, Version
+from synapse_git.changes.turns.file_versions import MISSING, FileVersions, VersionRef
 from synapse_git.history.lines import conflict_markers, line_matching
 from synapse_git.history.lines.line_matching import is_significant, unwrapped
 from synapse_git.history.lines.line_owners import Undone
@@ -52,7 +52,7 @@ class _Search:
         self._parked = parked
         self._versions = FileVersions(recorder.store, recorder.tree, HISTORY_MAX_FILE_BYTES)
 
-    def places(self, known_tips: Sequence[str]) -> Iterator[Version]:
+    def places(self, known_tips: Sequence[str]) -> Iterator[VersionRef]:
         """The versions that may have the lines, the likeliest first."""
         store, tree, head = self._recorder.store, self._recorder.tree, self._recorder.head
         path, old_head = self._parked.path, self._parked.head
@@ -60,7 +60,7 @@ class _Search:
         yield in_head
         for worktree in store.worktrees_with_files():
             if state := store.file(worktree.id, path):
-                yield Version.of_copy(path, state.copy)
+                yield VersionRef.of_copy(path, state.copy)
         revisions = ["--branches", "--remotes", "--tags", "HEAD", *known_tips]
         if old_head:
             revisions.append(f"^{old_head}")
@@ -79,7 +79,7 @@ class _Search:
             for name in new_names[:_MAX_OTHER_NAMES]:
                 yield self._at(head, name)
 
-    def rule_out(self, version: Version) -> None:
+    def rule_out(self, version: VersionRef) -> None:
         self.missing -= self._found_in(version)
 
     def explained_by(self, stored: Stored) -> set[bytes]:
@@ -100,18 +100,18 @@ class _Search:
             removed = _edited(removed, before, line_matching.split(self._content(change.after)))
         return on_record | (removed - conflict_markers.scaffolding(before, with_sides=True))
 
-    def _found_in(self, version: Version) -> set[bytes]:
+    def _found_in(self, version: VersionRef) -> set[bytes]:
         """A line that was reformatted or wrapped is still there."""
         content = self._content(version)
         found = self.missing.intersection(map(line_matching.fingerprint, line_matching.split(content)))
         code = unwrapped(content)
         return found | {text for text in self.missing - found if unwrapped(text) in code}
 
-    def _content(self, version: Version) -> bytes:
+    def _content(self, version: VersionRef) -> bytes:
         return (self._versions.load(version) or MISSING).content or b""
 
-    def _at(self, commit: str, path: str) -> Version:
-        return Version.of_git(path, self._recorder.tree.objects.entry(commit, path))
+    def _at(self, commit: str, path: str) -> VersionRef:
+        return VersionRef.of_git(path, self._recorder.tree.objects.entry(commit, path))
 
 
 def _edited(removed: set[bytes], before: Sequence[bytes], after: Sequence[bytes]) -> set[bytes]:

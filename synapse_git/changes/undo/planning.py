@@ -23,8 +23,8 @@ from synapse_git.changes.undo.decide import decision, file_offers, ignored_files
 from synapse_git.changes.undo.follow import turn_parts, writer_parts
 from synapse_git.changes.undo.model.drafts import Draft
 from synapse_git.changes.undo.request import (
-    Left,
-    Request,
+    KeptChange,
+    UndoRequest,
 )
 from synapse_git.changes.work.checkout_work import Work
 from synapse_git.repo import refs
@@ -32,7 +32,7 @@ from synapse_git.repo import refs
 _MAX_SEARCHED_TURNS = 20
 
 
-def plan(work: Work, request: Request) -> Plan:
+def plan(work: Work, request: UndoRequest) -> Plan:
     """Work out what an undo would write. No file is changed. Raises: CheckoutError, UsageError."""
     choice = choose(work, request)
     if too_large := size_limit.obstacles(work, choice):
@@ -77,7 +77,7 @@ def _offers(work: Work, choice: Choice) -> tuple[Draft, list[file_offers.FileOff
     return draft, list(file_offers.of(work, draft, choice.strip, choice.writers))
 
 
-def _left_of_turns(work: Work, choice: Choice, draft: Draft) -> Sequence[Left]:
+def _left_of_turns(work: Work, choice: Choice, draft: Draft) -> Sequence[KeptChange]:
     """What stays. If nothing uncommitted was found, a draft with the committed changes tells whether any stand."""
     has_uncommitted = draft.steps or draft.obstacles or any(place.why != "committed" for place in draft.left)
     if choice.request.committed or has_uncommitted:
@@ -88,7 +88,9 @@ def _left_of_turns(work: Work, choice: Choice, draft: Draft) -> Sequence[Left]:
     if draft.left:
         return draft.left
     # The recorded changes do not show every commit, such as one that has renamed the file.
-    return [Left(path, "committed") for path in wider.steps if _is_new_in_head(work, path, choice.trails.get(path))]
+    return [
+        KeptChange(path, "committed") for path in wider.steps if _is_new_in_head(work, path, choice.trails.get(path))
+    ]
 
 
 def _is_new_in_head(work: Work, path: str, trail: Trail | None) -> bool:
@@ -99,10 +101,10 @@ def _is_new_in_head(work: Work, path: str, trail: Trail | None) -> bool:
     return (trail.own[0].at_head if trail else "") != (in_head.key if in_head else "")
 
 
-def earlier_turn(work: Work, request: Request, turns: ChosenTurns) -> int:
+def earlier_turn(work: Work, request: UndoRequest, turns: ChosenTurns) -> int:
     """The number of the last turn before ``turns`` that has something to undo, or 0. Raises: CheckoutError."""
     with_changes = turn_review.earlier_with_changes(work.store, request.writer, turns.turns[0])
     for turn in islice(with_changes, _MAX_SEARCHED_TURNS):
-        if not plan(work, Request(request.writer, pathspecs=request.pathspecs, turn=turn.number)).is_empty:
+        if not plan(work, UndoRequest(request.writer, pathspecs=request.pathspecs, turn=turn.number)).is_empty:
             return turn.number
     return 0

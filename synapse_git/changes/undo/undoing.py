@@ -14,10 +14,10 @@ from synapse_git.changes.undo.decide import ignored_files
 from synapse_git.changes.undo.held_lines import CheckTargets
 from synapse_git.changes.undo.request import (
     MAY_HAVE_CHANGED,
-    Left,
-    Outcome,
+    KeptChange,
     Preview,
-    Request,
+    UndoRequest,
+    UndoResult,
 )
 from synapse_git.changes.undo.write import preparing, results, writing
 from synapse_git.changes.work.checkout_work import Work
@@ -31,14 +31,14 @@ RequireYes = Callable[[Sequence[str]], None]
 
 def undo(
     recorder: Recorder,
-    request: Request,
+    request: UndoRequest,
     cause_of: CauseOf,
     require_yes: RequireYes | None = None,
-    accepts: Callable[[Outcome], bool] | None = None,
+    accepts: Callable[[UndoResult], bool] | None = None,
     *,
     check_targets: CheckTargets = lambda *_: None,
     before_writing: Callable[[], None] = lambda: None,
-) -> Outcome:
+) -> UndoResult:
     """Plan an undo and write it.
 
     All of it or, if there is an obstacle, nothing. Nobody else may use ``recorder`` meanwhile.
@@ -89,8 +89,8 @@ def undo(
     return outcome._replace(done=done, left=left, unstaged=written.unstaged, id=written.id if done else "")
 
 
-def _outcome_so_far(work: Work, request: Request, plan: Plan) -> Outcome:
-    outcome = Outcome([], [], plan.ignored, turns=plan.choice.turn_numbers, changes=plan.changes)
+def _outcome_so_far(work: Work, request: UndoRequest, plan: Plan) -> UndoResult:
+    outcome = UndoResult([], [], plan.ignored, turns=plan.choice.turn_numbers, changes=plan.changes)
     if plan.choice.turns and plan.is_empty:
         return outcome._replace(earlier_turn=planning.earlier_turn(work, request, plan.choice.turns))
     return outcome
@@ -105,5 +105,5 @@ def _new_ignored(work: Work, plan: Plan) -> list[str]:
     return sorted(paths)
 
 
-def _sorted(left: Sequence[Left]) -> list[Left]:
+def _sorted(left: Sequence[KeptChange]) -> list[KeptChange]:
     return sorted(left, key=lambda place: (place.path, place.line))

@@ -7,7 +7,7 @@ from contextlib import closing
 
 from synapse_git.base import texts
 from synapse_git.changes.turns import review
-from synapse_git.changes.undo_key.turn_states import State, TurnStates
+from synapse_git.changes.undo_key.turn_states import TurnState, TurnStates
 from synapse_git.changes.work.checkout_work import Work, is_called, matches
 from synapse_git.history.lines.writers import YOU
 from synapse_git.history.recording.losses.rewinds import REWIND
@@ -18,15 +18,15 @@ from synapse_git.repo import refs
 
 _GONE = "its changes are no longer in the files"
 _BY_STATE = {
-    State.NO_CHANGES: "it changed no file",
-    State.UNDONE: "it is undone already",
-    State.ONLY_GIT: "only Git changed files in it, as a pull, a switch or a stash does",
-    State.ONLY_IGNORED: "it changed only files that Git ignores",
-    State.ONLY_DOUBTFUL: "what changed during it may be yours",
-    State.ONLY_SHARED: "what changed during it may be another agent's",
-    State.ELSEWHERE: "what is left to undo is in another checkout",
-    State.UNRECORDED: "some of its changes could not be recorded, and may count as yours",
-    State.FORGOTTEN: "the history no longer has its changes",
+    TurnState.NO_CHANGES: "it changed no file",
+    TurnState.UNDONE: "it is undone already",
+    TurnState.ONLY_GIT: "only Git changed files in it, as a pull, a switch or a stash does",
+    TurnState.ONLY_IGNORED: "it changed only files that Git ignores",
+    TurnState.ONLY_DOUBTFUL: "what changed during it may be yours",
+    TurnState.ONLY_SHARED: "what changed during it may be another agent's",
+    TurnState.ELSEWHERE: "what is left to undo is in another checkout",
+    TurnState.UNRECORDED: "some of its changes could not be recorded, and may count as yours",
+    TurnState.FORGOTTEN: "the history no longer has its changes",
 }
 
 
@@ -34,9 +34,9 @@ def explain(work: Work, turn: Turn, pathspecs: Sequence[str] = (), reader: str =
     """A clause about a turn whose undo would change nothing. ``reader``: an agent, or ''. Raises: CheckoutError."""
     with closing(TurnStates(work, pathspecs)) as states:
         state = states.of(turn)
-    if state is State.NO_CHANGES and pathspecs:
+    if state is TurnState.NO_CHANGES and pathspecs:
         return "it changed nothing there"
-    if state is State.ONLY_DOUBTFUL and reader:
+    if state is TurnState.ONLY_DOUBTFUL and reader:
         return "what changed during it may be the user's"
     return _BY_STATE.get(state) or _where_it_went(work, turn, pathspecs)
 

@@ -20,7 +20,7 @@ from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.turns.file_versions import FileVersions
 from synapse_git.changes.turns.review import TurnReview, TurnSummary, entries_of
-from synapse_git.changes.undo.request import LineRange, Request
+from synapse_git.changes.undo.request import LineRange, UndoRequest
 from synapse_git.changes.work.checkout_work import Work, matches
 from synapse_git.changes.work.patches import Sides
 from synapse_git.history.lines import line_matching
@@ -76,7 +76,7 @@ def _names_of_moved_files(work: Work, first: Turn) -> list[list[str]]:
     from synapse_git.changes.undo.choose.turn_choice import ChosenTurns  # slow to load
     from synapse_git.changes.undo.follow.lineages import Lineages
 
-    chosen = ChosenTurns(work, Request(first.agent, since=first.number))
+    chosen = ChosenTurns(work, UndoRequest(first.agent, since=first.number))
     follower = Lineages(work, FileVersions(work.store, work.tree), chosen, entries, through_commits=True)
     return [lineage.paths for lineage in follower.starting_at(missing)]
 

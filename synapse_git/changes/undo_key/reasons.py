@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from synapse_git.base import repo_paths, texts
-from synapse_git.changes.undo.request import MAX_CHANGED_LINES, Left, Outcome
+from synapse_git.changes.undo.request import MAX_CHANGED_LINES, KeptChange, UndoResult
 from synapse_git.history.lines.writers import YOU
 from synapse_git.history.storage.turns import Turn
 
@@ -50,7 +50,7 @@ def all_quoted(some: Sequence[Turn], writer: str) -> str:
     return f"{name} ({texts.few(prompts, _QUOTED_PROMPTS)})" if prompts else name
 
 
-def why(place: Left, writer: str, reader: str = "") -> str:
+def why(place: KeptChange, writer: str, reader: str = "") -> str:
     """Why the undo of ``writer`` leaves this place. ``reader``: the agent that reads it, '' for the person."""
     detail = texts.said(place.detail, most=None)
     if place.why == "unverified":
@@ -73,7 +73,7 @@ def about_guesses(paths: Sequence[str], writer: str) -> str:
     )
 
 
-def about_new_ignored(outcome: Outcome, reader: str = "") -> list[str]:
+def about_new_ignored(outcome: UndoResult, reader: str = "") -> list[str]:
     """Name the new ignored files that an undo leaves, and those that Git no longer ignores. ``reader``: as in `why`."""
     sentences = []
     if outcome.new_ignored:
@@ -91,7 +91,7 @@ def _listed(paths: Sequence[str]) -> str:
     return texts.few([*map(repo_paths.show, paths)], _NAMED_FILES)
 
 
-def _edit(place: Left, writer: str, reader: str) -> str:
+def _edit(place: KeptChange, writer: str, reader: str) -> str:
     if any(name.endswith(f" or {YOU}") for name in place.writers) and not place.turns:
         return "an edit here that may be the user's" if reader else "an edit here that may be yours"
     others = _others(place, writer, reader)
@@ -102,7 +102,7 @@ def _edit(place: Left, writer: str, reader: str) -> str:
     return "another change here"
 
 
-def _others(place: Left, writer: str, reader: str) -> str:
+def _others(place: KeptChange, writer: str, reader: str) -> str:
     names = [f"turn {number}" for number in place.turns]
     for name in place.writers:
         if name == writer and place.turns:

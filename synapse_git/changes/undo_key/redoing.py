@@ -11,8 +11,8 @@ from synapse_git.changes.plumbing import index
 from synapse_git.changes.turns.file_versions import FileVersions
 from synapse_git.changes.undo.check import others_lines
 from synapse_git.changes.undo.held_lines import CheckTargets
-from synapse_git.changes.undo.model.steps import Step
-from synapse_git.changes.undo.request import MAY_HAVE_CHANGED, Request
+from synapse_git.changes.undo.model.steps import UndoStep
+from synapse_git.changes.undo.request import MAY_HAVE_CHANGED, UndoRequest
 from synapse_git.changes.undo.undoing import RequireYes
 from synapse_git.changes.undo_key import redo_order, redo_owners, redo_renames, standing_undos
 from synapse_git.changes.undo_key.redo_request import Blocked, Redone, RedoRequest
@@ -23,12 +23,12 @@ from synapse_git.history.lines.writers import PERSON, YOU, Cause, Writer
 from synapse_git.history.recording.checkout.reading import Reading
 from synapse_git.history.recording.checkout.working_tree import git_mode
 from synapse_git.history.recording.losses import pending_recoveries
-from synapse_git.history.recording.recorder import CauseOf, Change, Recorder
+from synapse_git.history.recording.recorder import CauseOf, RecordedChange, Recorder
 from synapse_git.history.recovery import backups, databases
 from synapse_git.history.recovery.reversal import Reversals
 from synapse_git.history.storage import replacing, versions
 from synapse_git.history.storage.records import REDO_CALL, Copy
-from synapse_git.history.storage.replacing import Changed, Replacer, Snapshot
+from synapse_git.history.storage.replacing import ConcurrentWrite, PathSnapshot, Replacer
 from synapse_git.history.storage.store import Status, Stored
 from synapse_git.history.storage.versions import Version
 
@@ -37,7 +37,7 @@ class _Write(NamedTuple):
     """The file ``standing``, of which the history has a copy, becomes ``version``, whose content is ``target``."""
 
     version: Version
-    standing: Snapshot
+    standing: PathSnapshot
     target: Blob
 
 
@@ -49,7 +49,7 @@ def redo(
     *,
     check_targets: CheckTargets = lambda *_: None,
     before_writing: Callable[[], None] = lambda: None,
-) -> tuple[Redone, list[Change]]:
+) -> tuple[Redone, list[RecordedChange]]:
     """Reverse one undo. Returns the answer, and what was recorded. Nobody else may use ``recorder`` meanwhile.
 
     ``cause_of``: for other writers' changes. ``require_yes``: for an agent's request. Raises: CheckoutError.
@@ -158,11 +158,11 @@ def _plan_file(work: Work, reversals: Reversals, taken: Version, undo: StandingU
         if not taken.copy.mode:
             raise CheckoutError("it has changed since the undo, and the redo would remove it")
         raise CheckoutError("it has changed at the same place since the undo")
-    standing = Snapshot() if work.tree.is_alias(result.path) else replacing.snapshot(result.full)
+    standing = PathSnapshot() if work.tree.is_alias(result.path) else replacing.snapshot(result.full)
     if taken.left and taken.left.mode and not standing.mode:
         raise CheckoutError("it was deleted or renamed after the undo")
     if standing.mode and standing.blob != result.replaces:
-        raise Changed
+        raise ConcurrentWrite
     has_log = any(result.path + suffix not in undo.paths for suffix in databases.standing_logs(result.full))
     if has_log and sqlite_files.is_database(result.full):
         raise CheckoutError("this database has changes in its log. Stop the program that uses it")
@@ -180,10 +180,10 @@ def _persons_at_stake(work: Work, undo: StandingUndo, writes: Sequence[_Write]) 
     for version, _, target in writes:
         file = work.file(version.path)
         if file and file.owned.lines is None:  # a file that is one piece loses all of its changes
-            steps.append(Step(version.path, file.state, None))
+            steps.append(UndoStep(version.path, file.state, None))
         else:
-            steps.append(Step(version.path, None, target))
-    return others_lines.persons_at_stake(work, Request(undo.writer), steps)
+            steps.append(UndoStep(version.path, None, target))
+    return others_lines.persons_at_stake(work, UndoRequest(undo.writer), steps)
 
 
 def _newest_in(undos: Sequence[StandingUndo], paths: Sequence[str]) -> str:
@@ -230,7 +230,7 @@ def _put_back(work: Work, replacer: Replacer, written: Sequence[_Write], kept_di
         try:
             standing = replacing.snapshot(version.full)
             if standing.blob != version.copy.blob:
-                raise Changed
+                raise ConcurrentWrite
             _replace(
                 work, replacer, version.path, standing, _content(work, earlier), Copy(earlier.mode), kept_directories
             )
@@ -241,7 +241,7 @@ def _put_back(work: Work, replacer: Replacer, written: Sequence[_Write], kept_di
 
 
 def _replace(
-    work: Work, replacer: Replacer, path: str, standing: Snapshot, target: Blob, model: Copy, kept: Sequence[str]
+    work: Work, replacer: Replacer, path: str, standing: PathSnapshot, target: Blob, model: Copy, kept: Sequence[str]
 ) -> None:
     if target.mode:
         worktree_files.write(replacer, work.tree, path, standing, target, model)
@@ -249,13 +249,13 @@ def _replace(
         worktree_files.delete(replacer, work.tree, path, standing, kept)
 
 
-def _content(work: Work, kept: Snapshot) -> Blob:
+def _content(work: Work, kept: PathSnapshot) -> Blob:
     if not kept.mode:
         return Blob(0, b"")
     return Blob(git_mode(kept.mode), work.store.blobs.get(kept.blob))
 
 
-def _record(recorder: Recorder, request: RedoRequest, paths: Sequence[str], cause_of: CauseOf) -> list[Change]:
+def _record(recorder: Recorder, request: RedoRequest, paths: Sequence[str], cause_of: CauseOf) -> list[RecordedChange]:
     actor = Writer((request.actor,)) if request.actor else PERSON
     written = set(paths)
 

@@ -7,17 +7,17 @@ from collections.abc import Callable, Sequence
 from enum import Enum, auto
 
 from synapse_git.changes.turns import whereabouts
-from synapse_git.changes.turns.file_versions import FileVersions, Version
+from synapse_git.changes.turns.file_versions import FileVersions, VersionRef
 from synapse_git.changes.turns.review import TurnReview, TurnSummary, entries_of
 from synapse_git.changes.turns.undone import Extent, UndoneTurns
-from synapse_git.changes.undo.request import Outcome, Request
+from synapse_git.changes.undo.request import UndoRequest, UndoResult
 from synapse_git.changes.work.checkout_work import Work, matches
 from synapse_git.history.storage import unrecorded_calls
 from synapse_git.history.storage.records import EntryKind
 from synapse_git.history.storage.turns import Turn
 
 
-class State(Enum):
+class TurnState(Enum):
     """Whether a turn has something to undo, or else why not."""
 
     # It has written files, and no undo has taken all of that. The changes may be gone in another way.
@@ -38,7 +38,7 @@ class TurnStates:
     """Classifies turns for a bare `undo`. Only the files of ``pathspecs`` count. Methods may raise `CheckoutError`."""
 
     def __init__(
-        self, work: Work, pathspecs: Sequence[str] = (), plan: Callable[[Request], Outcome] | None = None
+        self, work: Work, pathspecs: Sequence[str] = (), plan: Callable[[UndoRequest], UndoResult] | None = None
     ) -> None:
         """``plan``: makes a dry run. Without it, no turn with changes `is_left_behind`."""
         self._plan = plan
@@ -51,26 +51,26 @@ class TurnStates:
         """Release the readers of Git's objects."""
         self._review.close()
 
-    def of(self, turn: Turn) -> State:
+    def of(self, turn: Turn) -> TurnState:
         """Tell whether the turn has something to undo, or else why not."""
         state = self._as_recorded(turn)
-        if state is not State.UNDONE and unrecorded_calls.has_failed(self._work.store, turn):
-            return State.UNRECORDED
+        if state is not TurnState.UNDONE and unrecorded_calls.has_failed(self._work.store, turn):
+            return TurnState.UNRECORDED
         return state
 
-    def _as_recorded(self, turn: Turn) -> State:
+    def _as_recorded(self, turn: Turn) -> TurnState:
         summary = self._summary(turn)
         if summary.parts and not self._is_only_hooks_work(turn):
             return self._with_files(summary)
         if self._pathspecs:
-            return State.NO_CHANGES
+            return TurnState.NO_CHANGES
         if not summary.is_complete:
-            return State.FORGOTTEN
+            return TurnState.FORGOTTEN
         if others := self._undone.in_other_repositories(turn):
-            return State.UNDONE if set(others.values()) == {Extent.WHOLE} else State.ELSEWHERE
+            return TurnState.UNDONE if set(others.values()) == {Extent.WHOLE} else TurnState.ELSEWHERE
         if turn.checked_out or self._has_git_changed_files(turn):
-            return State.ONLY_GIT
-        return State.NO_CHANGES
+            return TurnState.ONLY_GIT
+        return TurnState.NO_CHANGES
 
     def rest_elsewhere(self, turn: Turn) -> dict[str, int]:
         """Find the other checkouts in which the turn is not undone. Returns its number in each, by root."""
@@ -83,7 +83,7 @@ class TurnStates:
                 places[place.root] = place.number
         return places
 
-    def is_left_behind(self, turn: Turn, state: State, older: Sequence[Turn]) -> bool:
+    def is_left_behind(self, turn: Turn, state: TurnState, older: Sequence[Turn]) -> bool:
         """Would `undo` stop at this turn, although one of the ``older`` ones was undone after it?"""
         passed_at = max(map(self._undone.wholly_undone_at, older), default=0.0)
         if passed_at <= max(turn.start, self._undone.last_undone_at(turn)):
@@ -91,13 +91,13 @@ class TurnStates:
         for stored in self._work.store.entries_naming(turn.agent, passed_at, turn.end):
             if not stored.entry.is_by_key and not stored.entry.ignored:
                 return False  # the turn went on
-        if state is not State.CHANGES or turn.is_undo:
+        if state is not TurnState.CHANGES or turn.is_undo:
             return True
         if self._plan is None or self.rest_elsewhere(turn):
             return False
         # Its changes may be gone, as into the stash. Or all that its undo has left is what the person chose to keep.
         is_partly_undone = bool(self._undone.last_undone_at(turn))
-        request = Request(turn.agent, pathspecs=self._pathspecs, turn=turn.number, only_sure=is_partly_undone)
+        request = UndoRequest(turn.agent, pathspecs=self._pathspecs, turn=turn.number, only_sure=is_partly_undone)
         plan = self._plan(request)
         return not (plan.left or (plan.preview or plan).done)
 
@@ -126,25 +126,25 @@ class TurnStates:
                 kinds.add(stored.entry.kind)
         return kinds == {EntryKind.HOOK}
 
-    def _with_files(self, summary: TurnSummary) -> State:
+    def _with_files(self, summary: TurnSummary) -> TurnState:
         extent = self._undone.extent(summary, in_all_repositories=not self._pathspecs)
         if any(part.sides or part.not_kept for part in summary.parts):
             if extent is Extent.WHOLE:
-                return State.UNDONE
-            return State.CHANGES if self._is_within_reach(summary) else State.ELSEWHERE
+                return TurnState.UNDONE
+            return TurnState.CHANGES if self._is_within_reach(summary) else TurnState.ELSEWHERE
         if extent is not Extent.NONE:
-            return State.ELSEWHERE if self.rest_elsewhere(summary.turn) else State.UNDONE
+            return TurnState.ELSEWHERE if self.rest_elsewhere(summary.turn) else TurnState.UNDONE
         if any(part.doubts for part in summary.parts):
-            return State.ONLY_DOUBTFUL
+            return TurnState.ONLY_DOUBTFUL
         if any(part.uncertain for part in summary.parts):
-            return State.ONLY_SHARED
-        return State.ONLY_IGNORED
+            return TurnState.ONLY_SHARED
+        return TurnState.ONLY_IGNORED
 
     def _has_git_changed_files(self, turn: Turn) -> bool:
         """A stash and its pop cancel out."""
         versions = FileVersions(self._work.store, self._work.tree)
-        first: dict[tuple[int, str], Version] = {}
-        last: dict[tuple[int, str], Version] = {}
+        first: dict[tuple[int, str], VersionRef] = {}
+        last: dict[tuple[int, str], VersionRef] = {}
         for stored in self._work.store.entries_naming(turn.agent, turn.start, turn.end):
             entry = stored.entry
             if entry.author.how == "git" and entry.writer.may_be(turn.agent) and not entry.is_by_key:

@@ -16,8 +16,8 @@ from synapse_git.base import files, repo_paths, texts
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.base.errors import UsageError
 from synapse_git.changes.turns import review
-from synapse_git.changes.turns.file_versions import MISSING, FileVersions, Version
-from synapse_git.changes.undo.request import Left, Outcome, Request
+from synapse_git.changes.turns.file_versions import MISSING, FileVersions, VersionRef
+from synapse_git.changes.undo.request import KeptChange, UndoRequest, UndoResult
 from synapse_git.changes.undo_key import reasons
 from synapse_git.changes.work import line_writers
 from synapse_git.changes.work.checkout_work import Work, matches
@@ -25,7 +25,7 @@ from synapse_git.history.lines import line_matching
 from synapse_git.history.lines.writers import YOU
 from synapse_git.history.storage import turns
 
-Attempt = Callable[[Request], Outcome]
+Attempt = Callable[[UndoRequest], UndoResult]
 """Runs an undo in the checkout. It is only given dry runs."""
 
 # After this many dry runs, all later turns are taken at once: a long chain of them would need one run for each.
@@ -34,21 +34,21 @@ _MAX_ATTEMPTS = 9
 _NAMED_FILES = 5
 
 
-class Way(NamedTuple):
+class UndoOption(NamedTuple):
     """An undo that would work. If only the person may run it, ``request`` has no actor.
 
     ``question``: asks whether to run it. ``advice``: introduces its command. ``plan``: its dry run.
     ``is_first_step``: it only clears the way, and the refused undo has to be repeated.
     """
 
-    request: Request
+    request: UndoRequest
     question: str
     advice: str
-    plan: Outcome
+    plan: UndoResult
     is_first_step: bool = False
 
 
-class StakedLine(NamedTuple):
+class DependentLine(NamedTuple):
     """A line that depends on what would be undone. ``text`` is the user's, and not escaped."""
 
     path: str
@@ -56,55 +56,55 @@ class StakedLine(NamedTuple):
     text: str
 
 
-class WaysOn(NamedTuple):
+class UndoOptions(NamedTuple):
     """What can be done about an undo that has met obstacles.
 
     ``comment``: asks the agent to take the turn out; '' unless its later turns have built on it.
     ``alone``: a forced undo of only what was asked, if just neighbouring changes are in the way. Show its patch first.
     """
 
-    ways: list[Way]
-    at_stake: list[StakedLine]
+    ways: list[UndoOption]
+    at_stake: list[DependentLine]
     comment: str = ""
-    alone: Way | None = None
+    alone: UndoOption | None = None
 
 
-def is_complete(outcome: Outcome) -> bool:
+def is_complete(outcome: UndoResult) -> bool:
     """Is nothing in the way, not even a commit? That also holds if there is nothing to undo."""
     return not outcome.refused and not _left_as(outcome, "committed")
 
 
-def is_too_large(outcome: Outcome) -> bool:
+def is_too_large(outcome: UndoResult) -> bool:
     """Is the undo over the limit of lines? Then ``left`` has the folders to undo instead."""
     return bool(_left_as(outcome, "too_large"))
 
 
-def changed_paths(outcome: Outcome) -> list[str]:
+def changed_paths(outcome: UndoResult) -> list[str]:
     """The files that were undone, or would be."""
     return [file.path for file in (outcome.preview or outcome).done]
 
 
-def guessed_paths(plan: Outcome) -> list[str]:
+def guessed_paths(plan: UndoResult) -> list[str]:
     """The files of an undo that changed while a command ran, and so may hold a save of the person's."""
     return [file.path for file in (plan.preview or plan).done if file.guessed]
 
 
-def keeping_guesses(request: Request, attempt: Attempt) -> Way | None:
+def keeping_guesses(request: UndoRequest, attempt: Attempt) -> UndoOption | None:
     """Plan the undo without the changes that may be the person's saves. None if the rest cannot go alone."""
     narrower = request._replace(only_sure=True, dry_run=False)
     plan = attempt(narrower._replace(dry_run=True))
     if not changed_paths(plan):
         return None
-    return Way(narrower, "Keep these files, and undo the rest?", "To undo only the rest", plan)
+    return UndoOption(narrower, "Keep these files, and undo the rest?", "To undo only the rest", plan)
 
 
-def find(work: Work, request: Request, outcome: Outcome, attempt: Attempt) -> WaysOn:
+def find(work: Work, request: UndoRequest, outcome: UndoResult, attempt: Attempt) -> UndoOptions:
     """Find undos that would work where ``request`` has left changes.
 
     ``outcome``: of ``request``, or of its dry run. Raises: what ``attempt`` does.
     """
     if is_too_large(outcome):
-        return WaysOn([], [])
+        return UndoOptions([], [])
     request = _repeatable(request, outcome)
     ways, met = [], list(outcome.left)
     if not is_complete(outcome):
@@ -118,10 +118,12 @@ def find(work: Work, request: Request, outcome: Outcome, attempt: Attempt) -> Wa
     if not outcome.refused and (rest := _take_what_was_spared(request, outcome, attempt)):
         ways.append(rest)
     at_stake = _lines_at_stake(work, met, ways, _as_left(work, request, outcome))
-    return WaysOn(ways, at_stake, _comment(work, request, outcome, met), _past_neighbours(request, outcome, attempt))
+    return UndoOptions(
+        ways, at_stake, _comment(work, request, outcome, met), _past_neighbours(request, outcome, attempt)
+    )
 
 
-def _past_neighbours(request: Request, outcome: Outcome, attempt: Attempt) -> Way | None:
+def _past_neighbours(request: UndoRequest, outcome: UndoResult, attempt: Attempt) -> UndoOption | None:
     """No parser can tell whether changes that touch are independent, but the person can, from the patch."""
     if not outcome.turns or (outcome.changes and not request.lines):  # the request no longer names the chosen hunks
         return None
@@ -135,12 +137,12 @@ def _past_neighbours(request: Request, outcome: Outcome, attempt: Attempt) -> Wa
     if not changed_paths(plan) or not all(place.neighbour for place in plan.forced):
         return None
     what = "this turn" if len(plan.turns) == 1 else "these turns"
-    return Way(
+    return UndoOption(
         forced, f"Undo only {what}?", f"To undo only {what}, check this patch and then leave out --dry-run", plan
     )
 
 
-def _repeatable(request: Request, outcome: Outcome) -> Request:
+def _repeatable(request: UndoRequest, outcome: UndoResult) -> UndoRequest:
     """The request in a form that means the same later. Force was given for other changes, so it is not passed on."""
     request = request._replace(force=False, dry_run=False, lists_changes=False, changes=())
     if request.last:
@@ -151,8 +153,8 @@ def _repeatable(request: Request, outcome: Outcome) -> Request:
 
 
 def _widen_until_it_works(
-    work: Work, asked: Request, refusal: Outcome, attempt: Attempt
-) -> tuple[Way | None, list[Left]]:
+    work: Work, asked: UndoRequest, refusal: UndoResult, attempt: Attempt
+) -> tuple[UndoOption | None, list[KeptChange]]:
     """Also returns all that was in the way."""
     request, outcome, met = asked, refusal, list(refusal.left)
     for step in range(_MAX_ATTEMPTS):
@@ -171,7 +173,7 @@ def _widen_until_it_works(
     return None, met
 
 
-def _with_obstacles(request: Request, outcome: Outcome, *, all_later: bool) -> Request:
+def _with_obstacles(request: UndoRequest, outcome: UndoResult, *, all_later: bool) -> UndoRequest:
     """Take along what ``outcome`` names. The person's lines come last, since they may go with a later turn anyway."""
     if _left_as(outcome, "committed") and outcome.turns and not request.committed:
         return request._replace(committed=True)
@@ -193,7 +195,7 @@ def _with_obstacles(request: Request, outcome: Outcome, *, all_later: bool) -> R
     return request
 
 
-def _with_wider_scope(work: Work, request: Request, outcome: Outcome) -> Request:
+def _with_wider_scope(work: Work, request: UndoRequest, outcome: UndoResult) -> UndoRequest:
     """Where nothing else helps: whole files for lines, then the files of the obstacles, then all later turns."""
     if not outcome.refused:
         return request
@@ -208,8 +210,8 @@ def _with_wider_scope(work: Work, request: Request, outcome: Outcome) -> Request
 
 
 def _sparing_unrelated_files(
-    work: Work, request: Request, plan: Outcome, met: Sequence[Left], attempt: Attempt
-) -> tuple[Request, Outcome]:
+    work: Work, request: UndoRequest, plan: UndoResult, met: Sequence[KeptChange], attempt: Attempt
+) -> tuple[UndoRequest, UndoResult]:
     """Leave out the files that may be all the person's, and are not in the way."""
     unrelated = {place.path for place in met if place.why == "doubtful"}
     unrelated -= {place.path for place in met if place.why != "doubtful"}
@@ -225,7 +227,7 @@ def _sparing_unrelated_files(
     return narrower, narrower_plan
 
 
-def _describe(asked: Request, refusal: Outcome, request: Request, plan: Outcome) -> Way:
+def _describe(asked: UndoRequest, refusal: UndoResult, request: UndoRequest, plan: UndoResult) -> UndoOption:
     """Name all that ``request`` takes beyond what was asked, so that one yes can cover it."""
     extras = []
     if later := sorted(set(plan.turns) - set(refusal.turns)):
@@ -240,14 +242,14 @@ def _describe(asked: Request, refusal: Outcome, request: Request, plan: Outcome)
         extras.append("the user's corrections" if asked.actor else "your corrections")
     if not extras:
         question = "Take it out as an uncommitted change?"
-        return Way(request, question, "To take out what is committed, as an uncommitted change", plan)
+        return UndoOption(request, question, "To take out what is committed, as an uncommitted change", plan)
     action = f"it together with {_joined(extras)}, in {_files(plan)}"
     if request.committed and not asked.committed:
         action += ", as an uncommitted change"
-    return Way(request, f"Undo {action}?", f"To undo {action}", plan)
+    return UndoOption(request, f"Undo {action}?", f"To undo {action}", plan)
 
 
-def all_turns(work: Work, request: Request) -> Request:
+def all_turns(work: Work, request: UndoRequest) -> UndoRequest:
     """The undo of an agent as that of its turns, since only turns take corrections along. Raises: UsageError."""
     recorded = turns.of(work.store, request.writer)
     if not recorded:
@@ -255,7 +257,9 @@ def all_turns(work: Work, request: Request) -> Request:
     return request._replace(since=recorded[0].number)
 
 
-def _writer_with_corrections(work: Work, request: Request, refusal: Outcome, attempt: Attempt) -> Way | None:
+def _writer_with_corrections(
+    work: Work, request: UndoRequest, refusal: UndoResult, attempt: Attempt
+) -> UndoOption | None:
     """What is committed stays, as in any undo of a writer."""
     is_corrected = any(YOU in place.writers for place in refusal.left)
     if refusal.turns or not is_corrected or not turns.newest(work.store, request.writer):
@@ -267,7 +271,7 @@ def _writer_with_corrections(work: Work, request: Request, refusal: Outcome, att
     return _describe(request, refusal._replace(turns=plan.turns), wider, plan)
 
 
-def _builder_first(work: Work, request: Request, refusal: Outcome, attempt: Attempt) -> Way | None:
+def _builder_first(work: Work, request: UndoRequest, refusal: UndoResult, attempt: Attempt) -> UndoOption | None:
     """Undo another agent's changes in the files where they are in the way."""
     if request.actor:
         return None
@@ -276,7 +280,7 @@ def _builder_first(work: Work, request: Request, refusal: Outcome, attempt: Atte
     for name in sorted(builders - {request.writer}):
         if name.rpartition(" or ")[2] == YOU:
             continue
-        everything = Request(name, pathspecs=_pathspecs([place for place in conflicts if name in place.writers]))
+        everything = UndoRequest(name, pathspecs=_pathspecs([place for place in conflicts if name in place.writers]))
         candidates = {f"all of {texts.said(name)}'s changes": everything}
         if newest := turns.newest(work.store, name):  # the two may have built on each other
             candidates[reasons.quoted(newest, name)] = everything._replace(turn=newest.number)
@@ -285,11 +289,11 @@ def _builder_first(work: Work, request: Request, refusal: Outcome, attempt: Atte
             if changed_paths(plan):
                 action = f"{what} in {_files(plan)}"
                 advice = f"Or undo {action}, and then try again"
-                return Way(first, f"First undo {action}?", advice, plan, is_first_step=True)
+                return UndoOption(first, f"First undo {action}?", advice, plan, is_first_step=True)
     return None
 
 
-def _take_what_was_spared(request: Request, outcome: Outcome, attempt: Attempt) -> Way | None:
+def _take_what_was_spared(request: UndoRequest, outcome: UndoResult, attempt: Attempt) -> UndoOption | None:
     """The person can also undo what may be their own, and what an agent has adopted."""
     doubtful = _left_as(outcome, "doubtful")
     spared = [*doubtful, *_left_as(outcome, "inherited")]
@@ -299,12 +303,12 @@ def _take_what_was_spared(request: Request, outcome: Outcome, attempt: Attempt) 
     plan = attempt(rest._replace(dry_run=True))
     if not changed_paths(plan):
         return None
-    return Way(rest, f"Undo the changes in {_files(plan)} too?", "To undo them too", plan)
+    return UndoOption(rest, f"Undo the changes in {_files(plan)} too?", "To undo them too", plan)
 
 
 def _lines_at_stake(
-    work: Work, met: Sequence[Left], ways: Sequence[Way], as_left: Mapping[str, Version]
-) -> list[StakedLine]:
+    work: Work, met: Sequence[KeptChange], ways: Sequence[UndoOption], as_left: Mapping[str, VersionRef]
+) -> list[DependentLine]:
     """The lines of the conflicts, and every correction that would go."""
     numbers = defaultdict[str, set[int]](set)
     for place in met:
@@ -323,11 +327,11 @@ def _lines_at_stake(
         with suppress(UsageError):  # it is deleted, or no text
             for number, text in enumerate(line_writers.lines_of(work.tree.full(path)), 1):
                 if number in numbers[path] and text.strip():
-                    staked.append(StakedLine(path, number, text))
+                    staked.append(DependentLine(path, number, text))
     return staked
 
 
-def _as_left(work: Work, request: Request, outcome: Outcome) -> dict[str, Version]:
+def _as_left(work: Work, request: UndoRequest, outcome: UndoResult) -> dict[str, VersionRef]:
     """By path, the last version that the chosen turns wrote."""
     versions = FileVersions(work.store, work.tree)
     found = {}
@@ -338,7 +342,7 @@ def _as_left(work: Work, request: Request, outcome: Outcome) -> dict[str, Versio
     return found
 
 
-def _changed_since(work: Work, version: Version) -> set[int]:
+def _changed_since(work: Work, version: VersionRef) -> set[int]:
     """The numbers of the file's lines that ``version`` does not have, layout aside."""
     earlier = FileVersions(work.store, work.tree, HISTORY_MAX_FILE_BYTES).load(version) or MISSING
     try:
@@ -350,7 +354,7 @@ def _changed_since(work: Work, version: Version) -> set[int]:
     return set(range(1, len(now) + 1)) - {row + 1 for _, row in line_matching.equal_pairs(old, now)}
 
 
-def _comment(work: Work, request: Request, outcome: Outcome, met: Sequence[Left]) -> str:
+def _comment(work: Work, request: UndoRequest, outcome: UndoResult, met: Sequence[KeptChange]) -> str:
     if len(outcome.turns) != 1 or not any(place.turns for place in met):
         return ""
     turn = review.find(work.store, request.writer, outcome.turns[0])
@@ -364,11 +368,11 @@ def _comment(work: Work, request: Request, outcome: Outcome, met: Sequence[Left]
     )
 
 
-def _left_as(outcome: Outcome, why: str) -> list[Left]:
+def _left_as(outcome: UndoResult, why: str) -> list[KeptChange]:
     return [place for place in outcome.left if place.why == why]
 
 
-def _pathspecs(places: Sequence[Left]) -> list[str]:
+def _pathspecs(places: Sequence[KeptChange]) -> list[str]:
     return sorted({glob.escape(place.path) for place in places})
 
 
@@ -377,5 +381,5 @@ def _joined(phrases: Sequence[str]) -> str:
     return f"{', '.join(others)} and {last}" if others else last
 
 
-def _files(plan: Outcome) -> str:
+def _files(plan: UndoResult) -> str:
     return texts.few([*map(repo_paths.show, changed_paths(plan))], _NAMED_FILES)

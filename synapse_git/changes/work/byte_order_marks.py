@@ -8,7 +8,7 @@ from __future__ import annotations
 from codecs import BOM_UTF8
 from collections.abc import Iterator, Sequence
 
-from synapse_git.changes.work.separation import Strip
+from synapse_git.changes.work.separation import OwnerFilter
 from synapse_git.history.lines import line_owners
 from synapse_git.history.lines.line_owners import Line
 
@@ -34,7 +34,7 @@ def removed(lines: Sequence[Line]) -> list[Line]:
     return plain
 
 
-def restored(lines: Sequence[Line], staying: Strip) -> list[Line]:
+def restored(lines: Sequence[Line], staying: OwnerFilter) -> list[Line]:
     """Put a mark at the start of HEAD's version, of the result with the ``staying`` changes, and of the file."""
     marks = dict.fromkeys(("head", "result", "file"), BOM_UTF8)
     marked = []
@@ -50,7 +50,7 @@ def restored(lines: Sequence[Line], staying: Strip) -> list[Line]:
     return marked
 
 
-def _versions_with(line: Line, staying: Strip) -> Iterator[str]:
+def _versions_with(line: Line, staying: OwnerFilter) -> Iterator[str]:
     if not line.added_by:
         yield "head"
     if (not line.added_by or staying(line.added_by)) and not staying(line.removed_by):

@@ -17,7 +17,7 @@ import msgspec
 
 from synapse_git.base import files, hub_process, processes
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
-from synapse_git.base.versioned_files import Format, NewerFormat
+from synapse_git.base.versioned_files import Format, NewerFile
 from synapse_git.history.lines.line_matching import is_significant
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.repo import refs
@@ -74,7 +74,7 @@ def record(env: Mapping[str, str], session: str, here: Checkout) -> None:
 
 
 def of(env: Mapping[str, str], session: str) -> EarlierWork | None:
-    """None if nothing was uncommitted, or the file is damaged. Raises: NewerFormat."""
+    """None if nothing was uncommitted, or the file is damaged. Raises: NewerFile."""
     document = FORMAT.read(_path(env, session))
     try:
         stored = document["changes"].items()
@@ -85,12 +85,12 @@ def of(env: Mapping[str, str], session: str) -> EarlierWork | None:
 
 
 def forget(env: Mapping[str, str], session: str) -> None:
-    with suppress(OSError, NewerFormat):
+    with suppress(OSError, NewerFile):
         FORMAT.remove(_path(env, session))
 
 
 def _is_session_running(path: str) -> bool:
-    """Does the process still run that wrote this file? Raises: NewerFormat."""
+    """Does the process still run that wrote this file? Raises: NewerFile."""
     match FORMAT.read(path):
         case {"pid": int(pid), "start": str(start)}:
             return processes.is_running(pid, start)

@@ -8,7 +8,7 @@ import sys
 from collections.abc import Iterable, Sequence
 
 from synapse_git.changes.work.other_files import OtherFile
-from synapse_git.changes.work.separation import Strip
+from synapse_git.changes.work.separation import OwnerFilter
 from synapse_git.history.attribution import manifests
 from synapse_git.history.lines import line_owners
 from synapse_git.history.lines.import_statements import Imported
@@ -22,7 +22,9 @@ from synapse_git.languages.source import Role
 _SETTING = re.compile(rb"""\s*(#|\[|$|version\b|[\w.-]+ = (true|false|\d+\s*$|['"][A-Za-z]))""")
 
 
-def is_left_out(path: str, entry: Imported, importers: Writers, staying: Strip, files: Iterable[OtherFile]) -> bool:
+def is_left_out(
+    path: str, entry: Imported, importers: Writers, staying: OwnerFilter, files: Iterable[OtherFile]
+) -> bool:
     """May the result lack what ``entry`` imports into the file ``path``? ``importers``: who wrote the statement."""
     family, module = parsers.family(path), _module(entry)
     if _is_standard(family, module):
@@ -55,7 +57,7 @@ def _is_standard(family: str, module: str) -> bool:
     return module.startswith(FAMILIES[family].standard_prefixes)
 
 
-def _adds_dependency(file: OtherFile, path: str, module: str, importers: Writers, staying: Strip) -> bool:
+def _adds_dependency(file: OtherFile, path: str, module: str, importers: Writers, staying: OwnerFilter) -> bool:
     family = parsers.family(path)
     loose_manifests = FAMILIES[family].loose_manifests
     is_loose = bool(loose_manifests and re.search(loose_manifests, file.path))
@@ -89,7 +91,7 @@ def _lists(lines: Sequence[Line], family: str, module: str) -> bool:
     return any(package.lower() in (name, re.sub("^(python_|py_?)", "", name)) for name in names)
 
 
-def _supplies(file: OtherFile, family: str, entry: Imported, staying: Strip) -> bool:
+def _supplies(file: OtherFile, family: str, entry: Imported, staying: OwnerFilter) -> bool:
     """Is the file the imported module, and does the result lack it or the imported name?
 
     This goes by file names. `divide` then resolves the imports that were taken, and finds what is missed here.

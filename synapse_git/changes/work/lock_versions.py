@@ -13,7 +13,7 @@ from typing import NamedTuple
 from synapse_git.base import package_managers
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes.work.other_files import OtherFile, OtherFiles
-from synapse_git.changes.work.separation import Selection
+from synapse_git.changes.work.separation import KeptLines
 from synapse_git.history.lines import line_matching, line_owners
 from synapse_git.history.lines.line_order import overlap
 from synapse_git.history.lines.line_owners import Line, head_texts
@@ -31,7 +31,7 @@ class LockVersions(NamedTuple):
     worktree: int
     other_files: OtherFiles
 
-    def as_left(self, path: str, state: FileState, lines: Sequence[Line], chosen: Chosen) -> Selection | None:
+    def as_left(self, path: str, state: FileState, lines: Sequence[Line], chosen: Chosen) -> KeptLines | None:
         """Select the chosen writers' version. None unless this is a lock file, and they wrote before all others."""
         if not package_managers.is_lock_file(path):
             return None
@@ -55,7 +55,7 @@ class LockVersions(NamedTuple):
             return None
         replayed = _written([Line(text) for text in head], own, left)
         replayed = _written(replayed, others, line_owners.current(lines))
-        return Selection(replayed, [line.added_by != others and line.removed_by != own for line in replayed])
+        return KeptLines(replayed, [line.added_by != others and line.removed_by != own for line in replayed])
 
     def _are_installs(self, path: str, later: Sequence[Entry], others: Writers) -> bool:
         """Are these entries all that ``others`` did, and none of them a correction by hand, as of a secret?"""

@@ -37,7 +37,7 @@ class _Edit(NamedTuple):
     writers: Writers
 
 
-class Move(NamedTuple):
+class MovedBlock(NamedTuple):
     """A block of HEAD that ``movers`` have taken to another place.
 
     ``code``: the fingerprints of the lines that have left ``source`` and are in ``destination``.
@@ -134,7 +134,7 @@ class Move(NamedTuple):
         return bool(owners) and not overlap(owners, self.movers)
 
 
-def shared_moves(files: Mapping[str, Sequence[Line]]) -> Iterator[Move]:
+def shared_moves(files: Mapping[str, Sequence[Line]]) -> Iterator[MovedBlock]:
     """The moves that have a change of another writer at one of their ends. ``files``: the lines, by path."""
     blocks = []
     for path, lines in files.items():
@@ -147,7 +147,7 @@ def shared_moves(files: Mapping[str, Sequence[Line]]) -> Iterator[Move]:
         for mover, cut in arrivals.removed_code(source).items():
             for found, code in arrivals.destinations(mover, cut, number).items():
                 if is_shared[number] or is_shared[found]:
-                    yield Move(frozenset({mover}), source, blocks[found], code, frozenset(arrivals.carriers))
+                    yield MovedBlock(frozenset({mover}), source, blocks[found], code, frozenset(arrivals.carriers))
 
 
 class _Arrivals:

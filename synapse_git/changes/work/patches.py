@@ -238,7 +238,7 @@ class _Scratch:
             "GIT_ALTERNATE_OBJECT_DIRECTORIES": f'"{objects}"',
             "GIT_INDEX_FILE": f"{self._folder}/no-index",  # reading a large one would take longer than the diff
         }
-        return git.Question(
+        return git.GitProcess(
             ["-C", self.checkout.root, *arguments], git.scrubbed(os.environ) | env, stdin=stdin
         ).result()
 

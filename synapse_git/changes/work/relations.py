@@ -15,12 +15,12 @@ from msgspec.structs import replace
 
 from synapse_git.agents import agent_names, rights
 from synapse_git.agents.actor import OVER, Actor, ActorKind
-from synapse_git.agents.known_actors import Activity, ActorState, KnownActors
+from synapse_git.agents.known_actors import ActorState, KnownActors, WorkState
 from synapse_git.agents.rights import Relation, Verb
 from synapse_git.history.lines.writers import Writer, Writers
 
 _TAKEN_ON = (Relation.OWN, Relation.PASSED)
-_BY_ACTIVITY = {Activity.WORKING: Relation.WORKING, Activity.WAITING: Relation.WAITING, Activity.IDLE: Relation.IDLE}
+_BY_ACTIVITY = {WorkState.WORKING: Relation.WORKING, WorkState.WAITING: Relation.WAITING, WorkState.IDLE: Relation.IDLE}
 
 
 class Viewpoint:

@@ -20,11 +20,11 @@ from synapse_git.history.lines.line_matching import Hunk, is_significant, withou
 from synapse_git.history.lines.line_owners import Line, is_changed
 from synapse_git.history.lines.writers import NOBODY, Chosen, Writers
 
-Strip = Callable[[Writers], Writers]
+OwnerFilter = Callable[[Writers], Writers]
 """Gives the owners that a change keeps in an undo. The change goes if there are none."""
 
 
-class Selection(NamedTuple):
+class KeptLines(NamedTuple):
     """``kept``: for each of ``lines``, whether the result has it."""
 
     lines: Sequence[Line]
@@ -39,7 +39,7 @@ class Remainder(NamedTuple):
     """``lines``: the file after an undo. In ``selection``, each touch-up that goes is a replacement by its writer."""
 
     lines: list[Line]
-    selection: Selection
+    selection: KeptLines
 
     @property
     def content(self) -> bytes:
@@ -90,7 +90,7 @@ def rewritten(block: Sequence[Line]) -> set[Line]:
 # ---- commit ----
 
 
-def to_commit(lines: Sequence[Line], chosen: Chosen, needed: Collection[Line] = ()) -> Selection:
+def to_commit(lines: Sequence[Line], chosen: Chosen, needed: Collection[Line] = ()) -> KeptLines:
     """The chosen writers' changes. A line of theirs that another has only deleted stays out.
 
     ``needed``: lines of theirs that go in, whatever another has done to them.
@@ -101,7 +101,7 @@ def to_commit(lines: Sequence[Line], chosen: Chosen, needed: Collection[Line] = 
     for index, line in enumerate(lines):
         is_added = not line.added_by or any(map(chosen, line.added_by))
         kept.append(is_added and index not in deleted and not any(map(chosen, line.removed_by)))
-    return Selection(lines, kept)
+    return KeptLines(lines, kept)
 
 
 def as_shown(lines: Sequence[Line], chosen: Chosen) -> list[Line]:
@@ -161,7 +161,7 @@ def _skip_refactoring(lines: list[Line], index: int) -> None:
 # ---- undo ----
 
 
-def without(lines: Sequence[Line], strip: Strip) -> Remainder:
+def without(lines: Sequence[Line], strip: OwnerFilter) -> Remainder:
     """Take changes out, whatever has been built on them."""
     lines = list(lines)
     for index in [*line_refactorings.replaced(lines)]:
@@ -177,10 +177,10 @@ def without(lines: Sequence[Line], strip: Strip) -> Remainder:
         if stripped and not (stripped.added_by and stripped.added_by == stripped.removed_by):
             rest.append(stripped)
         kept.append(stripped is not None and not stripped.removed_by)
-    return Remainder(_mended(rest, b"".join(line_owners.current(lines))), Selection(apart, kept))
+    return Remainder(_mended(rest, b"".join(line_owners.current(lines))), KeptLines(apart, kept))
 
 
-def _stripped(line: Line, strip: Strip) -> Line | None:
+def _stripped(line: Line, strip: OwnerFilter) -> Line | None:
     if not is_changed(line):
         return line
     adders = strip(line.added_by)
@@ -191,7 +191,7 @@ def _stripped(line: Line, strip: Strip) -> Line | None:
     return line._replace(added_by=adders, removed_by=removers, is_only_deleted=is_only_deleted)
 
 
-def _touch_ups_apart(block: Sequence[Line], strip: Strip) -> list[Line]:
+def _touch_ups_apart(block: Sequence[Line], strip: OwnerFilter) -> list[Line]:
     """``block`` with the touch-ups that go written out: the earlier lines as removed, the present ones as added."""
     result: list[Line] = []
     at = 0
@@ -215,7 +215,7 @@ def _touch_ups_apart(block: Sequence[Line], strip: Strip) -> list[Line]:
     return result
 
 
-def _as_it_returns(line: Line, strip: Strip) -> Line:
+def _as_it_returns(line: Line, strip: OwnerFilter) -> Line:
     """A replaced line comes back without the touch-ups that go, as when it was first renamed and then extended."""
     touch_up = line.touch_up
     if not touch_up or not line.removed_by or line.is_crossing or touch_up.committed:
@@ -254,7 +254,7 @@ def _loses_final_newline(lines: Sequence[Line], whole: bytes) -> bool:
 # ---- another version of the file, such as the staged one ----
 
 
-class Span(NamedTuple):
+class VersionLines(NamedTuple):
     """Lines that another version has; then ``missing`` ones, in whose place it has the ``unknown`` texts."""
 
     present: Sequence[Line]
@@ -262,14 +262,16 @@ class Span(NamedTuple):
     unknown: Sequence[bytes]
 
 
-def align(lines: Sequence[Line], texts: Sequence[bytes]) -> list[Span]:
+def align(lines: Sequence[Line], texts: Sequence[bytes]) -> list[VersionLines]:
     """Which of ``lines`` the version ``texts`` has."""
     # Equal lines make a diff ambiguous, so the likely versions are tried first: all, none, or one writer's changes.
     owners = line_owners.owners(lines)
     for some in (owners, NOBODY, *({one for one in owners if one.overlaps(owner)} for owner in sorted(owners))):
         if line_owners.with_only(lines, some.__contains__) == texts:
             return [
-                Span([line], (), ()) if line_owners.with_only([line], some.__contains__) else Span((), [line], ())
+                VersionLines([line], (), ())
+                if line_owners.with_only([line], some.__contains__)
+                else VersionLines((), [line], ())
                 for line in lines
             ]
     every = [line.text for line in lines]
@@ -284,12 +286,12 @@ def align(lines: Sequence[Line], texts: Sequence[bytes]) -> list[Span]:
         high = hunks[index + 1].start if index + 1 < len(hunks) else len(lines)
         hunk = min(line_matching.slides(found, ended, done, high), key=unchanged)
         unknown = [text.removesuffix(b"\0\n") for text in hunk.new]
-        spans.append(Span(lines[done : hunk.start], lines[hunk.start : hunk.end], unknown))
+        spans.append(VersionLines(lines[done : hunk.start], lines[hunk.start : hunk.end], unknown))
         done = hunk.end
-    return [*spans, Span(lines[done:], (), ())]
+    return [*spans, VersionLines(lines[done:], (), ())]
 
 
-def switched(spans: Sequence[Span], chosen: Callable[[Writers], bool], *, on: bool) -> list[bytes]:
+def switched(spans: Sequence[VersionLines], chosen: Callable[[Writers], bool], *, on: bool) -> list[bytes]:
     """The aligned version with the chosen changes put in (``on``) or taken out. The rest stays as it is."""
     present = set(writers_in(spans))
 
@@ -310,7 +312,7 @@ def switched(spans: Sequence[Span], chosen: Callable[[Writers], bool], *, on: bo
     return texts
 
 
-def writers_in(spans: Iterable[Span]) -> Iterator[Writers]:
+def writers_in(spans: Iterable[VersionLines]) -> Iterator[Writers]:
     """The owners of each change that the aligned version has; no owners for a line of which nothing is known."""
     for span in spans:
         yield from (line.added_by for line in span.present if line.added_by)

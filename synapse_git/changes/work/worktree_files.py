@@ -16,7 +16,7 @@ from synapse_git.changes.plumbing.scratch import scratch_directory
 from synapse_git.changes.work.checkout_work import EXECUTABLE, Blob
 from synapse_git.history.recording.checkout.working_tree import WorkingTree, git_mode
 from synapse_git.history.storage.records import Copy
-from synapse_git.history.storage.replacing import NewFile, Replacer, Snapshot
+from synapse_git.history.storage.replacing import NewFile, PathSnapshot, Replacer
 from synapse_git.repo import git
 from synapse_git.repo.git_objects import GITLINK, TreeEntry
 
@@ -79,7 +79,9 @@ def _read(full: str) -> Blob:
         return Blob(mode, file.read())
 
 
-def delete(replacer: Replacer, tree: WorkingTree, path: str, standing: Snapshot, kept: Collection[str] = ()) -> None:
+def delete(
+    replacer: Replacer, tree: WorkingTree, path: str, standing: PathSnapshot, kept: Collection[str] = ()
+) -> None:
     """Delete a file and, like Git, the directories that this leaves empty, except ``kept``. Raises: OSError."""
     replacer.replace(tree.full(path), standing, None)
     with suppress(OSError):
@@ -89,7 +91,7 @@ def delete(replacer: Replacer, tree: WorkingTree, path: str, standing: Snapshot,
             os.rmdir(tree.full(above))
 
 
-def write(replacer: Replacer, tree: WorkingTree, path: str, standing: Snapshot, blob: Blob, model: Copy) -> None:
+def write(replacer: Replacer, tree: WorkingTree, path: str, standing: PathSnapshot, blob: Blob, model: Copy) -> None:
     """Replace or create a file, with its directories.
 
     ``model``: the version whose permissions it gets, but for the executable bit. Raises: OSError.

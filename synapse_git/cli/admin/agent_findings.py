@@ -10,7 +10,7 @@ from typing import Any
 from synapse_git.agents import unchecked_calls, unknown_triggers
 from synapse_git.agents.programs import PROGRAMS
 from synapse_git.base import repo_paths, texts
-from synapse_git.cli.admin.finding import Finding
+from synapse_git.cli.admin.finding import Diagnosis
 from synapse_git.cli.common.agent_setup import title
 from synapse_git.repo import setup_scope
 from synapse_hooks.agents import newer_events
@@ -22,7 +22,7 @@ from synapse_hooks.git import hook_config
 Status = Mapping[str, Any]
 
 
-def find(root: str, env: Mapping[str, str]) -> Iterator[Finding]:
+def find(root: str, env: Mapping[str, str]) -> Iterator[Diagnosis]:
     """``root``: the checkout, '' outside of any."""
     scopes = (CHECKOUT, USER) if root else (USER,)
     directory = root or "/"
@@ -38,21 +38,21 @@ def find(root: str, env: Mapping[str, str]) -> Iterator[Finding]:
     yield from _unknown_trigger(env)
 
 
-def _unknown_trigger(env: Mapping[str, str]) -> Iterator[Finding]:
+def _unknown_trigger(env: Mapping[str, str]) -> Iterator[Diagnosis]:
     if recorded := unknown_triggers.recent(env):
         name, trigger = recorded
-        yield Finding(
+        yield Diagnosis(
             None,
             f"{title(name)} began a turn with the unknown trigger {texts.said(trigger)}, so its prompt allowed nothing",
             "if you typed that prompt, upgrade synapse-git. Until then, approve calls with: synapse-git allow",
         )
 
 
-def _unreadable_senders(env: Mapping[str, str]) -> Iterator[Finding]:
+def _unreadable_senders(env: Mapping[str, str]) -> Iterator[Diagnosis]:
     for one in unchecked_calls.recent(env):
         if one.why.startswith(unchecked_calls.UNREADABLE):
             why = texts.said(one.why, most=None)
-            yield Finding(
+            yield Diagnosis(
                 None,
                 f"the calls of an agent in {repo_paths.show(one.root)} are not checked: {why}",
                 "upgrade synapse-git. Until it can read that agent, give the agent a worktree of its own",
@@ -60,26 +60,26 @@ def _unreadable_senders(env: Mapping[str, str]) -> Iterator[Finding]:
             )
 
 
-def _of_hooks(status: Status, directory: str, env: Mapping[str, str]) -> Iterator[Finding]:
+def _of_hooks(status: Status, directory: str, env: Mapping[str, str]) -> Iterator[Diagnosis]:
     name = status["name"]
     if status["state"] == "installed":
-        yield Finding(True, f"{title(name)}: hooks installed ({status['file']})")
+        yield Diagnosis(True, f"{title(name)}: hooks installed ({status['file']})")
         yield from _of_newer_events(status, directory, env)
         if PROGRAMS[name].disables_git_hooks and not hook_config.git_reads_hooks(env):
             what = f"{title(name)} disables Git hooks: commits are checked, but not merges, cherry-picks or rebases"
-            yield Finding(None, what, "install Git 2.54 or newer, which runs them there as well")
+            yield Diagnosis(None, what, "install Git 2.54 or newer, which runs them there as well")
     elif status["state"] == "off":
         what = f"{title(name)}: the hooks do not run ({status['file']}): {status['detail']}"
-        yield Finding(None if _awaits_first_use(status, env) else False, what)
+        yield Diagnosis(None if _awaits_first_use(status, env) else False, what)
     else:
         what = f"the hooks of {name} have to be installed again: {status['file']}: {status['detail']}"
         if status["plugin"]:
-            yield Finding(False, what, "synapse-git agents plugin-path", partial(plugin_path, env))
+            yield Diagnosis(False, what, "synapse-git agents plugin-path", partial(plugin_path, env))
         else:
-            yield Finding(False, what, _install_command(status), _installer(status, directory, env))
+            yield Diagnosis(False, what, _install_command(status), _installer(status, directory, env))
 
 
-def _of_newer_events(status: Status, directory: str, env: Mapping[str, str]) -> Iterator[Finding]:
+def _of_newer_events(status: Status, directory: str, env: Mapping[str, str]) -> Iterator[Diagnosis]:
     """Report each hook that is missing, or that this version of the agent does not know."""
     name = status["name"]
     repair: Callable[[], object]
@@ -96,15 +96,15 @@ def _of_newer_events(status: Status, directory: str, env: Mapping[str, str]) -> 
         unchecked = f"{title(name)}: {newer.without}, since the hook {event} is missing"
         if is_missing and is_too_old:
             fix = f"update {title(name)} to {version} or later, then: {command}"
-            yield Finding(None, unchecked, fix, gap=newer.without if newer.is_gap else "")
+            yield Diagnosis(None, unchecked, fix, gap=newer.without if newer.is_gap else "")
         elif is_missing:
-            yield Finding(False, f"{unchecked} from {hooks.path}", command, repair)
+            yield Diagnosis(False, f"{unchecked} from {hooks.path}", command, repair)
         elif is_too_old:
             what = f"{title(name)} is older than {version}, and complains about the hook {event} in {hooks.path}"
-            yield Finding(False, what, command, repair)
+            yield Diagnosis(False, what, command, repair)
 
 
-def _without_hooks(name: str, statuses: Sequence[Status], directory: str, env: Mapping[str, str]) -> Finding | None:
+def _without_hooks(name: str, statuses: Sequence[Status], directory: str, env: Mapping[str, str]) -> Diagnosis | None:
     """It is wrong if the user has reason to expect hooks. None for an agent that is not on this machine."""
     is_here = is_present(name, env)
     is_set_up = is_here and setup_scope.covers_agent(env, name)
@@ -112,14 +112,14 @@ def _without_hooks(name: str, statuses: Sequence[Status], directory: str, env: M
         if Configuration(name, status["file"], env).was_installed and (is_here or status["scope"] != USER):
             what = f"{title(name)} would not be stopped: its hooks are gone from {status['file']}"
             fix = "synapse-git setup" if is_set_up else _install_command(status)
-            return Finding(False, what, fix, _installer(status, directory, env))
+            return Diagnosis(False, what, fix, _installer(status, directory, env))
     if is_set_up:
         what = f"{title(name)} would not be stopped: it reads {PROGRAMS[name].users(env)}, which has no hooks"
         leave_out = f"To leave it out: synapse-git agents uninstall {name} --user"
-        return Finding(False, what, f"synapse-git setup    {leave_out}")
+        return Diagnosis(False, what, f"synapse-git setup    {leave_out}")
     if statuses[0]["found"]:
         what = f"{title(name)}: no hooks, so only its commits are checked"
-        return Finding(None, what, f"synapse-git agents install {name}", gap=f"{title(name)} would not be stopped")
+        return Diagnosis(None, what, f"synapse-git agents install {name}", gap=f"{title(name)} would not be stopped")
     return None
 
 

@@ -8,13 +8,15 @@ from contextlib import closing
 
 from synapse_git.base import texts
 from synapse_git.base.constants import HISTORY_MAX_TOTAL_BYTES
-from synapse_git.cli.admin.finding import Finding
+from synapse_git.cli.admin.finding import Diagnosis
 from synapse_git.history.storage import damage, disk_use, location
 from synapse_git.history.storage.store import HistoryDamaged, HistoryError, Store
 from synapse_git.repo.checkout import Checkout
 
 
-def find(env: Mapping[str, str], here: Checkout | None, max_bytes: int = HISTORY_MAX_TOTAL_BYTES) -> Iterator[Finding]:
+def find(
+    env: Mapping[str, str], here: Checkout | None, max_bytes: int = HISTORY_MAX_TOTAL_BYTES
+) -> Iterator[Diagnosis]:
     """The history of ``here`` is read in full, and set aside if that shows damage."""
     if here:
         yield from _unusable(location.folder(env, here.outer.common_dir))
@@ -26,7 +28,7 @@ def find(env: Mapping[str, str], here: Checkout | None, max_bytes: int = HISTORY
         yield _disk_use({folder: disk_use.used_bytes(folder) for folder in folders}, max_bytes)
 
 
-def _unusable(folder: str) -> Iterator[Finding]:
+def _unusable(folder: str) -> Iterator[Diagnosis]:
     if not location.exists(folder):
         return
     try:
@@ -35,11 +37,11 @@ def _unusable(folder: str) -> Iterator[Finding]:
     except HistoryDamaged:
         pass  # reported with the others that are set aside
     except HistoryError as error:
-        yield Finding(False, str(error))
+        yield Diagnosis(False, str(error))
 
 
-def _set_aside(folder: str, at: float) -> Finding:
-    return Finding(
+def _set_aside(folder: str, at: float) -> Diagnosis:
+    return Diagnosis(
         False,
         f"the edit history in {folder} was damaged, and was set aside {texts.span(time.time() - at)} ago. Recording "
         "continues in a new one. Work that was uncommitted then counts as yours, and `recover` has no earlier copies",
@@ -47,13 +49,13 @@ def _set_aside(folder: str, at: float) -> Finding:
     )
 
 
-def _disk_use(used: Mapping[str, int], max_bytes: int) -> Finding:
+def _disk_use(used: Mapping[str, int], max_bytes: int) -> Diagnosis:
     total = sum(used.values())
     what = f"the edit histories take {texts.size(total)} on disk (limit: {texts.size(max_bytes)})"
     if total <= max_bytes:
-        return Finding(True, what)
+        return Diagnosis(True, what)
     largest = max(used, key=used.__getitem__)
-    return Finding(
+    return Diagnosis(
         None,
         f"{what}. The hub drops the oldest versions, but keeps copies of uncommitted or lost work. "
         f"The largest is {largest}, with {texts.size(used[largest])}",

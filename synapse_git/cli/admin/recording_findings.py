@@ -10,7 +10,7 @@ from typing import Any
 from synapse_git.base import hub_process, repo_paths, texts, trusted_programs
 from synapse_git.base.errors import CheckoutError, SynapseError
 from synapse_git.cli.admin import hub
-from synapse_git.cli.admin.finding import Finding
+from synapse_git.cli.admin.finding import Diagnosis
 from synapse_git.cli.common import worktree_setup
 from synapse_git.cli.common.context import Context
 from synapse_git.history.storage import location
@@ -21,7 +21,7 @@ from synapse_git.repo import checkout, clean_filters, git
 _RESTART = "synapse-git doctor --fix"
 
 
-def find(context: Context, known: Sequence[Mapping[str, Any]], near: Collection[str]) -> Iterator[Finding]:
+def find(context: Context, known: Sequence[Mapping[str, Any]], near: Collection[str]) -> Iterator[Diagnosis]:
     """Check this checkout, and all that the hub should be recording now.
 
     ``known``: the hub's worktrees. ``near``: the roots of this repository, of which lesser things are said too.
@@ -50,11 +50,11 @@ def cure_if_marked_bare(root: str) -> str:
     return f"git -C {texts.shell(root)} config core.bare false"
 
 
-def _faults(context: Context, worktree: str, root: str) -> Iterator[Finding]:
+def _faults(context: Context, worktree: str, root: str) -> Iterator[Diagnosis]:
     try:
         checked = context.query("/v2/recording", worktree=worktree).document
     except SynapseError as error:
-        yield Finding(None, f"the recording of {root} was not checked: {error}", gap="a checkout was not checked")
+        yield Diagnosis(None, f"the recording of {root} was not checked: {error}", gap="a checkout was not checked")
         return
     if checked["failure"]:
         yield _not_recorded(context, root, checked["failure"])
@@ -62,25 +62,25 @@ def _faults(context: Context, worktree: str, root: str) -> Iterator[Finding]:
         yield _failing_filter(context, root, driver, complaint)
 
 
-def _not_recorded(context: Context, root: str, failure: str) -> Finding:
+def _not_recorded(context: Context, root: str, failure: str) -> Diagnosis:
     what = f"changes in {root} are not recorded, so lost work could not be recovered: {texts.said(failure, most=None)}"
     try:
         git.output(root, "status", "--porcelain", "--untracked-files=no")
     except CheckoutError:
         cure = cure_if_marked_bare(root)
-        return Finding(False, what, cure or f"repair what Git complains about: git -C {texts.shell(root)} status")
+        return Diagnosis(False, what, cure or f"repair what Git complains about: git -C {texts.shell(root)} status")
     folder = location.folder(context.hub, checkout.find(root, context.env).common_dir)
     try:
         Store(folder).close()
     except HistoryError as error:  # it fails in this shell too, so a restart would not help
         if error.__cause__ is None:  # not the disk's fault: the error for a newer format has its own cure
-            return Finding(False, what)
+            return Diagnosis(False, what)
         cure = f"make sure that you can write to the directory {texts.shell(folder)}, and that its disk has room"
-        return Finding(False, what, cure)
+        return Diagnosis(False, what, cure)
     return _cured_by_restart(context, what)
 
 
-def _failing_filter(context: Context, root: str, driver: str, complaint: str) -> Finding:
+def _failing_filter(context: Context, root: str, driver: str, complaint: str) -> Diagnosis:
     what = (
         f"the hub cannot run the filter {texts.said(driver)} in {root}, so its files are copied, "
         f"but cannot be compared or undone: {texts.said(complaint)}"
@@ -89,23 +89,23 @@ def _failing_filter(context: Context, root: str, driver: str, complaint: str) ->
     if driver not in clean_filters.failing(root, hubs_env):
         return _cured_by_restart(context, what)
     if driver not in clean_filters.failing(root, context.env):
-        return Finding(False, what, f"install its program outside of any checkout, then: {_RESTART}")
-    return Finding(False, what, f"it fails in this shell too. Install or repair its program, then: {_RESTART}")
+        return Diagnosis(False, what, f"install its program outside of any checkout, then: {_RESTART}")
+    return Diagnosis(False, what, f"it fails in this shell too. Install or repair its program, then: {_RESTART}")
 
 
-def _cured_by_restart(context: Context, what: str) -> Finding:
+def _cured_by_restart(context: Context, what: str) -> Diagnosis:
     if hub_process.configured(context.hub):
-        return Finding(False, what, "restart the hub that SYNAPSE_HUB names, with this shell's PATH")
-    return Finding(False, what, _RESTART, partial(hub.restart_with_this_path, context))
+        return Diagnosis(False, what, "restart the hub that SYNAPSE_HUB names, with this shell's PATH")
+    return Diagnosis(False, what, _RESTART, partial(hub.restart_with_this_path, context))
 
 
-def _watcher(root: str, watch: Mapping[str, Any], *, has_agents: bool) -> Iterator[Finding]:
+def _watcher(root: str, watch: Mapping[str, Any], *, has_agents: bool) -> Iterator[Diagnosis]:
     if watch["copies"]:
         what = f"unfinished work in {root} could not be recovered if it were lost: {watch['copies']}"
-        yield Finding(None, what, gap="some work has no copy")
+        yield Diagnosis(None, what, gap="some work has no copy")
     if has_agents and watch["state"] == "live":
-        yield Finding(True, f"the hub sees every change in {root}")
+        yield Diagnosis(True, f"the hub sees every change in {root}")
     elif has_agents and watch["state"] == "degraded":
-        yield Finding(None, f"the watcher in {root} may see changes late: {watch['reason']}")
+        yield Diagnosis(None, f"the watcher in {root} may see changes late: {watch['reason']}")
     elif has_agents:
-        yield Finding(None, f"the watcher in {root} has not started yet")
+        yield Diagnosis(None, f"the watcher in {root} has not started yet")

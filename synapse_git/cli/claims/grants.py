@@ -70,7 +70,7 @@ def _overlaps_with_shared(context: Context, granted: ClaimReply) -> Iterator[str
         if not other["worktree"] and claiming.is_inside(other, context.hub):
             continue  # the run around this command lets it commit
         place = worktree_setup.root_of(context, other["worktree"]) or "the tree that all worktrees share"
-        is_typed_in_checkout = other["worktree"] and ClaimKind.of(other["task_id"]) is ClaimKind.TYPED
+        is_typed_in_checkout = other["worktree"] and ClaimKind.of(other["task_id"]) is ClaimKind.EXPLICIT
         if is_typed_in_checkout and context.checkout.project() is None:
             effect = (
                 "Your claim does not stop its holder from committing the files that it had first. "

@@ -25,7 +25,7 @@ from synapse_git.cli.common import output
 from synapse_git.cli.common.command import Group, text
 from synapse_git.cli.common.context import Context
 from synapse_git.client import hub_client
-from synapse_git.client.hub_client import Line
+from synapse_git.client.hub_client import HubConnection
 
 session = Group("session", "Reserve an agent name for one process.")
 names = Group("names", "List and reclaim agent names.")
@@ -64,7 +64,7 @@ class _Session:
         self._thread = threading.Thread(target=self._stay, daemon=True)
         self._thread.start()
 
-    def _bind(self, line: Line) -> Connection:
+    def _bind(self, line: HubConnection) -> Connection:
         try:
             line.socket.settimeout(None)
             self._entered.close()  # the previous connection

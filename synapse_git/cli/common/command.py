@@ -86,7 +86,7 @@ EVERYWHERE = tuple(
 """Options that may stand before a command or after it."""
 
 
-class Command(click.Command):
+class CliCommand(click.Command):
     """A function whose docstring is its help. It is given the `Context` first, and returns its exit status or None.
 
     It takes `EVERYWHERE` besides its own options.
@@ -133,7 +133,7 @@ def _with_near_options(wrong: click.NoSuchOption) -> click.NoSuchOption:
 class Group(click.Group):
     """Commands of two words."""
 
-    command_class = Command
+    command_class = CliCommand
 
     def __init__(self, name: str, about: str, **settings: Any) -> None:
         settings |= {"params": list(EVERYWHERE), "subcommand_metavar": "COMMAND …", "no_args_is_help": False}
@@ -157,9 +157,9 @@ class Group(click.Group):
             raise click.NoSuchCommand(name, f"there is no command {name!r}. {advice}", ctx=ctx) from None
 
 
-def command(name: str | None = None, **settings: Any) -> Callable[[Callable[..., int | None]], Command]:
-    """Make a function a `Command`."""
-    return click.command(name, cls=Command, **settings)
+def command(name: str | None = None, **settings: Any) -> Callable[[Callable[..., int | None]], CliCommand]:
+    """Make a function a `CliCommand`."""
+    return click.command(name, cls=CliCommand, **settings)
 
 
 task_option = click.option(

@@ -13,7 +13,7 @@ from synapse_git.base import repo_paths, texts
 from synapse_git.base.constants import MAXIMUM_TTL_SECONDS, MINIMUM_TTL_SECONDS
 from synapse_git.base.errors import EXIT_USAGE, Refused, SynapseError
 from synapse_git.cli.common import path_display
-from synapse_git.client.claim_document import Claim, Scope, Task
+from synapse_git.client.claim_document import Claim, ClaimScope, TaskDocument
 
 _NAMED = 5
 
@@ -136,13 +136,13 @@ def refused(reason: str, detail: str, fix: str, conflicts: Sequence[Claim] = ())
     return Refused({"reason": reason, "detail": detail, "fix": fix} | ({"conflicts": conflicts} if conflicts else {}))
 
 
-def paths(claim: Scope, *, most: int = _NAMED) -> str:
+def paths(claim: ClaimScope, *, most: int = _NAMED) -> str:
     """What a claim covers; up to ``most`` paths are named."""
     spelled = path_display.spelling(claim.get("worktree", "")).all(claim["paths"])
     return listed(spelled, most=most) or ("the whole worktree" if claim["worktree"] else "the whole shared tree")
 
 
-def checkpoint_hint(claim: Task) -> list[str]:
+def checkpoint_hint(claim: TaskDocument) -> list[str]:
     """A line that says how to read the task's checkpoint, if it has one."""
     if claim.get("checkpoint") is None:
         return []

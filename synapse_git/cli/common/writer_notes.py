@@ -13,27 +13,33 @@ from synapse_git.cli.common.context import Context
 from synapse_git.history.lines.writers import NOBODY
 
 if TYPE_CHECKING:
-    from synapse_git.changes.dividing.cuts import Tie
+    from synapse_git.changes.dividing.cuts import Dependency
 
 
-class Dependency(NamedTuple):
-    """All ties to the changes of ``writers``. ``where``: the first with its reason, and the places of the others."""
+class DependencyGroup(NamedTuple):
+    """All dependencies on the changes of ``writers``.
+
+    ``where``: the first with its reason, and the places of the others.
+    """
 
     writers: tuple[str, ...]
     where: str
 
 
-def dependencies(ties: Iterable[Tie]) -> list[Dependency]:
-    """Group ties by whose changes are needed. One new function may cause a tie in every file that calls it."""
-    by_writers: dict[tuple[str, ...], list[Tie]] = defaultdict(list)
-    for tie in ties:
-        by_writers[tuple(names_of(tie.left_out))].append(tie)
+def dependencies(ties: Iterable[Dependency]) -> list[DependencyGroup]:
+    """Group dependencies by whose changes are needed.
+
+    One new function may cause a dependency in every file that calls it.
+    """
+    by_writers: dict[tuple[str, ...], list[Dependency]] = defaultdict(list)
+    for dependency in ties:
+        by_writers[tuple(names_of(dependency.left_out))].append(dependency)
     found = []
     for writers, (first, *rest) in by_writers.items():
         where = f"{first.place}: {first.detail}"
-        if places := dict.fromkeys(tie.place for tie in rest if tie.place != first.place):
+        if places := dict.fromkeys(dependency.place for dependency in rest if dependency.place != first.place):
             where += f". See also {texts.few([*places])}"
-        found.append(Dependency(writers, where))
+        found.append(DependencyGroup(writers, where))
     return found
 
 

@@ -16,21 +16,21 @@ from synapse_git.changes.work import line_writers
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.live import diff
 from synapse_git.cli.live.dialogs import Dialogs
-from synapse_git.cli.live.diff import Remarks, Spot
+from synapse_git.cli.live.diff import PatchPosition, Remarks
 from synapse_git.cli.live.selection import Row, Selected, root_of
 from synapse_git.cli.review import comment
 from synapse_git.cli.review.comment_place import context_at
-from synapse_git.views.patch_files import Line
+from synapse_git.views.patch_files import PatchLine
 from synapse_git.views.review import BRANCH
 from synapse_git.views.worktree_rows import is_uncertain
 
 # The root of the worktree, the path and the line.
-_Key = tuple[str, str, Line]
+_Key = tuple[str, str, PatchLine]
 
 
 class _Draft(NamedTuple):
     root: str
-    spot: Spot
+    spot: PatchPosition
     recipient: Recipient
     text: str
 

@@ -11,7 +11,7 @@ from rich.text import Text
 from synapse_git.base import repo_paths
 from synapse_git.cli.live import widgets
 from synapse_git.views.changed_words import Ranges
-from synapse_git.views.patch_files import File, Line
+from synapse_git.views.patch_files import PatchFile, PatchLine
 
 _STYLES = {"+": "green", "-": "red", " ": "", "@": "dim cyan"}
 _CHANGED_WORD = "bold underline"
@@ -19,25 +19,25 @@ _NUMBER_WIDTH = 4
 _NEIGHBOURS = 5
 
 
-class Spot(NamedTuple):
+class PatchPosition(NamedTuple):
     """A line of a file's patch, by its index."""
 
-    file: File
+    file: PatchFile
     at: int
 
     @property
-    def line(self) -> Line:
+    def line(self) -> PatchLine:
         return self.file.lines[self.at]
 
 
-class Drawn(NamedTuple):
+class ScreenRow(NamedTuple):
     """A row on the screen. ``spot``: None for a heading or a gap."""
 
     text: Text
-    spot: Spot | None = None
+    spot: PatchPosition | None = None
 
 
-Remarks = Mapping[tuple[str, Line], str]
+Remarks = Mapping[tuple[str, PatchLine], str]
 """The person's unsent comments, by path and line."""
 
 
@@ -45,24 +45,24 @@ def counts(added: int, removed: int) -> Text:
     return Text.assemble((f"+{added}", "green"), " ", (f"-{removed}", "red")) if added or removed else Text()
 
 
-def draw(files: Sequence[File], width: int, remarks: Remarks) -> list[Drawn]:
+def draw(files: Sequence[PatchFile], width: int, remarks: Remarks) -> list[ScreenRow]:
     """Long lines are wrapped, since a review must not miss their ends."""
-    drawn: list[Drawn] = []
+    drawn: list[ScreenRow] = []
     room = max(width - _NUMBER_WIDTH - 2, 8)
     for file in files:
-        drawn += [Drawn(Text())] if drawn else []
+        drawn += [ScreenRow(Text())] if drawn else []
         notes = f"  {', '.join(file.notes)}" if file.notes else ""
         name = repo_paths.show(file.path)
-        drawn.append(Drawn(Text.assemble((name, "bold"), (notes, "dim"), "  ", counts(file.added, file.removed))))
+        drawn.append(ScreenRow(Text.assemble((name, "bold"), (notes, "dim"), "  ", counts(file.added, file.removed))))
         for at, line in enumerate(file.lines):
-            spot = None if line.sign == "@" else Spot(file, at)
-            drawn += [Drawn(text, spot) for text in _wrapped(line, file.words.get(at, ()), room)]
+            spot = None if line.sign == "@" else PatchPosition(file, at)
+            drawn += [ScreenRow(text, spot) for text in _wrapped(line, file.words.get(at, ()), room)]
             for piece in chop_cells(remarks.get((file.path, line), ""), room):
-                drawn.append(Drawn(Text(f"{'':>{_NUMBER_WIDTH}} ┃{piece}", "yellow"), spot))
+                drawn.append(ScreenRow(Text(f"{'':>{_NUMBER_WIDTH}} ┃{piece}", "yellow"), spot))
     return drawn
 
 
-def number_in(lines: Sequence[str], spot: Spot) -> int:
+def number_in(lines: Sequence[str], spot: PatchPosition) -> int:
     """The number that the line has among the ``lines`` of its file now, 0 if it is not there.
 
     A patch leaves out other writers' lines and later turns, so its own numbers may differ. Of equal lines, this takes
@@ -81,7 +81,7 @@ def number_in(lines: Sequence[str], spot: Spot) -> int:
     return max(candidates, key=likeness, default=-1) + 1
 
 
-def change_in(lines: Sequence[str], spot: Spot) -> int:
+def change_in(lines: Sequence[str], spot: PatchPosition) -> int:
     """The number of one of the file's present ``lines`` that the change at ``spot`` touches; 0 if it is gone."""
     patch = spot.file.lines
     before = after = spot.at
@@ -90,20 +90,20 @@ def change_in(lines: Sequence[str], spot: Spot) -> int:
     while _sign(patch, after) == "-":
         after += 1
     if _sign(patch, after) == "+":
-        return number_in(lines, Spot(spot.file, after))
+        return number_in(lines, PatchPosition(spot.file, after))
     # A deletion is named by a neighbour, if possible one that touches no other deletion.
     neighbours = (before, after) if _sign(patch, after + 1) == "-" else (after, before)
     for at in neighbours:
-        if _sign(patch, at) == " " and (number := number_in(lines, Spot(spot.file, at))):
+        if _sign(patch, at) == " " and (number := number_in(lines, PatchPosition(spot.file, at))):
             return number
     return 0
 
 
-def _sign(patch: Sequence[Line], at: int) -> str:
+def _sign(patch: Sequence[PatchLine], at: int) -> str:
     return patch[at].sign if 0 <= at < len(patch) else ""
 
 
-def _plain(line: Line) -> str:
+def _plain(line: PatchLine) -> str:
     return line.text.rstrip("\r").removeprefix("\ufeff")
 
 
@@ -115,7 +115,7 @@ def visible(line: str) -> str:
     return "".join(letter if letter.isprintable() else f"<U+{ord(letter):04X}>" for letter in text)
 
 
-def _wrapped(line: Line, words: Ranges, width: int) -> Iterator[Text]:
+def _wrapped(line: PatchLine, words: Ranges, width: int) -> Iterator[Text]:
     text = Text(visible(line.text))
     for start, end in words:  # tabs and escapes make the text longer
         text.stylize(_CHANGED_WORD, len(visible(line.text[:start])), len(visible(line.text[:end])))

@@ -193,7 +193,7 @@ def _owners(event: Event) -> str:
     owners: dict[str, None] = {}
     for holder in event.get("holders", ()):
         owner = holder["owner"]
-        if holder["task_id"] and ClaimKind.of(holder["task_id"]) is ClaimKind.TYPED:
+        if holder["task_id"] and ClaimKind.of(holder["task_id"]) is ClaimKind.EXPLICIT:
             owner += f" ({texts.task(holder['task_id'])})"
         owners[owner] = None
     return f", held by {', '.join(owners)}" if owners else ""

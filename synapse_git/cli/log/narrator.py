@@ -20,7 +20,7 @@ _FOLD_S = 600.0
 
 
 @dataclass
-class Line:
+class LogLine:
     """``place``: the repository, where several are shown. ``times``: 0 if a later line has replaced it.
 
     ``approves_from``: for an approval, when its call began.
@@ -42,7 +42,7 @@ class _Claim:
     """``line``: the latest that tells of it, with the files ``told``."""
 
     claim: Event
-    line: Line | None = None
+    line: LogLine | None = None
     told: list[repo_paths.WirePath] = field(default_factory=list)
 
 
@@ -64,13 +64,13 @@ class Narrator:
         self._claims: dict[tuple[str, str], _Claim] = {}
         self._runs: dict[tuple[str, str], Claim] = {}
         # By agent: its last refusal, and the line that tells it.
-        self._last_refusals: dict[str, tuple[Event, Line]] = {}
-        self._refusal_lines: dict[str, Line] = {}
+        self._last_refusals: dict[str, tuple[Event, LogLine]] = {}
+        self._refusal_lines: dict[str, LogLine] = {}
 
-    def tell(self, event: Event) -> Line | None:
+    def tell(self, event: Event) -> LogLine | None:
         """None if the event needs no line of its own."""
         claim = event.get("claim") or event
-        is_unnamed = ClaimKind.of(str(claim.get("task_id"))) is not ClaimKind.TYPED
+        is_unnamed = ClaimKind.of(str(claim.get("task_id"))) is not ClaimKind.EXPLICIT
         if is_unnamed and event["kind"] == "claim_granted":
             return self._granted(event["at"], claim)
         if is_unnamed and event["kind"] in ("claim_released", "claim_revoked", "lease_expired"):
@@ -81,12 +81,12 @@ class Narrator:
             return None
         text = self._follow_run(event) or lines.in_words(event, self._reader)
         if text and event["kind"] == "claim_denial":
-            return self._denied(event, Line(event["at"], text))
+            return self._denied(event, LogLine(event["at"], text))
         if text and event["kind"] == "guard_denial":
-            return self._refused(event, Line(event["at"], text))
+            return self._refused(event, LogLine(event["at"], text))
         if text and event.get("call_s"):
-            return Line(event["at"], text, approves_from=event["at"] - event["call_s"])
-        return Line(event["at"], text) if text else None
+            return LogLine(event["at"], text, approves_from=event["at"] - event["call_s"])
+        return LogLine(event["at"], text) if text else None
 
     def _follow_run(self, event: Event) -> str:
         """Remember each run's claim. Return the text for its end, and '' for any other event."""
@@ -99,7 +99,7 @@ class Narrator:
                 return lines.run_ended(event, run)
         return ""
 
-    def _denied(self, event: Event, line: Line) -> Line | None:
+    def _denied(self, event: Event, line: LogLine) -> LogLine | None:
         """Tell of a refused claim. The journal has such an event at the start of each wait, too."""
         if event.get("waits") and not refusals.is_wait(event["worktree"], event["task_id"]):
             waits = {(event["agent"], event["task_id"], holder["owner"]) for holder in event["holders"]}
@@ -107,7 +107,7 @@ class Narrator:
             line.text = lines.wait(event, self._reader, is_over=is_over)
         return self._refused(event, line)
 
-    def _granted(self, at: float, claim: Event) -> Line | None:
+    def _granted(self, at: float, claim: Event) -> LogLine | None:
         key = claim["namespace"], claim["task_id"]
         earlier = self._claims.get(key)
         earlier = earlier if earlier and earlier.claim["owner"] == claim["owner"] else None
@@ -121,7 +121,7 @@ class Narrator:
             return None
         line = None
         if not (self.amends and known.line and at < known.line.at + _FOLD_S):
-            line = known.line = Line(at, "")
+            line = known.line = LogLine(at, "")
             known.told = []
         known.told += new_paths
         purpose = (
@@ -133,7 +133,7 @@ class Narrator:
         known.line.text = f"{self._reader.name(claim['owner'])} claimed {files}{purpose}"
         return line
 
-    def _ended(self, event: Event) -> Line | None:
+    def _ended(self, event: Event) -> LogLine | None:
         known = self._claims.pop((event["namespace"], event["task_id"]), None)
         owner, by = event["owner"], event.get("by") or HUB_AGENT
         if _is_internal(known.claim if known else event):
@@ -143,14 +143,14 @@ class Narrator:
             return None  # the commit or the undo that ended it has a line
         files = lines.files(known.claim["paths"], known.claim["worktree"]) if known else "a claim"
         if event["kind"] == "lease_expired":
-            return Line(event["at"], f"{self._reader.whose(owner)} claim expired" + f": {files}" * bool(known))
+            return LogLine(event["at"], f"{self._reader.whose(owner)} claim expired" + f": {files}" * bool(known))
         if not is_forced:
-            return Line(event["at"], f"{self._reader.name(by)} released {files}")
+            return LogLine(event["at"], f"{self._reader.name(by)} released {files}")
         actor = "the hub" if by == HUB_AGENT else self._reader.name(by)
         why = texts.said(event["reason_text"])
-        return Line(event["at"], f'{actor} took {files} away from {self._reader.name(owner)}: "{why}"')
+        return LogLine(event["at"], f'{actor} took {files} away from {self._reader.name(owner)}: "{why}"')
 
-    def _refused(self, event: Event, line: Line) -> Line | None:
+    def _refused(self, event: Event, line: LogLine) -> LogLine | None:
         agent = event["agent"]
         earlier, earlier_line = self._last_refusals.pop(agent, (event, None))
         holders = [holder["owner"] for holder in earlier.get("holders", ())]
@@ -169,9 +169,9 @@ class Narrator:
         return line
 
 
-def with_approvals_first(told: Iterable[Line]) -> list[Line]:
+def with_approvals_first(told: Iterable[LogLine]) -> list[LogLine]:
     """Move each approval in front of what its call did. The hub learns of one only when the call has run."""
-    ordered: list[Line] = []
+    ordered: list[LogLine] = []
     for line in told:
         position = len(ordered)
         while line.approves_from and position and _may_follow(ordered[position - 1], line.approves_from):
@@ -181,7 +181,7 @@ def with_approvals_first(told: Iterable[Line]) -> list[Line]:
     return ordered
 
 
-def _may_follow(line: Line, moment: float) -> bool:
+def _may_follow(line: LogLine, moment: float) -> bool:
     """Git's reflog, from which commits and pushes are read, counts whole seconds."""
     return line.at >= moment or line.at == int(moment)
 

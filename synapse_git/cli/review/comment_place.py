@@ -23,7 +23,7 @@ from synapse_git.views import patch_paths, unseen_turns
 _PLACE = re.compile(r"(.+?):([0-9]{1,9})(?:[-–,]([0-9]{1,9}))?(?::[0-9]*)?", re.DOTALL)
 
 
-class Place(NamedTuple):
+class CommentPlace(NamedTuple):
     """Lines ``first`` to ``last`` of the file whose real path is ``full``."""
 
     full: str
@@ -38,17 +38,17 @@ def context_at(context: Context, directory: str) -> Context:
     return there
 
 
-def find(context: Context, typed: str, to: str | None) -> Place:
+def find(context: Context, typed: str, to: str | None) -> CommentPlace:
     """Resolve ``PATH:LINE`` or ``PATH:FIRST-LAST``. ``to``: the agent that the person has named.
 
     The file in the current directory is meant, unless only another worktree has an agent's new work in those lines.
     Raises: UsageError, CheckoutError.
     """
     path, first, last = _parse(typed)
-    literal = Place(os.path.realpath(os.path.join(context.directory, path)), first, last)
+    literal = CommentPlace(os.path.realpath(os.path.join(context.directory, path)), first, last)
     if os.path.isabs(path) or path.startswith(("./", "../")) or not context.checkout_if_any:
         return literal
-    others = [Place(full, first, last) for full in _in_worktrees(context, path) if full != literal.full]
+    others = [CommentPlace(full, first, last) for full in _in_worktrees(context, path) if full != literal.full]
     if not os.path.lexists(literal.full):
         here = os.path.realpath(context.checkout.root)
         literal = next((place for place in others if _root(context, place) == here), literal)
@@ -59,7 +59,7 @@ def find(context: Context, typed: str, to: str | None) -> Place:
     written = _with_new_work(context, literal, others, to)
     if not written and to:  # such as an unchanged line beside that agent's change
         files = _with_new_work(context, _whole_file(literal), [*map(_whole_file, others)], to)
-        written = [Place(file.full, first, last) for file in files]
+        written = [CommentPlace(file.full, first, last) for file in files]
     if len(written) > 1:
         written = _in_unseen_turns(context, written, to) or written
     if not written and not os.path.lexists(literal.full):
@@ -99,7 +99,9 @@ def _in_worktrees(context: Context, shown: str) -> list[str]:
     return []
 
 
-def _with_new_work(context: Context, literal: Place, others: Sequence[Place], to: str | None) -> list[Place]:
+def _with_new_work(
+    context: Context, literal: CommentPlace, others: Sequence[CommentPlace], to: str | None
+) -> list[CommentPlace]:
     """Those of ``others`` with agents' work that this worktree lacks, unless ``literal`` has some that they lack."""
     own = _writer(context, literal, to)
     written = []
@@ -112,18 +114,18 @@ def _with_new_work(context: Context, literal: Place, others: Sequence[Place], to
     return written
 
 
-def _whole_file(place: Place) -> Place:
+def _whole_file(place: CommentPlace) -> CommentPlace:
     try:
-        return Place(place.full, 1, len(line_writers.lines_of(place.full)))
+        return CommentPlace(place.full, 1, len(line_writers.lines_of(place.full)))
     except UsageError:
         return place
 
 
-def _root(context: Context, place: Place) -> str:
+def _root(context: Context, place: CommentPlace) -> str:
     return os.path.realpath(context_at(context, os.path.dirname(place.full)).checkout.root)
 
 
-def _writer(context: Context, place: Place, to: str | None) -> LineWriter | None:
+def _writer(context: Context, place: CommentPlace, to: str | None) -> LineWriter | None:
     """Who wrote the lines. None if they do not exist, or if that is no agent, or not ``to``."""
     try:
         line_writers.content_of(*place)
@@ -146,7 +148,7 @@ def _is_missing_from(root: str, writer: LineWriter) -> bool:
     return not ancestry.contains(root, "HEAD", writer.commit, if_missing=False)
 
 
-def _in_unseen_turns(context: Context, places: Sequence[Place], to: str | None) -> list[Place]:
+def _in_unseen_turns(context: Context, places: Sequence[CommentPlace], to: str | None) -> list[CommentPlace]:
     """Those whose files ``diff --new`` shows."""
     shown = set[str]()
     with work_access.open_work(context, up_to_date=False) as work:

@@ -23,7 +23,7 @@ _SHOWN = 10
 _MAX_SESSIONS = 2
 
 
-def adopt_needed(context: Context, work: Work, request: commit_plan.Request) -> None:
+def adopt_needed(context: Context, work: Work, request: commit_plan.CommitSpec) -> None:
     """Adopt the left-over lines on which the agent's own have built. Raises: CheckoutError."""
     if work_access.acting_agent(context) not in request.writers:
         return

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from synapse_git.base import repo_paths, texts
 from synapse_git.changes.commit import adjustments, enclosed_lines
 from synapse_git.changes.commit import planning as commit_plan
-from synapse_git.changes.commit.committing import Outcome, Part
+from synapse_git.changes.commit.committing import CommitResult, Part
 from synapse_git.changes.dividing import unchecked
 from synapse_git.changes.work.checkout_work import Work, by, names_of
 from synapse_git.cli.common import output, work_access
@@ -24,10 +24,10 @@ _SHOWN = 10
 def show(
     context: Context,
     work: Work,
-    request: commit_plan.Request,
+    request: commit_plan.CommitSpec,
     names: Sequence[str],
     plan: commit_plan.Plan,
-    outcome: Outcome,
+    outcome: CommitResult,
     call: CommitCall,
 ) -> None:
     """Print the result. ``names``: the writers of ``request``, and their partners in a joint commit."""
@@ -54,7 +54,7 @@ def show_joint(context: Context, result: JointResult) -> None:
 
 
 def _document(
-    work: Work, names: Sequence[str], plan: commit_plan.Plan, outcome: Outcome, amended: str
+    work: Work, names: Sequence[str], plan: commit_plan.Plan, outcome: CommitResult, amended: str
 ) -> dict[str, object]:
     planned, unchecked_paths = plan.parts, unchecked.paths(plan.cuts)
     chosen = by(*names)
@@ -91,7 +91,12 @@ def _corrected(work: Work, plan: commit_plan.Plan) -> list[str]:
 
 
 def _report(
-    context: Context, work: Work, names: Sequence[str], plan: commit_plan.Plan, outcome: Outcome, testers: Sequence[str]
+    context: Context,
+    work: Work,
+    names: Sequence[str],
+    plan: commit_plan.Plan,
+    outcome: CommitResult,
+    testers: Sequence[str],
 ) -> None:
     if not plan.parts:
         output.result(f"No changes by {listed(names)} were added to the commit.")

@@ -19,7 +19,7 @@ from synapse_git.base import repo_paths
 from synapse_git.base.errors import SynapseError
 from synapse_git.changes.commit import joint
 from synapse_git.changes.commit.order import Order, Trials
-from synapse_git.changes.commit.planning import Plan, Request
+from synapse_git.changes.commit.planning import CommitSpec, Plan
 from synapse_git.changes.plumbing import index_lock
 from synapse_git.changes.work.checkout_work import Work, by, is_called
 from synapse_git.cli.common import work_access
@@ -75,7 +75,7 @@ class CommitWait:
         self._work = work
         self.request = request
         flags = request.terms.flags
-        self._wanted = Request(
+        self._wanted = CommitSpec(
             [request.agent],
             [*map(repo_paths.from_wire, request.terms.pathspecs)],
             force="--force" in flags,
@@ -225,7 +225,7 @@ class CommitWait:
         """Wait, unless one of ``agents`` will not commit by itself."""
         files = self._work.files()
         paths = [file.path for file in files if any(map(by(*agents), file.owners))]
-        tied = [tie.path for tie in self.plan.ties]
+        tied = [dependency.path for dependency in self.plan.ties]
         path = next(filter(paths.__contains__, tied), (paths or tied)[0])
         self.request = replace(self.request, waits_for=tuple(agents), path=repo_paths.to_wire(path))
         active = will_commit(self._context, agents)

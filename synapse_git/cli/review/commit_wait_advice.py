@@ -41,8 +41,10 @@ def needs_whole_work(wait: CommitWait, agents: Sequence[str], call: CommitCall) 
     """Refuse a commit that is in a circle, but lacks a message or leaves some of the agent's work out."""
     flags = [flag for flag in call.flags if flag != "--no-corrections"]
     whole = call._replace(paths=(), flags=flags, message=call.message or ANY_MESSAGE)
-    tie = wait.plan.ties[0]
-    detail = f"your work and that of {listed(agents)} can only go in as one commit. {tie.place}: {tie.detail}"
+    dependency = wait.plan.ties[0]
+    detail = (
+        f"your work and that of {listed(agents)} can only go in as one commit. {dependency.place}: {dependency.detail}"
+    )
     return refused(f"{detail}. Nothing was committed", f"Ask for a commit of all your work: {whole.line}")
 
 
@@ -65,7 +67,7 @@ def after_failure(context: Context, request: CommitRequest, partners: Sequence[s
 
 
 def work_withdrawn(agents: Sequence[str]) -> Refused:
-    """Refuse a commit whose tie has gone without any commit. What it uses may be defined nowhere now."""
+    """Refuse a commit whose dependency has gone without any commit. What it uses may be defined nowhere now."""
     detail = f"the work of {listed(agents)} that yours built on has changed or is gone. Nothing was committed"
     return refused(detail, "Check that your work is complete without it, then commit again")
 

@@ -148,13 +148,13 @@ def _mention_ties(context: Context, work: Work, writer: str, pathspecs: Sequence
     from synapse_git.changes.commit import planning as commit_plan  # slow to load
 
     work_access.take_corrections(context, work, [writer])
-    ties = commit_plan.missing(work, [writer], pathspecs)
+    dependencies = commit_plan.missing(work, [writer], pathspecs)
     if corrected := sorted(path for path in work.corrected_paths if matches(path, pathspecs)):
         output.message(
             f"note: the user has corrected these lines in {output.listed(corrected)}. "
             "This diff lacks the corrections, and `synapse-git commit` includes them"
         )
-    for needed in writer_notes.dependencies(ties):
+    for needed in writer_notes.dependencies(dependencies):
         whose = work_access.all_called(context, needed.writers)
         output.message(f"note: this diff cannot stand alone, since it builds on changes by {whose}. {needed.where}")
 

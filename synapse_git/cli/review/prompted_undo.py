@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from synapse_git.changes.undo.request import Outcome, Request
+from synapse_git.changes.undo.request import UndoRequest, UndoResult
 from synapse_git.changes.undo_key import reasons, ways_on
 from synapse_git.cli.common import output, work_access
 from synapse_git.cli.common.context import Context
@@ -12,7 +12,7 @@ from synapse_git.cli.review.undo_questions import Declined
 from synapse_git.cli.review.undo_report import UndoReport
 
 
-def require_no_question(call: UndoCall, request: Request) -> None:
+def require_no_question(call: UndoCall, request: UndoRequest) -> None:
     """Stop where a terminal would ask or refuse. Raises: Declined, with the reason and the command."""
     plan = call.plan(request)
     if not ways_on.is_complete(plan):
@@ -22,14 +22,14 @@ def require_no_question(call: UndoCall, request: Request) -> None:
     require_no_guess(call, request, plan)
 
 
-def misses_a_question(context: Context, request: Request) -> bool:
+def misses_a_question(context: Context, request: UndoRequest) -> bool:
     """Has the person typed this undo after ``!`` in an agent, without saying what to do with their possible saves?"""
     if request.actor or request.dry_run or request.force or request.with_doubtful or context.json:
         return False
     return bool(work_access.meant_session(context))
 
 
-def require_no_guess(call: UndoCall, request: Request, plan: Outcome) -> None:
+def require_no_guess(call: UndoCall, request: UndoRequest, plan: UndoResult) -> None:
     """Stop if the plan takes a file that the person may have saved. Raises: Declined, with the command."""
     guessed = ways_on.guessed_paths(plan)
     if not guessed:
@@ -49,7 +49,7 @@ def _heading(report: UndoReport) -> str:
     return f"Nothing was changed: undoing {report.subject} needs your decision."
 
 
-def mention_commands(call: UndoCall, request: Request, outcome: Outcome) -> None:
+def mention_commands(call: UndoCall, request: UndoRequest, outcome: UndoResult) -> None:
     """Say that only files went back. The model, had it got the word, might have reversed a migration too."""
     undone = UndoReport(call.context, call.work, request, outcome).turns
     numbers = [turn.number for turn in undone if turn.ran_commands]

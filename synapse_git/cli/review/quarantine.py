@@ -17,7 +17,7 @@ from synapse_git.cli.common.command import Group, text
 from synapse_git.cli.common.context import Context
 from synapse_git.client import hub_client
 from synapse_git.history.storage import quarantine as store
-from synapse_git.history.storage.quarantine import Entry
+from synapse_git.history.storage.quarantine import QuarantinedFile
 
 quarantine = Group("quarantine", "Files that an earlier release set aside. `recover` shows them too.", hidden=True)
 
@@ -80,7 +80,7 @@ def apply(context: Context, name: str) -> None:
     )
 
 
-def _named(context: Context, name: str) -> Entry:
+def _named(context: Context, name: str) -> QuarantinedFile:
     for entry in store.entries(context.checkout.git_dir):
         if entry.name == name:
             ReadAccess(context.env, context.checkout.common_dir).check(os.path.realpath(entry.root), entry.path)
@@ -88,7 +88,7 @@ def _named(context: Context, name: str) -> Entry:
     raise CheckoutError(f"nothing is kept as {texts.said(name)} here. See what is: synapse-git quarantine list")
 
 
-def _refuse_if_held(context: Context, entry: Entry) -> None:
+def _refuse_if_held(context: Context, entry: QuarantinedFile) -> None:
     here = context.checkout
     try:
         paths = [here.spell(entry.path)]
@@ -102,7 +102,7 @@ def _refuse_if_held(context: Context, entry: Entry) -> None:
         raise Refused({"fix": f"Claim it first: {claim}", **verdict})
 
 
-def _difference(entry: Entry) -> list[str]:
+def _difference(entry: QuarantinedFile) -> list[str]:
     """A unified diff from the current file to the entry, safe to print. Empty unless both are text."""
     with suppress(UnicodeDecodeError):
         current = (store.current_content(entry) or b"").decode().splitlines()
@@ -112,7 +112,7 @@ def _difference(entry: Entry) -> list[str]:
     return []
 
 
-def _document(entry: Entry) -> dict[str, Any]:
+def _document(entry: QuarantinedFile) -> dict[str, Any]:
     about = {key: value for key, value in entry.about.items() if key not in ("format", "path", "seen")}
     path = repo_paths.to_wire(entry.path)
     return {"name": entry.name, "path": path, **about, "replaced": entry.replaced, "file": entry.file}

@@ -22,7 +22,7 @@ from synapse_git.cli.common.history_access import Opened, OpenHistories, current
 from synapse_git.cli.review import recover_report, recover_rights
 from synapse_git.cli.review.recover_listing import list_lost, list_versions, versions_at
 from synapse_git.history.recovery.loss_ids import LossId
-from synapse_git.history.recovery.recover import Archive, Outcome, Progress, Recovered, UndoneAgain, Way
+from synapse_git.history.recovery.recover import Archive, Progress, Recovered, RecoverMode, RecoverResult, UndoneAgain
 from synapse_git.history.storage import activity, legacy_versions, upkeep
 
 _TIMES = (
@@ -45,10 +45,10 @@ class _Request(NamedTuple):
     forget: bool
 
     @property
-    def way(self) -> Way:
+    def way(self) -> RecoverMode:
         if self.force:
-            return Way.REPLACE
-        return Way.BESIDE if self.beside else Way.MERGE
+            return RecoverMode.REPLACE
+        return RecoverMode.BESIDE if self.beside else RecoverMode.MERGE
 
 
 @command()
@@ -157,7 +157,7 @@ def _archive(opened: Opened) -> Archive:
 def _bring_back(context: Context, request: _Request) -> recover_report.Restoration:
     """Restore the paths of ``request``, and record that in their histories. A path that fails holds up no other."""
     at = _instant(request.at)
-    changes_files = request.way is not Way.BESIDE
+    changes_files = request.way is not RecoverMode.BESIDE
     with OpenHistories(context, partial(recover_rights.check_write, context)) as histories:
         places, unopened = _open_places(histories, request.paths)
         outcomes, refused = _restore_places(context, request, places, at)
@@ -191,10 +191,10 @@ def _open_places(histories: OpenHistories, paths: Sequence[str]) -> tuple[list[O
 
 def _restore_places(
     context: Context, request: _Request, places: Sequence[Opened], at: float
-) -> tuple[list[Outcome], list[str]]:
+) -> tuple[list[RecoverResult], list[str]]:
     """Write the saved versions. Return the outcomes, and the errors of the places that have none."""
     progress = partial(_show_progress, context)
-    outcomes, problems = list[Outcome](), list[str]()
+    outcomes, problems = list[RecoverResult](), list[str]()
     for group in _groups(places, by_worktree=bool(request.undo)):
         place = group[0]
         try:
@@ -227,14 +227,14 @@ def _groups(places: Sequence[Opened], *, by_worktree: bool) -> list[list[Opened]
     return list(groups.values())
 
 
-def _came_with_database(place: Opened, outcomes: Sequence[Outcome]) -> bool:
+def _came_with_database(place: Opened, outcomes: Sequence[RecoverResult]) -> bool:
     if not sqlite_files.main_path(place.path):
         return False
     sidecars = (sidecar for outcome in outcomes for one in outcome.recovered for sidecar in one.sidecars)
     return any((sidecar.root, sidecar.path) == (place.root, place.path) for sidecar in sidecars)
 
 
-def _reverse_undo(places: Sequence[Opened], undo: str, progress: Progress, way: Way) -> Outcome:
+def _reverse_undo(places: Sequence[Opened], undo: str, progress: Progress, way: RecoverMode) -> RecoverResult:
     """``places``: all in one worktree. Raises: CheckoutError."""
     root, paths = places[0].root, [place.path for place in places]
     try:
@@ -251,7 +251,7 @@ def _record_activity(context: Context, places: Sequence[Opened], recovered: Sequ
     actor = agent_names.who(None, context.env) if agent_names.by_agent(context.env) else ""
     for root, place in {place.root: place for place in places}.items():
         if paths := {one.version.path for one in recovered if one.root == root}:
-            activity.record(_archive(place).store, activity.Action.RECOVERY, actor, paths)
+            activity.record(_archive(place).store, activity.ActivityKind.RECOVERY, actor, paths)
 
 
 def _left_as_they_are(places: Sequence[Opened], at: float, recovered: Sequence[Recovered]) -> list[str]:

@@ -8,7 +8,7 @@ from __future__ import annotations
 from synapse_git.agents import agent_names
 from synapse_git.base import texts
 from synapse_git.base.errors import CheckoutError
-from synapse_git.changes.undo.request import Request
+from synapse_git.changes.undo.request import UndoRequest
 from synapse_git.changes.work.relations import Viewpoint
 from synapse_git.cli.common.context import Context
 from synapse_git.client.hub_actors import HubActors
@@ -26,7 +26,7 @@ def check_write(context: Context, store: Store, version: Version) -> None:
         return
     agent = agent_names.who(None, context.hub)
     view = Viewpoint(HubActors(context.hub), agent)
-    undone = Request(version.stored.entry.undone_writer)
+    undone = UndoRequest(version.stored.entry.undone_writer)
     for writer in filter(undone.selects, state.ownership.owners):
         successor = view.successor(writer)
         if successor and not agent_names.related(successor, agent) and not view.may_act_for(successor, version.root):

@@ -11,7 +11,7 @@ import click
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import EXIT_REFUSED
-from synapse_git.changes.undo.request import Request
+from synapse_git.changes.undo.request import UndoRequest
 from synapse_git.changes.undo_key import reasons, standing_undos
 from synapse_git.changes.undo_key.redo_request import Blocked, Redone
 from synapse_git.changes.undo_key.standing_undos import StandingUndo
@@ -146,7 +146,7 @@ def _other_undo_of_same_turns(undos: Sequence[StandingUndo], undo: StandingUndo)
     return None
 
 
-def _request_to_repeat(call: UndoCall, undo: StandingUndo, pathspecs: Sequence[str], typed: CommandLine) -> Request:
+def _request_to_repeat(call: UndoCall, undo: StandingUndo, pathspecs: Sequence[str], typed: CommandLine) -> UndoRequest:
     """The request that takes out what a redo of ``undo`` is about to bring back, and no more. Raises: Declined."""
     work = call.work
     for stored in undo.entries:
@@ -158,7 +158,7 @@ def _request_to_repeat(call: UndoCall, undo: StandingUndo, pathspecs: Sequence[s
                 f"To bring them back together, and then undo those that you do not want: {typed.adding(undo.id)}"
             )
     paths = [glob.escape(path) for path in undo.paths if matches(path, pathspecs)]
-    request = Request(undo.writer, work_access.acting_agent(call.context), paths, turns=undo.turns)
+    request = UndoRequest(undo.writer, work_access.acting_agent(call.context), paths, turns=undo.turns)
     has_left_commits = any(place.why == "committed" for place in call.plan(request).left)
     return request._replace(committed=not has_left_commits)
 
@@ -166,7 +166,7 @@ def _request_to_repeat(call: UndoCall, undo: StandingUndo, pathspecs: Sequence[s
 def _keep_only(
     call: UndoCall,
     undo: StandingUndo,
-    request: Request,
+    request: UndoRequest,
     wanted: Sequence[int],
     paths: Sequence[str],
     typed: CommandLine,
@@ -265,7 +265,7 @@ def _about_turns_in_the_way(
 ) -> list[str]:
     from synapse_git.changes.undo_key import redo_order  # slow to load
 
-    asked = Request("", work_access.acting_agent(context), dry_run="--dry-run" in typed.words)
+    asked = UndoRequest("", work_access.acting_agent(context), dry_run="--dry-run" in typed.words)
     lines = []
     for turn in redo_order.turns_in_the_way(work, undo, {file.path for file in redone.blocked}):
         lines.append(f"In the way is {reasons.quoted(turn)}.")

@@ -10,10 +10,10 @@ from typing import NamedTuple
 
 from synapse_git.changes.turns import review as turn_review
 from synapse_git.changes.turns import whereabouts
-from synapse_git.changes.undo.request import Outcome, Request
+from synapse_git.changes.undo.request import UndoRequest, UndoResult
 from synapse_git.changes.undo_key import next_turn, reasons, ways_on
 from synapse_git.changes.undo_key.turn_states import TurnStates
-from synapse_git.changes.undo_key.ways_on import Way
+from synapse_git.changes.undo_key.ways_on import UndoOption
 from synapse_git.changes.work.checkout_work import Work
 from synapse_git.cli.common import work_access
 from synapse_git.cli.common.command_lines import CommandLine, repeated
@@ -25,7 +25,7 @@ _MAX_SEARCHED_TURNS = 20
 _SWITCHES = ("last", "committed", "with_corrections", "with_doubtful", "force", "dry_run")
 
 
-def words_of(request: Request) -> list[str]:
+def words_of(request: UndoRequest) -> list[str]:
     """The command for ``request``, without its paths."""
     words = ["undo", *filter(None, [request.writer])]
     words += repeated("--turn", [request.turn] if request.turn else request.turns)
@@ -39,9 +39,9 @@ def words_of(request: Request) -> list[str]:
     return words
 
 
-def manner_of(request: Request) -> list[str]:
+def manner_of(request: UndoRequest) -> list[str]:
     """The options that also apply to the same turn in another repository."""
-    manner = Request("", dry_run=request.dry_run, committed=request.committed, lists_changes=request.lists_changes)
+    manner = UndoRequest("", dry_run=request.dry_run, committed=request.committed, lists_changes=request.lists_changes)
     return words_of(manner)[1:]
 
 
@@ -53,9 +53,9 @@ class UndoAdvice(NamedTuple):
 
     context: Context
     work: Work
-    asked: Request
+    asked: UndoRequest
 
-    def after(self, outcome: Outcome) -> list[str]:
+    def after(self, outcome: UndoResult) -> list[str]:
         """What can be done about the changes that ``outcome`` has left."""
         if ways_on.is_too_large(outcome):
             part = self.asked._replace(pathspecs=[glob.escape(outcome.left[0].path)], lines=())
@@ -115,7 +115,7 @@ class UndoAdvice(NamedTuple):
         listing = CommandLine(["turns"], (), self.context.directory_option)
         return [f"To list the turns: {listing}"]
 
-    def command(self, request: Request) -> CommandLine:
+    def command(self, request: UndoRequest) -> CommandLine:
         """Build the command line that runs ``request``."""
         with_lines = {glob.escape(lines.path) for lines in request.lines}
         specs = [spec for spec in request.pathspecs if spec not in with_lines]
@@ -137,13 +137,13 @@ class UndoAdvice(NamedTuple):
             return self
         return self._replace(work=work_access.in_worktree(self.context, work, worktrees[0]))
 
-    def _offer(self, way: Way) -> str:
+    def _offer(self, way: UndoOption) -> str:
         command = self.command(way.request)
         if self.asked.actor and not way.request.actor:
             return f"{way.advice}, the user can run: {work_access.for_user(self.context, self.work, command)}"
         return f"{way.advice}: {command}"
 
-    def _diff(self, request: Request, outcome: Outcome) -> CommandLine:
+    def _diff(self, request: UndoRequest, outcome: UndoResult) -> CommandLine:
         """`diff` shows one turn at a time."""
         words = ["diff", request.writer, *repeated("--turn", outcome.turns[:1])]
         return work_access.for_pathspecs(self.context, self.work, words, request.pathspecs)

@@ -15,12 +15,12 @@ from synapse_git.changes.plumbing import index
 from synapse_git.changes.undo.request import (
     MAY_HAVE_CHANGED,
     Done,
-    Left,
+    KeptChange,
     LineRange,
     Offer,
-    Outcome,
     Preview,
-    Request,
+    UndoRequest,
+    UndoResult,
     Unstaged,
     Updated,
 )
@@ -48,7 +48,7 @@ Row = TypeVar("Row")
 class UndoAnswer(NamedTuple):
     """The hub's answer to an undo. ``document``: the outcome for ``--json``."""
 
-    outcome: Outcome
+    outcome: UndoResult
     document: dict[str, Any]
 
 
@@ -58,7 +58,7 @@ class UndoCall(NamedTuple):
     context: Context
     work: Work
 
-    def run(self, request: Request) -> UndoAnswer:
+    def run(self, request: UndoRequest) -> UndoAnswer:
         """Have the hub carry out the request."""
         answer = self.post("/v2/undo", _body(request))
         document = {"writer": request.writer, "undone": answer["undone"], "left": answer["left"]}
@@ -67,7 +67,7 @@ class UndoCall(NamedTuple):
             document |= {"dry_run": True, "patch": answer.get("patch", "")}
         return UndoAnswer(_outcome(answer), document)
 
-    def plan(self, request: Request) -> Outcome:
+    def plan(self, request: UndoRequest) -> UndoResult:
         """A dry run."""
         return self.run(request._replace(dry_run=True)).outcome
 
@@ -115,7 +115,7 @@ def warning_if_broken_off(action: str, *, dry_run: bool) -> Iterator[None]:
         raise
 
 
-def _body(request: Request) -> dict[str, object]:
+def _body(request: UndoRequest) -> dict[str, object]:
     """Defaults are left out, since a hub of an earlier release refuses keys that it does not know."""
     body: dict[str, object] = {
         "writer": request.writer,
@@ -132,7 +132,7 @@ def _body(request: Request) -> dict[str, object]:
     return body
 
 
-def _outcome(answer: Mapping[str, Any]) -> Outcome:
+def _outcome(answer: Mapping[str, Any]) -> UndoResult:
     """A hub of an earlier release may send only ``undone`` and ``left``."""
     done, preview = _rows(answer, "undone", Done), None
     if "patch" in answer:
@@ -140,9 +140,9 @@ def _outcome(answer: Mapping[str, Any]) -> Outcome:
     corrections = []
     for row in answer.get("corrections", ()):
         corrections.append(LineRange(repo_paths.from_wire(row["path"]), row["first"], row["last"]))
-    return Outcome(
+    return UndoResult(
         done=done,
-        left=_rows(answer, "left", Left),
+        left=_rows(answer, "left", KeptChange),
         ignored=_rows(answer, "ignored", Updated),
         unstaged=_rows(answer, "unstaged", Unstaged),
         turns=answer.get("turns") or (),
@@ -152,7 +152,7 @@ def _outcome(answer: Mapping[str, Any]) -> Outcome:
         id=answer.get("id") or "",
         unchecked=[*map(repo_paths.from_wire, answer.get("unchecked", ()))],
         changes=_rows(answer, "changes", Offer),
-        forced=_rows(answer, "forced", Left),
+        forced=_rows(answer, "forced", KeptChange),
         unparsable=[*map(repo_paths.from_wire, answer.get("unparsable", ()))],
         corrections=corrections,
         new_ignored=[*map(repo_paths.from_wire, answer.get("new_ignored", ()))],

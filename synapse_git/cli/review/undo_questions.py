@@ -6,9 +6,9 @@ from synapse_git.agents import comment_delivery, comments
 from synapse_git.agents.comments import Comment
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import EXIT_REFUSED
-from synapse_git.changes.undo.request import Done, Offer, Outcome, Request
+from synapse_git.changes.undo.request import Done, Offer, UndoRequest, UndoResult
 from synapse_git.changes.undo_key import reasons, ways_on
-from synapse_git.changes.undo_key.ways_on import Way, WaysOn
+from synapse_git.changes.undo_key.ways_on import UndoOption, UndoOptions
 from synapse_git.cli.common import confirmation, output
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.review import undo_patch
@@ -25,14 +25,14 @@ class Declined(Exception):
         self.exit_status = exit_status
 
 
-def may_ask(context: Context, request: Request) -> bool:
+def may_ask(context: Context, request: UndoRequest) -> bool:
     """Is a person at the terminal, with a command that will change files?"""
     if request.actor or request.dry_run or context.json:
         return False
     return confirmation.is_interactive()
 
 
-def about_obstacles(call: UndoCall, request: Request, *, passes_an_answer: bool) -> Request:
+def about_obstacles(call: UndoCall, request: UndoRequest, *, passes_an_answer: bool) -> UndoRequest:
     """Ask at most once, about all that is in the way. Returns the request to run. Raises: Declined.
 
     ``passes_an_answer``: the last turn only answered, and ``request`` is for an earlier one.
@@ -55,7 +55,7 @@ def about_obstacles(call: UndoCall, request: Request, *, passes_an_answer: bool)
     return _about_guesses(call, request, plan)
 
 
-def about_your_saves(call: UndoCall, request: Request) -> Request:
+def about_your_saves(call: UndoCall, request: UndoRequest) -> UndoRequest:
     """Ask about the changes that are not the writer's for certain. Returns the request to run."""
     plan = call.plan(request)
     request = _about_guesses(call, request, plan)
@@ -68,7 +68,7 @@ def about_your_saves(call: UndoCall, request: Request) -> Request:
     return request
 
 
-def _about_named_lines(call: UndoCall, request: Request, plan: Outcome) -> Request | None:
+def _about_named_lines(call: UndoCall, request: UndoRequest, plan: UndoResult) -> UndoRequest | None:
     """If the named lines are part of a larger change and can go alone, ask which is meant. Raises: Declined.
 
     Returns the request to run, or None to go on with the whole change and its obstacles.
@@ -103,7 +103,7 @@ def _about_named_lines(call: UndoCall, request: Request, plan: Outcome) -> Reque
     return request._replace(changes=[offer.id for offer in plan.changes])
 
 
-def _about_lines_of_new_file(call: UndoCall, request: Request, *, is_committed: bool) -> Request | None:
+def _about_lines_of_new_file(call: UndoCall, request: UndoRequest, *, is_committed: bool) -> UndoRequest | None:
     """Offer just the named lines of a file that the turn created. None if they cannot go alone. Raises: Declined."""
     listing = call.run(request._replace(lists_changes=True)).outcome
     parts = _named_parts(request, listing)
@@ -124,11 +124,11 @@ def _about_lines_of_new_file(call: UndoCall, request: Request, *, is_committed: 
     return narrow
 
 
-def _whole_subject(call: UndoCall, request: Request, plan: Outcome) -> str:
+def _whole_subject(call: UndoCall, request: UndoRequest, plan: UndoResult) -> str:
     return UndoReport(call.context, call.work, request._replace(pathspecs=()), plan._replace(changes=())).subject
 
 
-def _named_parts(request: Request, plan: Outcome) -> list[Offer]:
+def _named_parts(request: UndoRequest, plan: UndoResult) -> list[Offer]:
     """The planned changes, each cut down to the named lines where that is possible."""
     result = []
     for offer in plan.changes:
@@ -144,11 +144,11 @@ def _named_parts(request: Request, plan: Outcome) -> list[Offer]:
     return result
 
 
-def _way_past_obstacles(found: WaysOn) -> Way | None:
+def _way_past_obstacles(found: UndoOptions) -> UndoOption | None:
     return next((way for way in found.ways if not way.is_first_step and ways_on.is_complete(way.plan)), None)
 
 
-def _choose_way(call: UndoCall, report: UndoReport, found: WaysOn) -> Request:
+def _choose_way(call: UndoCall, report: UndoReport, found: UndoOptions) -> UndoRequest:
     way, agent = _way_past_obstacles(found), texts.said(report.request.writer)
     _show_obstacles(report, found, way)
     if found.alone:
@@ -173,7 +173,7 @@ def _choose_way(call: UndoCall, report: UndoReport, found: WaysOn) -> Request:
     return way.request
 
 
-def _check_unchanged(call: UndoCall, request: Request, shown: Outcome) -> None:
+def _check_unchanged(call: UndoCall, request: UndoRequest, shown: UndoResult) -> None:
     """An answer covers only what was planned before the question. Raises: Declined."""
     plan = call.plan(request)
     if plan.turns != shown.turns:
@@ -182,7 +182,7 @@ def _check_unchanged(call: UndoCall, request: Request, shown: Outcome) -> None:
         raise Declined("The files were edited while you were asked. Nothing was changed. Run it again.")
 
 
-def _show_obstacles(report: UndoReport, found: WaysOn, way: Way | None) -> None:
+def _show_obstacles(report: UndoReport, found: UndoOptions, way: UndoOption | None) -> None:
     plan = report.outcome
     subject = report.subject[0].upper() + report.subject[1:]
     if plan.refused and any(place.why != "committed" for place in plan.left):
@@ -209,7 +209,7 @@ def _show_obstacles(report: UndoReport, found: WaysOn, way: Way | None) -> None:
     _mention_guesses(way.request, way.plan)
 
 
-def _show_alone(alone: Way) -> None:
+def _show_alone(alone: UndoOption) -> None:
     patch = alone.plan.preview.patch if alone.plan.preview else b""
     lines = ["The changes may just be neighbours. To undo only this turn, this patch would be applied:"]
     for line in patch.decode(errors="replace").splitlines():
@@ -222,7 +222,7 @@ def _is_gone(file: Done) -> bool:
     return file.result == "deleted" and not file.moved_to
 
 
-def _ask_agent(call: UndoCall, report: UndoReport, found: WaysOn) -> str:
+def _ask_agent(call: UndoCall, report: UndoReport, found: UndoOptions) -> str:
     """Send the comment. Returns how it is delivered, in words."""
     path, number, text = found.at_stake[0] if found.at_stake else (report.outcome.left[0].path, 0, "")
     remark = Comment(call.work.tree.root, path, number, text, comments.checked(found.comment))
@@ -230,7 +230,7 @@ def _ask_agent(call: UndoCall, report: UndoReport, found: WaysOn) -> str:
     return comment_delivery.send(call.context.hub, recipient, [remark]).in_words()
 
 
-def _about_guesses(call: UndoCall, request: Request, plan: Outcome) -> Request:
+def _about_guesses(call: UndoCall, request: UndoRequest, plan: UndoResult) -> UndoRequest:
     guessed = ways_on.guessed_paths(plan)
     if request.force or not guessed:
         return request
@@ -266,6 +266,6 @@ def _takes_all(*, can_keep: bool) -> bool:
     return answer == "y"
 
 
-def _mention_guesses(request: Request, plan: Outcome) -> None:
+def _mention_guesses(request: UndoRequest, plan: UndoResult) -> None:
     if guessed := ways_on.guessed_paths(plan):
         output.message(reasons.about_guesses(guessed, request.writer))

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.changes.turns import review
-from synapse_git.changes.undo.request import Done, Left, Outcome, Request, Unstaged, Updated
+from synapse_git.changes.undo.request import Done, KeptChange, UndoRequest, UndoResult, Unstaged, Updated
 from synapse_git.changes.undo_key import absence, reasons
 from synapse_git.changes.work.checkout_work import Work, matches
 from synapse_git.cli.common import work_access
@@ -27,8 +27,8 @@ class UndoReport(NamedTuple):
 
     context: Context
     work: Work
-    request: Request
-    outcome: Outcome
+    request: UndoRequest
+    outcome: UndoResult
 
     def lines(self, advice: Sequence[str]) -> list[str]:
         """Build the whole report. ``advice``: about what was left."""
@@ -73,7 +73,7 @@ class UndoReport(NamedTuple):
                     return True
         return False
 
-    def places(self, left: Sequence[Left]) -> list[str]:
+    def places(self, left: Sequence[KeptChange]) -> list[str]:
         """Each place with the reason why it stays."""
         rows = [f"  {_place(place)}: {self._why(place)}" for place in left]
         return limited(list(dict.fromkeys(rows)))  # two files may have had one name
@@ -167,7 +167,7 @@ class UndoReport(NamedTuple):
         whose = "your" if called == YOU else f"{called}'s"
         return f"{whose} other changes" if name == self.request.writer else f"{whose} changes"
 
-    def _why(self, place: Left) -> str:
+    def _why(self, place: KeptChange) -> str:
         why = reasons.why(place, self.request.writer, self.request.actor)
         if place.why != "submodule":
             return why
@@ -203,6 +203,6 @@ def limited(rows: Sequence[str]) -> list[str]:
     return [*rows[:_SHOWN], f"  and {len(rows) - _SHOWN} more"]
 
 
-def _place(place: Left) -> str:
+def _place(place: KeptChange) -> str:
     name = repo_paths.show(place.path)
     return f"{name}:{place.line}" if place.line else name

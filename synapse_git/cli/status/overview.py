@@ -21,7 +21,7 @@ from synapse_git.cli.status import warnings as status_warnings
 from synapse_git.cli.status import worktrees as status_worktrees
 from synapse_git.cli.status.agents import Writers
 from synapse_git.cli.status.warnings import Warnings
-from synapse_git.cli.status.worktrees import Worktree
+from synapse_git.cli.status.worktrees import ShownWorktree
 from synapse_git.client import hub_client
 from synapse_git.client.claim_document import Claim
 from synapse_git.protocol.decoding import decode
@@ -37,7 +37,7 @@ if TYPE_CHECKING:
     from synapse_git.protocol.machines import RemoteMachine
 
 
-class Scope(NamedTuple):
+class StatusScope(NamedTuple):
     """What ``status`` covers, and where it runs.
 
     ``here``: the checkout whose repository is shown; None for the whole machine.
@@ -59,7 +59,7 @@ class Overview(NamedTuple):
     With ``--all-hosts``, ``hosts`` has the peers and their claims, and ``machines`` the team's unmerged work.
     """
 
-    scope: Scope
+    scope: StatusScope
     items: list[Item]
     claims: list[Claim]
     listed: list[Listed]
@@ -80,7 +80,7 @@ class Overview(NamedTuple):
         return {row.worktree: row.name for row in self.rows}
 
 
-def find_scope(context: Context, *, everywhere: bool) -> Scope:
+def find_scope(context: Context, *, everywhere: bool) -> StatusScope:
     """Choose what to cover. If the checkout cannot be read, print a note and cover the whole machine."""
     around = context.checkout_if_any
     here = None if everywhere else around
@@ -93,14 +93,14 @@ def find_scope(context: Context, *, everywhere: bool) -> Scope:
     except CheckoutError as error:  # what is claimed is shown all the same
         output.message(f"note: {error}")
         here = None
-    return Scope(here, tree, namespace, ids)
+    return StatusScope(here, tree, namespace, ids)
 
 
 def _trees(here: Checkout) -> set[str]:
     return {f"wt:{checkout_ids.lookup(one, 'worktree')}" for one in checkout.every(here.outer.common_dir)}
 
 
-def gather(context: Context, scope: Scope, *, all_hosts: bool, verbose: bool) -> Overview:
+def gather(context: Context, scope: StatusScope, *, all_hosts: bool, verbose: bool) -> Overview:
     """Collect everything in ``scope``. Raises: Refused, HubUnreachable."""
     here = scope.here
     reply = decode(context.query("/v2/worktrees").document, Worktrees)
@@ -144,7 +144,7 @@ def gather(context: Context, scope: Scope, *, all_hosts: bool, verbose: bool) ->
     )
 
 
-def _claims_in(context: Context, scope: Scope) -> list[Claim]:
+def _claims_in(context: Context, scope: StatusScope) -> list[Claim]:
     claims = hub_client.claims(context.hub)
     if not scope.here:
         return claims
@@ -159,7 +159,7 @@ def _claims_in(context: Context, scope: Scope) -> list[Claim]:
 
 
 def _worktrees_in(
-    context: Context, scope: Scope, reply: Worktrees, claims: Sequence[Claim], *, verbose: bool
+    context: Context, scope: StatusScope, reply: Worktrees, claims: Sequence[Claim], *, verbose: bool
 ) -> list[Listed]:
     known = reply.worktrees
     if scope.here:
@@ -174,7 +174,7 @@ def _without_deleted_worktrees(claims: Sequence[Claim], listed: Sequence[Listed]
     return [claim for claim in claims if claim["worktree"] not in deleted]
 
 
-def _worktrees_to_show(scope: Scope, listed: Sequence[Listed], claimed: set[str]) -> list[Listed]:
+def _worktrees_to_show(scope: StatusScope, listed: Sequence[Listed], claimed: set[str]) -> list[Listed]:
     """List the worktrees that exist or have a claim: this one first, then those of its namespace."""
     shown = [item for item in listed if not item.gone or item.worktree in claimed]
     shown.sort(key=lambda item: (item.worktree != scope.tree, item.namespace != scope.namespace, str(item.root)))
@@ -182,13 +182,13 @@ def _worktrees_to_show(scope: Scope, listed: Sequence[Listed], claimed: set[str]
 
 
 def _of_repositories_in_use(
-    worktrees: Sequence[Worktree], shown: Sequence[Listed], claimed: set[str]
-) -> list[Worktree]:
+    worktrees: Sequence[ShownWorktree], shown: Sequence[Listed], claimed: set[str]
+) -> list[ShownWorktree]:
     in_use = {item.repository for item in shown if item.worktree in claimed or status_worktrees.matters(item)}
     return [worktree for worktree in worktrees if worktree.repository in in_use]
 
 
-def _team_work(context: Context, scope: Scope, conflicts: Predicted) -> list[RemoteMachine]:
+def _team_work(context: Context, scope: StatusScope, conflicts: Predicted) -> list[RemoteMachine]:
     if scope.here and not scope.namespace:
         return []
     from synapse_git.merging.outlines import from_hub
@@ -227,7 +227,7 @@ def _as_path(root: str) -> str:
 
 
 def _rows(
-    worktrees: Sequence[Worktree],
+    worktrees: Sequence[ShownWorktree],
     writers: Mapping[str, Writers],
     found: Predicted,
     items: Sequence[Item],

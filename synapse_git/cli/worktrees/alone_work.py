@@ -44,12 +44,12 @@ def choose(context: Context, work: Work, writers: Sequence[str], *, clean: bool)
     work_access.take_corrections(context, work, names)
     tested = Tested(names)
     if not (writers or clean or YOU in names):
-        needed = order.Trials(work, commit_plan.Request(names)).needed()
+        needed = order.Trials(work, commit_plan.CommitSpec(names)).needed()
         if needed is not None:
             tested = Tested(names, needed, is_complete=True)
             work_access.take_corrections(context, work, tested.writers)
     if any(owner.is_doubtful for file in work.files() for owner in file.owners):
-        tied_doubts.plan(work, commit_plan.Request(tested.writers))  # takes the doubtful changes that `commit` takes
+        tied_doubts.plan(work, commit_plan.CommitSpec(tested.writers))  # takes the doubtful changes that `commit` takes
     return tested
 
 
@@ -82,12 +82,12 @@ def notes(context: Context, work: Work, layers: Sequence[Layer], tested: Tested)
 
 def lacking(context: Context, layers: Sequence[Layer], tested: Tested) -> Iterator[str]:
     """Where the changes in the copy build on others that it lacks. Raises: CheckoutError."""
-    names, ties = tested.writers, []
+    names, dependencies = tested.writers, []
     unchecked = layers[1:] if tested.is_complete else layers
     for layer in unchecked:
-        for tie in commit_plan.missing(layer.work, names):
-            ties.append(tie._replace(path=layer.content.prefix + tie.path))
-    for needed in writer_notes.dependencies(ties):
+        for dependency in commit_plan.missing(layer.work, names):
+            dependencies.append(dependency._replace(path=layer.content.prefix + dependency.path))
+    for needed in writer_notes.dependencies(dependencies):
         whose = work_access.all_called(context, needed.writers)
         both = " ".join(f"--of {texts.shell(name)}" for name in (*names, *needed.writers))
         yield (

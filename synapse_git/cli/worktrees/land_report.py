@@ -12,8 +12,8 @@ from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
 from synapse_git.cli.common import output, path_display, worktree_setup
 from synapse_git.cli.common.context import Context
-from synapse_git.landing.model.invocation import Conflict, Invocation, Progress
-from synapse_git.landing.model.outcome import Outcome, Status
+from synapse_git.landing.model.invocation import Conflict, LandContext, Progress
+from synapse_git.landing.model.outcome import LandResult, Status
 from synapse_git.merging import inherited_commits
 from synapse_git.merging.inherited_commits import UnmergedCommit
 
@@ -21,17 +21,17 @@ _PROGRESS_EVERY_S = 30.0
 _MAX_LISTED_COMMITS = 10
 
 
-def invocation(context: Context, *, by_pr: bool = False, is_rebase: bool = False) -> Invocation:
+def invocation(context: Context, *, by_pr: bool = False, is_rebase: bool = False) -> LandContext:
     """For work that reports to this command's output."""
     # Some agents run their commands in a terminal at which nobody sits.
     attended = sys.stdin is not None and sys.stdin.isatty() and not agent_names.by_agent(context.env)
     report = _Report(context, by_pr=by_pr, is_rebase=is_rebase)
     worktrees = worktree_setup.registry(context)
-    return Invocation(context, context.agent_option, worktrees, report, attended, bool(context.directory_option))
+    return LandContext(context, context.agent_option, worktrees, report, attended, bool(context.directory_option))
 
 
 def closing_lines(
-    outcomes: Sequence[Outcome], notes: Sequence[str], main: str, *, by_pr: bool, with_summary: bool
+    outcomes: Sequence[LandResult], notes: Sequence[str], main: str, *, by_pr: bool, with_summary: bool
 ) -> None:
     """Print what follows the branches' outcomes."""
     if not outcomes:
@@ -42,7 +42,7 @@ def closing_lines(
         output.result(_summary(outcomes, main, by_pr=by_pr))
 
 
-def _summary(outcomes: Sequence[Outcome], main: str, *, by_pr: bool) -> str:
+def _summary(outcomes: Sequence[LandResult], main: str, *, by_pr: bool) -> str:
     """``2 landed, 1 failed (totals), 1 skipped (manual)``."""
     labels = {Status.ALREADY: f"already in {repo_paths.show(main)}", Status.FAILED: "failed", Status.SKIPPED: "skipped"}
     done = Status.PUSHED if by_pr else Status.LANDED
@@ -67,7 +67,7 @@ class _Report:
     def spelled(self, conflicts: Sequence[Conflict]) -> Sequence[Conflict]:
         return [*path_display.for_reader(self._context, {"conflicts": conflicts})["conflicts"]]
 
-    def outcome(self, outcome: Outcome) -> None:
+    def outcome(self, outcome: LandResult) -> None:
         if self._context.json:
             return
         name, main = repo_paths.show(outcome.branch), repo_paths.show(outcome.into)
@@ -126,7 +126,7 @@ class _Report:
                 draw("")
 
 
-def _rebase_headline(outcome: Outcome) -> str:
+def _rebase_headline(outcome: LandResult) -> str:
     base, branch = repo_paths.show(outcome.branch), repo_paths.show(outcome.into)
     news = texts.count(len(outcome.commits), "new commit")
     return {
@@ -157,13 +157,13 @@ def _commit_document(commit: UnmergedCommit) -> dict[str, str | None]:
     return {"commit": commit.id, "subject": commit.subject, "inherited_from": source}
 
 
-def _what_is_removed(outcome: Outcome) -> str:
+def _what_is_removed(outcome: LandResult) -> str:
     if not outcome.root:
         return "the branch"
     return "the worktree" if outcome.branch == outcome.root else "its worktree and branch"
 
 
-def document(outcome: Outcome) -> dict[str, Any]:
+def document(outcome: LandResult) -> dict[str, Any]:
     failure = outcome.failure
     return {
         "branch": outcome.branch,

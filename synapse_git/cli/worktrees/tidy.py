@@ -20,7 +20,7 @@ from synapse_git.landing.model import activity, set_aside, state
 from synapse_git.landing.model.steps import Steps
 from synapse_git.landing.tidy import pruning, removal, tidying
 from synapse_git.landing.tidy.occupants import people_still_in
-from synapse_git.landing.tidy.removal import Verdict
+from synapse_git.landing.tidy.removal import TidyDecision
 from synapse_git.repo import git, guard_settings, mainlines, partial_clones
 from synapse_git.repo.checkout import Checkout
 
@@ -110,7 +110,7 @@ def _fetch(here: Checkout, network: Network, *, with_branches: bool, dry_run: bo
     return notes
 
 
-def _line(verdict: Verdict, *, dry_run: bool) -> str:
+def _line(verdict: TidyDecision, *, dry_run: bool) -> str:
     branch = verdict.branch
     if verdict.kept:
         return f"kept {branch.shown}: {verdict.kept}"
@@ -124,7 +124,7 @@ def _line(verdict: Verdict, *, dry_run: bool) -> str:
     return f"removed {branch.shown}{worktree} (was {branch.commit[:10]})"
 
 
-def _document(verdict: Verdict, *, dry_run: bool) -> dict[str, Any]:
+def _document(verdict: TidyDecision, *, dry_run: bool) -> dict[str, Any]:
     status = "planned" if dry_run else "removed"
     return {
         "branch": verdict.branch.name,

@@ -15,7 +15,7 @@ from synapse_git.history.attribution import words
 from synapse_git.history.lines.line_matching import Hunk
 
 
-class Action(StrEnum):
+class EditAction(StrEnum):
     """What the tool does to the file. ``RECEIVES``: it moves another file here. The values are stored."""
 
     REPLACES = "replaces"
@@ -30,13 +30,13 @@ class FileEdit(msgspec.Struct, frozen=True, omit_defaults=True):
     For ``OVERWRITES``, ``added`` is the whole new content.
     """
 
-    action: Action = Action.REPLACES
+    action: EditAction = EditAction.REPLACES
     added: bytes = b""
     removed: bytes = b""
 
     def may_remove(self, hashes: bytes) -> bool:
         """Can the edit take this run of words out of the file?"""
-        return self.action is not Action.REPLACES or hashes in self.removed
+        return self.action is not EditAction.REPLACES or hashes in self.removed
 
     def moves(self, hashes: bytes) -> bool:
         """Does the edit both remove and add this run of words?"""
@@ -51,7 +51,7 @@ class EditInFile:
         self._action = edit.action
         self._added = Counter(words.each_hash(edit.added))
         self._removed = Counter(words.each_hash(edit.removed))
-        if edit.action in (Action.OVERWRITES, Action.DELETES):
+        if edit.action in (EditAction.OVERWRITES, EditAction.DELETES):
             self._removed = _counted(old)
 
     @property
@@ -63,7 +63,7 @@ class EditInFile:
         """Do ``hunks`` add all that the edit adds, and remove all that it removes?"""
         added, removed = self._sides(hunks)
         gained, gone = self._added - self._removed, self._removed - self._added
-        if self._action is Action.RECEIVES:  # the removed lines were in the other file
+        if self._action is EditAction.RECEIVES:  # the removed lines were in the other file
             return not self._old and _is_within(gained, added)
         if self.keeps_all_words:
             return any(map(self._changes_only_layout, hunks)) or added == removed
@@ -71,7 +71,7 @@ class EditInFile:
 
     def explains(self, hunk: Hunk) -> bool:
         """Is all that ``hunk`` changes a part of the edit?"""
-        if self._action is Action.RECEIVES:
+        if self._action is EditAction.RECEIVES:
             return not self._old
         added, removed = self._sides([hunk])
         return _is_within(added - removed, self._added) and _is_within(removed - added, self._removed)

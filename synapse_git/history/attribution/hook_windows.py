@@ -6,7 +6,7 @@ import math
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-from synapse_git.history.attribution.file_writers import CLOCK_STEP_S, Changed
+from synapse_git.history.attribution.file_writers import CLOCK_STEP_S, ObservedChange
 from synapse_git.history.lines.writers import BY_AGENTS_HOOK, Cause, Writer
 
 
@@ -20,7 +20,7 @@ class HookWindow:
     ended: float = math.inf
 
 
-def cause_of(changed: Changed, windows: Iterable[HookWindow]) -> Cause:
+def cause_of(changed: ObservedChange, windows: Iterable[HookWindow]) -> Cause:
     """Attribute a change that no call or job has made. One in a window may as well be the person's save."""
     agents = set()
     for window in windows:

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from synapse_git.history.attribution import tool_outputs
-from synapse_git.history.attribution.file_writers import Call, Changed, expectation_of
+from synapse_git.history.attribution.file_writers import Call, ObservedChange, expectation_of
 from synapse_git.history.attribution.tool_outputs import Expectation
-from synapse_git.history.attribution.writing_steps import Purpose, Reach
+from synapse_git.history.attribution.writing_steps import Purpose, WriteExtent
 from synapse_git.history.lines.writers import Cause
 
 
-def credited(cause: Cause, changed: Changed, calls: Iterable[Call]) -> Cause:
+def credited(cause: Cause, changed: ObservedChange, calls: Iterable[Call]) -> Cause:
     """Replace the writer of a lock file's change, if it only follows from one writer's change of the manifests.
 
     ``calls``: the open ones, and those of background jobs.
@@ -33,7 +33,7 @@ def credited(cause: Cause, changed: Changed, calls: Iterable[Call]) -> Cause:
     return cause._replace(writer=writer)
 
 
-def _may_have_installed(call: Call, changed: Changed) -> bool:
+def _may_have_installed(call: Call, changed: ObservedChange) -> bool:
     # A script may add a package. Its change of the manifest may not be on record yet.
     if any(manifest.changed_at > call.began for manifest in changed.manifests):
         return True
@@ -42,4 +42,4 @@ def _may_have_installed(call: Call, changed: Changed) -> bool:
 
 def _tests_or_builds(call: Call) -> bool:
     steps = call.steps or ()
-    return any(step.purpose is Purpose.RUNS and step.reach is not Reach.INSTALLED for step in steps)
+    return any(step.purpose is Purpose.RUNS and step.reach is not WriteExtent.INSTALLED for step in steps)

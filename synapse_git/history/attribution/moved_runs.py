@@ -15,7 +15,7 @@ from synapse_git.history.lines.line_matching import Hunk
 _MAX_HUNKS = 200
 
 
-class Half(NamedTuple):
+class MoveHalf(NamedTuple):
     """The removal or the insertion of a moved run, as ``part`` of the hunk ``number``.
 
     ``parts``: all of that hunk in ascending parts. ``fills_side``: the hunk removes, or adds, no other lines.
@@ -33,8 +33,8 @@ class MovedRun(NamedTuple):
     Whoever moves the passed lines in the opposite direction makes the same change.
     """
 
-    removal: Half
-    insertion: Half
+    removal: MoveHalf
+    insertion: MoveHalf
     text: bytes
     passed: bytes
 
@@ -61,7 +61,7 @@ def find(old: Sequence[bytes], hunks: Sequence[Hunk], hashed: Callable[[bytes], 
                 break
 
 
-def _removal(number: int, hunk: Hunk, size: int, *, at_start: bool) -> Half:
+def _removal(number: int, hunk: Hunk, size: int, *, at_start: bool) -> MoveHalf:
     start, end, new = hunk
     if at_start:
         part = Hunk(start, start + size, [])
@@ -69,10 +69,10 @@ def _removal(number: int, hunk: Hunk, size: int, *, at_start: bool) -> Half:
     else:
         part = Hunk(end - size, end, [])
         parts = _not_empty(Hunk(start, part.start, new), part)
-    return Half(number, part, parts, fills_side=size == end - start)
+    return MoveHalf(number, part, parts, fills_side=size == end - start)
 
 
-def _insertion(number: int, hunk: Hunk, size: int, *, at_start: bool) -> Half:
+def _insertion(number: int, hunk: Hunk, size: int, *, at_start: bool) -> MoveHalf:
     start, end, new = hunk
     if at_start:
         part = Hunk(start, start, new[:size])
@@ -80,7 +80,7 @@ def _insertion(number: int, hunk: Hunk, size: int, *, at_start: bool) -> Half:
     else:
         part = Hunk(end, end, new[-size:])
         parts = _not_empty(Hunk(start, end, new[:-size]), part)
-    return Half(number, part, parts, fills_side=size == len(new))
+    return MoveHalf(number, part, parts, fills_side=size == len(new))
 
 
 def _not_empty(*hunks: Hunk) -> tuple[Hunk, ...]:

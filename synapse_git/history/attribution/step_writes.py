@@ -7,9 +7,9 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from synapse_git.history.attribution.evidence import Earlier, Evidence, Finding
-from synapse_git.history.attribution.file_writers import Call, Changed
-from synapse_git.history.attribution.writing_steps import Kind, Reach
+from synapse_git.history.attribution.evidence import Attribution, Evidence, PastWrite
+from synapse_git.history.attribution.file_writers import Call, ObservedChange
+from synapse_git.history.attribution.writing_steps import StepKind, WriteExtent
 
 # A script that searches for its files has reached the next one by this time.
 _NEXT_FILE_S = 1.0
@@ -18,7 +18,7 @@ _NEXT_FILE_S = 1.0
 class _Write(NamedTuple):
     """``at``: the file's change time."""
 
-    what: Earlier
+    what: PastWrite
     at: float
 
 
@@ -38,30 +38,32 @@ class StepWrites:
         # By agent and call.
         self._writes: dict[tuple[str, str], _CallWrites] = {}
 
-    def note(self, changed: Changed, finding: Finding) -> None:
+    def note(self, changed: ObservedChange, finding: Attribution) -> None:
         """An edit tool is left out: it may be seen in the middle of its write."""
         has_written_text = finding.is_whole_edit or finding.evidence > Evidence.TARGET
         if not (has_written_text or finding.evidence is Evidence.TARGET) or len(finding.agents) > 1:
             return
-        write = _Write(Earlier.WROTE_TEXT if has_written_text else Earlier.WROTE, changed.at)
+        write = _Write(PastWrite.WROTE_TEXT if has_written_text else PastWrite.WROTE, changed.at)
         with self._lock:
             for suspect in finding.suspects:
-                if suspect.step.kind is not Kind.EDIT:
+                if suspect.step.kind is not StepKind.EDIT:
                     writes = self._writes.setdefault((suspect.agent, suspect.call), _CallWrites())
                     writes.by_file.setdefault((changed.path, suspect.number), write)
-                    if has_written_text and suspect.step.reach is Reach.SEARCHED:
+                    if has_written_text and suspect.step.reach is WriteExtent.SEARCHED:
                         writes.last_text_at[suspect.number] = max(
                             changed.at, writes.last_text_at.get(suspect.number, 0)
                         )
 
-    def earlier(self, changed: Changed, call: Call, number: int) -> Earlier:
+    def earlier(self, changed: ObservedChange, call: Call, number: int) -> PastWrite:
         """What the step with this number has done before that change."""
         with self._lock:
             writes = self._writes.get((call.agent, call.id)) or _CallWrites()
             write, last_text_at = writes.by_file.get((changed.path, number)), writes.last_text_at.get(number)
         if write:
-            return write.what if write.at < changed.at else Earlier.NOTHING
-        return Earlier.WROTE_OTHERS if last_text_at and last_text_at < changed.at - _NEXT_FILE_S else Earlier.NOTHING
+            return write.what if write.at < changed.at else PastWrite.NOTHING
+        return (
+            PastWrite.WROTE_OTHERS if last_text_at and last_text_at < changed.at - _NEXT_FILE_S else PastWrite.NOTHING
+        )
 
     def paths(self, call: Call) -> list[str]:
         with self._lock:

@@ -9,7 +9,7 @@ from fnmatch import fnmatchcase
 from typing import NamedTuple
 
 from synapse_git.base import package_managers
-from synapse_git.history.attribution.writing_steps import Reach, WritingStep
+from synapse_git.history.attribution.writing_steps import WriteExtent, WritingStep
 from synapse_git.history.lines.writers import NOBODY, PERSON, Writer, Writers, names
 
 # Of Jest, Vitest, Bun, Deno, AVA, tap, Node, Playwright, Cypress, insta, syrupy, Go's libraries, Verify and VCR.
@@ -63,12 +63,12 @@ def expectation(step: WritingStep, path: str, *, has_own_manifest: bool, has_one
     """
     name = os.path.basename(path)
     if any(fnmatchcase(name, pattern) for pattern in step.outputs):
-        if step.reach is Reach.INSTALLED:
+        if step.reach is WriteExtent.INSTALLED:
             return Expectation.INSTALLED
         return Expectation.OWN_BY_PRODUCT if has_own_manifest else Expectation.BY_PRODUCT
     if step.runs_tests and is_snapshot(path):
         return Expectation.BY_PRODUCT
     has_reason = has_own_manifest or (has_one_declarer and package_managers.is_updated_by_runs(path))
-    if has_reason and step.reach is Reach.UNTRACKED:
+    if has_reason and step.reach is WriteExtent.UNTRACKED:
         return Expectation.POSSIBLE
     return Expectation.NONE

@@ -12,7 +12,7 @@ from synapse_git.history.attribution import words
 from synapse_git.history.attribution.file_edits import FileEdit
 
 
-class Kind(StrEnum):
+class StepKind(StrEnum):
     """``EDIT``: an edit tool. ``SCRIPT``: its text has what it writes, as with ``sed`` or an inline script.
 
     ``PROGRAM``: any other program. Its text is only its arguments.
@@ -23,7 +23,7 @@ class Kind(StrEnum):
     PROGRAM = "program"
 
 
-class Reach(StrEnum):
+class WriteExtent(StrEnum):
     """Which files a step may write besides those that it names.
 
     ``SEARCHED``: any that it finds, with its own text. ``UNKNOWN``: any, with a text that we do not have.
@@ -62,7 +62,7 @@ class JobRole(StrEnum):
     GENERATOR = "generator"
 
 
-class Scope(msgspec.Struct, frozen=True, omit_defaults=True):
+class CallScope(msgspec.Struct, frozen=True, omit_defaults=True):
     """``roots``: the top directories of the worktrees in which something runs, or of which it names a directory.
 
     ``may_stray``: its directory or its operands are not known, so it may also destroy work in any other worktree.
@@ -87,15 +87,15 @@ class WritingStep(msgspec.Struct, frozen=True, omit_defaults=True):
     ``runs_tests``: it may write snapshots.
     """
 
-    kind: Kind
-    reach: Reach = Reach.NAMED
+    kind: StepKind
+    reach: WriteExtent = WriteExtent.NAMED
     text: bytes = b""
     targets: tuple[bytes, ...] = ()
     mentions: bytes = b""
     self_contained: bool = False
     is_patch: bool = False
     is_literal: bool = False
-    scope: Scope | None = None
+    scope: CallScope | None = None
     purpose: Purpose = Purpose.WRITES
     name: str = ""
     role: JobRole = JobRole.UNKNOWN

@@ -6,7 +6,7 @@ import re
 from functools import lru_cache
 
 from synapse_git.history.lines import code_items
-from synapse_git.history.lines.token_authors import MAX_BYTES, Change, CodeAuthorship, Texts
+from synapse_git.history.lines.token_authors import MAX_BYTES, CodeAuthorship, LineEdit, Texts
 
 _LEADING_OPERATOR = rb"\s*(?:\+ |\?\.)"
 _TRAILING_OPERATOR = (b"&&", b"||", b" +")
@@ -15,7 +15,7 @@ _TRAILING_OPERATOR = (b"&&", b"||", b" +")
 _authorship_of = lru_cache(maxsize=4)(CodeAuthorship)
 
 
-def is_added_to_own_code(change: Change, row: int, added: Texts) -> bool:
+def is_added_to_own_code(change: LineEdit, row: int, added: Texts) -> bool:
     """Do the lines ``added``, put above ``change.written[row]``, become part of the writer's own call, list or chain?
 
     A statement of its own does not, even in the writer's block.

@@ -32,7 +32,7 @@ Runs = Sequence[Sequence[bytes]]
 """Several runs of consecutive lines."""
 
 
-class Position(NamedTuple):
+class RunPosition(NamedTuple):
     """Of a line among `Runs`."""
 
     run: int
@@ -70,7 +70,7 @@ def has_block(texts: Sequence[bytes], min_lines: int = MIN_LINES) -> bool:
     return sum(map(_weight, texts)) >= min_lines
 
 
-def pair_lines(removed: Runs, added: Runs, min_lines: int = MIN_LINES) -> dict[Position, Position]:
+def pair_lines(removed: Runs, added: Runs, min_lines: int = MIN_LINES) -> dict[RunPosition, RunPosition]:
     """For each removed line in a common block, where it was added. No added line is used twice."""
     old, new = _Side(removed), _Side(added)
     pairs = {}
@@ -99,28 +99,28 @@ class _Side:
 
     def __init__(self, runs: Runs) -> None:
         self.keys: list[bytes | None] = []
-        self.unpaired: dict[Position, bytes] = {}
-        self._positions: list[Position] = []
+        self.unpaired: dict[RunPosition, bytes] = {}
+        self._positions: list[RunPosition] = []
         for run, texts in enumerate(runs):
             for row, text in enumerate(texts):
-                self.unpaired[Position(run, row)] = fingerprint(text)
+                self.unpaired[RunPosition(run, row)] = fingerprint(text)
                 for _ in range(_weight(text)):
                     self.keys.append(code_of(text))
-                    self._positions.append(Position(run, row))
+                    self._positions.append(RunPosition(run, row))
             self.keys.append(None)
-            self._positions.append(Position(run, len(texts)))
+            self._positions.append(RunPosition(run, len(texts)))
 
     def opening(self, start: int, length: int) -> tuple[bytes | None, ...]:
         return tuple(self.keys[start : start + length])
 
-    def take(self, start: int, length: int) -> list[Position]:
+    def take(self, start: int, length: int) -> list[RunPosition]:
         """Use up a block. Returns its lines, with the blank lines, brackets and imports in and around it."""
         self.keys[start : start + length] = [None] * length
         run, end_row = self._positions[start + length]
         first_row = 0
         if start and self._positions[start - 1].run == run:
             first_row = self._positions[start - 1].row + 1
-        positions = (Position(run, row) for row in range(first_row, end_row))
+        positions = (RunPosition(run, row) for row in range(first_row, end_row))
         return [position for position in positions if position in self.unpaired]
 
 

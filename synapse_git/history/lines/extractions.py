@@ -12,7 +12,7 @@ from functools import cached_property
 
 from synapse_git.history.lines import equal_blocks, line_matching
 from synapse_git.history.lines.definition_diff import defined_name
-from synapse_git.history.lines.equal_blocks import Position, Runs
+from synapse_git.history.lines.equal_blocks import RunPosition, Runs
 from synapse_git.history.lines.line_matching import indentation, is_significant
 
 _CALL = rb"\b(\w++)\("
@@ -37,13 +37,13 @@ class NewFunctions:
     def __init__(self, added: Runs) -> None:
         self._added = added
 
-    def pair_lines(self, cut: Sequence[bytes], names: Iterable[bytes]) -> dict[int, Position]:
+    def pair_lines(self, cut: Sequence[bytes], names: Iterable[bytes]) -> dict[int, RunPosition]:
         """For each row of ``cut`` that is in a function with one of these names, its place among the added lines."""
         for name in names:
             for run, body in self._bodies.get(name, ()):
                 texts = self._added[run][body.start : body.stop]
                 if pairs := equal_blocks.pair_lines([cut], [texts], min_lines=1):
-                    return {source.row: Position(run, body[target.row]) for source, target in pairs.items()}
+                    return {source.row: RunPosition(run, body[target.row]) for source, target in pairs.items()}
         return {}
 
     @cached_property

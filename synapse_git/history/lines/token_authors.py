@@ -17,7 +17,7 @@ MAX_BYTES = 40_000
 _MAX_COMPARED_PAIRS = 1_000_000
 
 
-class Change(NamedTuple):
+class LineEdit(NamedTuple):
     """A writer has put the lines ``written`` in the place of ``replaced``."""
 
     replaced: Texts
@@ -61,7 +61,7 @@ class Authorship:
 class CodeAuthorship(Authorship):
     """The same for code. ``wholly_own``: the tokens of the statements, brackets and strings that the writer began."""
 
-    def __init__(self, change: Change) -> None:
+    def __init__(self, change: LineEdit) -> None:
         before, items = _code(change.replaced), code_items.read(change.written)
         after = list(code_items.tokens(items))
         super().__init__(before, after)

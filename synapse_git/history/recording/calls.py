@@ -16,8 +16,8 @@ from msgspec.structs import replace
 from synapse_git.base import files, processes
 from synapse_git.base.bounded import trim
 from synapse_git.history.attribution import command_spans, file_writers, hook_windows, lock_writers
-from synapse_git.history.attribution.evidence import Finding
-from synapse_git.history.attribution.file_writers import Call, Changed, Job, Worktree
+from synapse_git.history.attribution.evidence import Attribution
+from synapse_git.history.attribution.file_writers import Call, ChangedWorktree, Job, ObservedChange
 from synapse_git.history.attribution.inquiry import Inquiry
 from synapse_git.history.attribution.step_writes import StepWrites
 from synapse_git.history.lines.writers import NOBODY, Cause, Share, Writer
@@ -108,7 +108,7 @@ class Calls:
         is_only_committed = has_new_base and reading.looks_same
         # A move of HEAD leaves no stamp on the file, and a submodule lacks the spans of its superproject.
         has_spans = reading.is_dated and not is_only_committed and tree.root == root
-        changed = Changed(
+        changed = ObservedChange(
             full,
             tracked,
             at,
@@ -128,10 +128,10 @@ class Calls:
         inquiry = Inquiry(changed, calls, jobs, partial(self._writes.earlier, changed))
         restores = pending_recoveries.is_announced(self._store, full, reading)
 
-        def cause_for(finding: Finding) -> Cause:
+        def cause_for(finding: Attribution) -> Cause:
             return lock_writers.credited(inquiry.cause(finding), changed, [*calls, *(job.call for job in jobs)])
 
-        def concluded(finding: Finding) -> Cause:
+        def concluded(finding: Attribution) -> Cause:
             # After Git's part of a call, a later step that names the file has yet to write it.
             if not is_only_committed and not inquiry.may_be_a_reset_or_pop(finding):
                 self._writes.note(changed, finding)
@@ -294,9 +294,9 @@ def _polled(one: _Running, now: float) -> _Running:
     return one._replace(job=one.job._replace(ended=now))
 
 
-def _worktree_at(root: str) -> Worktree:
+def _worktree_at(root: str) -> ChangedWorktree:
     is_linked = os.path.isfile(f"{root}/.git")
-    return Worktree(root, files.written_at(f"{root}/.git") if is_linked else 0.0)
+    return ChangedWorktree(root, files.written_at(f"{root}/.git") if is_linked else 0.0)
 
 
 def _key(call: Call) -> str:

@@ -24,7 +24,7 @@ from synapse_git.repo.git_objects import GITLINK
 _MAX_SEARCHED_BYTES = 200_000_000
 
 
-class Change(NamedTuple):
+class RecordedChange(NamedTuple):
     """A recorded change. ``at``: its time by the file system; ``known``: the file has had this content before."""
 
     path: str
@@ -43,7 +43,7 @@ class Entries:
         self._survival = survival
         self._others = others
 
-    def change(self, draft: Draft, state: FileState | None) -> Change | None:
+    def change(self, draft: Draft, state: FileState | None) -> RecordedChange | None:
         """Build the entry for one file. None if the file has neither changed nor got its first copy."""
         one, old, cause = draft.reading, draft.reading.old, draft.cause
         copied_late = old is not None and bool(old.pending) and state is not None and not state.pending
@@ -77,7 +77,7 @@ class Entries:
                 entry = self._with_losses(replace(entry, base=old.base), draft, old, put_back=known)
             elif _edits_persons_lines_away(draft):
                 entry = replace(entry, removal=True, deliberate=True, base=old.base)
-        return Change(one.path, one.changed_at, entry, known)
+        return RecordedChange(one.path, one.changed_at, entry, known)
 
     def _time_of(self, cause: Cause) -> float:
         """The present, unless the next prompt has overtaken the recording. An entry's time decides its turn."""

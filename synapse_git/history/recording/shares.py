@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from synapse_git.history.lines.writers import Cause, Share, Writer, names
-from synapse_git.history.recording.checkout.reading import Reader, Reading, has_content
+from synapse_git.history.recording.checkout.reading import CheckoutReader, Reading, has_content
 from synapse_git.history.recording.checkout.working_tree import git_mode
 from synapse_git.history.recording.drafts import recorded_content
 from synapse_git.history.storage.blobs import Blobs
@@ -13,7 +13,7 @@ from synapse_git.history.storage.file_owners import content_of
 from synapse_git.history.storage.records import Stamp
 
 
-def divided(reading: Reading, cause: Cause, blobs: Blobs, reader: Reader) -> list[tuple[Reading, Cause]]:
+def divided(reading: Reading, cause: Cause, blobs: Blobs, reader: CheckoutReader) -> list[tuple[Reading, Cause]]:
     """The last one is ``reading`` itself. The others are versions that may never have been on the disk."""
     shares = _shares(reading, cause, blobs, reader)
     if not shares:
@@ -27,7 +27,7 @@ def divided(reading: Reading, cause: Cause, blobs: Blobs, reader: Reader) -> lis
     return [*((with_content(reading, b"".join(share.texts)), share.cause) for share in earlier), (reading, last.cause)]
 
 
-def _shares(reading: Reading, cause: Cause, blobs: Blobs, reader: Reader) -> list[Share]:
+def _shares(reading: Reading, cause: Cause, blobs: Blobs, reader: CheckoutReader) -> list[Share]:
     """Empty unless the file is text, and was text or missing before."""
     if cause.divide is None or reading.excluded or (new := content_of(reading.stored, reading.mode).texts) is None:
         return []

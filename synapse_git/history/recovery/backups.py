@@ -12,12 +12,15 @@ from synapse_git.history.lines.writers import Writer
 from synapse_git.history.storage.blobs import Blobs
 from synapse_git.history.storage.file_owners import Ownership
 from synapse_git.history.storage.records import Copy, Entry, FileState, Stamp
-from synapse_git.history.storage.replacing import Changed, Snapshot
+from synapse_git.history.storage.replacing import ConcurrentWrite, PathSnapshot
 from synapse_git.history.storage.store import Store
 
 
-def keep(blobs: Blobs, full: str, standing: Snapshot) -> None:
-    """Copy the file, unless its copy is intact; read the copy back, and sync it to disk. Raises: Changed, OSError."""
+def keep(blobs: Blobs, full: str, standing: PathSnapshot) -> None:
+    """Copy the file, unless its copy is intact; read the copy back, and sync it to disk.
+
+    Raises: ConcurrentWrite, OSError.
+    """
     if not blobs.is_intact(standing.blob):
         if stat.S_ISLNK(standing.mode):
             blob = blobs.put(os.readlink(os.fsencode(full)))
@@ -25,7 +28,7 @@ def keep(blobs: Blobs, full: str, standing: Snapshot) -> None:
             with open_file(full) as file:
                 blob = blobs.put_stream(file, standing.size, beyond_limit=True)
         if blob != standing.blob:
-            raise Changed
+            raise ConcurrentWrite
     _read_back(blobs, standing.blob)
 
 

@@ -11,7 +11,7 @@ from synapse_git.base import repo_paths
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.history.lines.line_owners import Undone
 from synapse_git.history.lines.writers import PERSON, Cause, Writer
-from synapse_git.history.recording.checkout.stashes import Commit, changed_paths, read_commit
+from synapse_git.history.recording.checkout.stashes import StashCommit, changed_paths, read_commit
 from synapse_git.history.recording.drafts import recorded_content
 from synapse_git.history.recording.losses.survival import Survival, divide, fingerprints
 from synapse_git.history.recording.recorder import Recorder
@@ -72,7 +72,7 @@ def keep(recorders: Sequence[Recorder], entry: str, cause: Cause) -> None:
             record_loss(home, path, copy, stash_base.key if stash_base else "", lost, cause._replace(reason=STASH_DROP))
 
 
-def _was_made_in(recorder: Recorder, commit: Commit) -> bool:
+def _was_made_in(recorder: Recorder, commit: StashCommit) -> bool:
     """Git names the branch in the entry's message."""
     branch = refs.branch(recorder.tree.git_dir)
     message = (recorder.tree.objects.read(commit.id, HISTORY_MAX_FILE_BYTES) or b"").partition(b"\n\n")[2]

@@ -19,7 +19,7 @@ from synapse_git.history.recovery import env_files, lost_lines
 from synapse_git.history.recovery.later_names import LaterNames
 from synapse_git.history.storage import replacing, selection, templates
 from synapse_git.history.storage.blobs import blob_id
-from synapse_git.history.storage.replacing import Snapshot
+from synapse_git.history.storage.replacing import PathSnapshot
 from synapse_git.history.storage.store import Store
 from synapse_git.history.storage.versions import Version
 from synapse_git.repo import checkout, git, refs
@@ -166,7 +166,7 @@ class Reversals:
         return bool(sources - tree.ignored(sources))
 
 
-def _holds_nothing_new(lost: Version, standing: Snapshot, now: bytes | None) -> bool:
+def _holds_nothing_new(lost: Version, standing: PathSnapshot, now: bytes | None) -> bool:
     """May the lost version replace the whole file?"""
     if not standing.mode or standing.blob == lost.copy.blob:
         return True
@@ -206,7 +206,7 @@ def _has_head_moved(lost: Version) -> bool:
     return at_head != lost.base
 
 
-def _mode(lost: Version, standing: Snapshot) -> int:
+def _mode(lost: Version, standing: PathSnapshot) -> int:
     """The lost permissions, unless a commit or a later write has changed them."""
     if not (
         lost.left and stat.S_ISREG(lost.left.mode) and stat.S_ISREG(standing.mode) and stat.S_ISREG(lost.copy.mode)

@@ -12,7 +12,7 @@ from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.history.recovery import backups
 from synapse_git.history.storage.records import Copy, Entry
-from synapse_git.history.storage.replacing import Changed, NewFile, Replacer, Snapshot, snapshot
+from synapse_git.history.storage.replacing import ConcurrentWrite, NewFile, PathSnapshot, Replacer, snapshot
 from synapse_git.history.storage.store import Store
 from synapse_git.history.storage.versions import Version
 from synapse_git.repo import uncommitted
@@ -37,14 +37,14 @@ def write_back(store: Store, root: str, version: Version, replacer: Replacer | N
         standing = snapshot(full)
         # The same recovery may just have deleted the file under another letter case.
         if standing.mode and version.replaces not in (None, standing.blob):
-            raise Changed
+            raise ConcurrentWrite
         kept_at = _keep(store, root, version.path, full, standing) if standing.mode else 0.0
         if version.copy.mode:
             _make_directories(root, version)
         with ExitStack() as stack:
             replacer = replacer or stack.enter_context(replacer_for(store))
             replacer.replace(full, standing, NewFile(version.copy.mode, content) if version.copy.mode else None)
-    except Changed as error:
+    except ConcurrentWrite as error:
         raise CheckoutError(f"{name} is left as it is: {error.strerror}") from error
     except OSError as error:
         raise CheckoutError(f"{name} is left as it is: {error}") from error
@@ -99,7 +99,7 @@ def _make_directories(root: str, version: Version) -> None:
         directory += b"/" + name
 
 
-def _keep(store: Store, root: str, path: str, full: str, standing: Snapshot) -> float:
+def _keep(store: Store, root: str, path: str, full: str, standing: PathSnapshot) -> float:
     if not store.writable:
         return _kept_by_the_hub(store, root, path, standing)
     backups.keep(store.blobs, full, standing)
@@ -109,7 +109,7 @@ def _keep(store: Store, root: str, path: str, full: str, standing: Snapshot) -> 
     return now
 
 
-def _kept_by_the_hub(store: Store, root: str, path: str, standing: Snapshot) -> float:
+def _kept_by_the_hub(store: Store, root: str, path: str, standing: PathSnapshot) -> float:
     """A sandbox cannot add a copy. The hub must have made one, unless the file is as committed."""
     state = store.file(store.worktree(root).id, path)
     if state and state.copy.blob == standing.blob and store.blobs.is_intact(standing.blob):

@@ -23,7 +23,7 @@ _KIND = "activity"
 _MAX_NAMED_FILES = 3
 
 
-class Action(StrEnum):
+class ActivityKind(StrEnum):
     """The kind of an activity. The values are stored."""
 
     UNDO = "undo"
@@ -41,7 +41,7 @@ class Activity(msgspec.Struct, frozen=True):
     """
 
     format: int
-    action: Action
+    action: ActivityKind
     at: float
     actor: str
     files: str
@@ -56,7 +56,7 @@ _ACTIVITY = msgspec.msgpack.Decoder(Activity)
 
 def record(
     store: Store,
-    action: Action,
+    action: ActivityKind,
     actor: str,
     paths: Collection[str],
     *,

@@ -71,7 +71,7 @@ class Owned(NamedTuple):
         return self.owners.union(*(touch_up.by for _, touch_up in touch_ups if not touch_up.committed))
 
 
-class Step(NamedTuple):
+class OwnersUpdate(NamedTuple):
     """The owners after a write, with its changes still marked fresh, and the earlier changes that it undid."""
 
     owned: Owned
@@ -87,16 +87,16 @@ def content_of(raw: bytes | None, mode: int) -> Content:
     return Content(mode, blob_id(raw), len(raw), line_matching.split(raw) if is_text else None)
 
 
-def first_write(head: Content, new: Content, writer: Writer) -> Step:
+def first_write(head: Content, new: Content, writer: Writer) -> OwnersUpdate:
     """A file that was as HEAD has it is ``new`` now."""
     base = head.texts if head.mode else []
     if not new.mode:
-        return Step(Owned(None, FRESH, (_DELETION,)), [])
+        return OwnersUpdate(Owned(None, FRESH, (_DELETION,)), [])
     if base is None or new.texts is None:
-        return Step(Owned(None, FRESH), [])
+        return OwnersUpdate(Owned(None, FRESH), [])
     lines = line_owners.write(line_owners.from_head(base), writer, new.texts).lines
     only_lines = line_owners.owners(lines) and not (head.mode and _mode_differs(head, new))
-    return Step(Owned(lines, NOBODY if only_lines else FRESH), [])
+    return OwnersUpdate(Owned(lines, NOBODY if only_lines else FRESH), [])
 
 
 def next_write(
@@ -108,7 +108,7 @@ def next_write(
     exact: bool,
     judge_swap: JudgeSwap,
     committed: Collection[bytes] = (),
-) -> Step:
+) -> OwnersUpdate:
     """A file that differed from HEAD, as ``old``, is ``new`` now. HEAD is taken to be where it was.
 
     For the options, see `line_owners.write`.
@@ -119,17 +119,17 @@ def next_write(
         lines, undone = line_owners.write(
             owned.lines, writer, new.texts, exact=exact, committed=committed, judge_swap=judge_swap
         )
-        return Step(Owned(lines, FRESH if _mode_differs(old, new) else owned.whole), undone)
+        return OwnersUpdate(Owned(lines, FRESH if _mode_differs(old, new) else owned.whole), undone)
     if not old.mode:
         return _recreate(owned)
     if exact or (new.blob and new.blob == old.blob):
-        return Step(Owned(None, owned.owners | FRESH), [])
-    return Step(Owned(None, FRESH), all_added(owned, old))
+        return OwnersUpdate(Owned(None, owned.owners | FRESH), [])
+    return OwnersUpdate(Owned(None, FRESH), all_added(owned, old))
 
 
-def shared(owned: Owned) -> Step:
+def shared(owned: Owned) -> OwnersUpdate:
     """A file that cannot be compared has changed. In doubt it is shared by all who touched it."""
-    return Step(Owned(None, owned.owners | FRESH), [])
+    return OwnersUpdate(Owned(None, owned.owners | FRESH), [])
 
 
 def rebase(owned: Owned, head: Content, new: Content) -> Owned:
@@ -167,18 +167,18 @@ def settle(owned: Owned, writers: Writers, returned: Sequence[Undone] = ()) -> O
     return Owned(lines, whole, owned.removals)
 
 
-def _delete(owned: Owned, old: Content) -> Step:
+def _delete(owned: Owned, old: Content) -> OwnersUpdate:
     """Who had removed lines of HEAD has a share in the deletion."""
     if not old.mode:
-        return Step(owned, [])
+        return OwnersUpdate(owned, [])
     removals = (_DELETION, *line_owners.removed_hunks(owned.lines or ()))
-    return Step(Owned(None, NOBODY.union(*(hunk.owners for hunk in removals)), removals), all_added(owned, old))
+    return OwnersUpdate(Owned(None, NOBODY.union(*(hunk.owners for hunk in removals)), removals), all_added(owned, old))
 
 
-def _recreate(owned: Owned) -> Step:
+def _recreate(owned: Owned) -> OwnersUpdate:
     """That undoes the deletion, and the removals before it; see `really_undone`."""
     removals = owned.removals or (replace(_DELETION, owners=owned.whole),)
-    return Step(Owned(None, FRESH), list(removals), [hunk for hunk in removals if EXISTS not in hunk.removed])
+    return OwnersUpdate(Owned(None, FRESH), list(removals), [hunk for hunk in removals if EXISTS not in hunk.removed])
 
 
 def really_undone(undone: Iterable[Undone], owned: Owned) -> list[Undone]:

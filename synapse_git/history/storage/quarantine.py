@@ -18,14 +18,14 @@ from typing import Any, NamedTuple
 from synapse_git.base import digests, files, repo_paths
 from synapse_git.base.errors import CheckoutError, InvalidScope
 from synapse_git.history.storage.blobs import blob_id
-from synapse_git.history.storage.replacing import Changed, NewFile, Replacer, snapshot
+from synapse_git.history.storage.replacing import ConcurrentWrite, NewFile, Replacer, snapshot
 from synapse_git.repo import checkout, checkout_ids
 
 FORMAT = 1
 """Of ``entry.json``. An entry without a marker has this format."""
 
 
-class Entry(NamedTuple):
+class QuarantinedFile(NamedTuple):
     """``path``: relative to ``root``, the top of the worktree. ``at``: Unix seconds. ``about``: all of entry.json."""
 
     name: str
@@ -75,7 +75,7 @@ class Entry(NamedTuple):
             raise CheckoutError(f"cannot read {self.file}: {error.strerror}") from error
 
 
-def entries(git_dir: str) -> list[Entry]:
+def entries(git_dir: str) -> list[QuarantinedFile]:
     """The entries of one worktree, oldest first. Incomplete ones are left out.
 
     Raises: CheckoutError, if the directory cannot be listed or an entry has a newer format.
@@ -91,25 +91,25 @@ def entries(git_dir: str) -> list[Entry]:
     return sorted(found, key=lambda entry: entry.at)
 
 
-def with_content(common_dir: str) -> list[Entry]:
+def with_content(common_dir: str) -> list[QuarantinedFile]:
     """The entries of all worktrees of a repository that have a content to recover. Raises as `entries` does."""
     found = [entry for git_dir in checkout.every(common_dir) for entry in entries(git_dir)]
     return [entry for entry in found if not entry.deleted and os.path.isfile(entry.file)]
 
 
-def _load(git_dir: str, root: str, name: str) -> Entry | None:
+def _load(git_dir: str, root: str, name: str) -> QuarantinedFile | None:
     file = f"{_folder(git_dir)}/{name}/entry.json"
     try:
         about = json.loads(_read(file))
         if (found := about.get("format", FORMAT)) > FORMAT:
             raise CheckoutError(f"{file} has format {found}, this version reads {FORMAT}. Update synapse-git")
         path = repo_paths.normalise(repo_paths.from_bytes(bytes.fromhex(about["path"])))
-        return Entry(name, git_dir, root, path, float(about["at"]), about)
+        return QuarantinedFile(name, git_dir, root, path, float(about["at"]), about)
     except (OSError, ValueError, KeyError, TypeError, AttributeError, InvalidScope):
         return None
 
 
-def apply(entry: Entry, agent: str) -> Entry:
+def apply(entry: QuarantinedFile, agent: str) -> QuarantinedFile:
     """Put the content of ``entry`` at its path. Returns a new entry, by ``agent``, with what was there before.
 
     Raises: CheckoutError. The file is unchanged then.
@@ -121,20 +121,20 @@ def apply(entry: Entry, agent: str) -> Entry:
     try:
         standing, before = snapshot(full), _read_if_there(full)
         if standing.blob != ("" if before is None else blob_id(before)):
-            raise Changed
+            raise ConcurrentWrite
         kept = _add(entry, before, {"agent": agent, "put": _sha256(content)})
         os.makedirs(os.path.dirname(full), exist_ok=True)
         # Not in the git dir: a sandbox can write there, and a log says which files to delete.
         with tempfile.TemporaryDirectory() as log_folder, Replacer(log_folder) as replacer:
             replacer.replace(full, standing, NewFile(stat.S_IFREG | entry.mode, content))
-    except Changed as error:
+    except ConcurrentWrite as error:
         raise CheckoutError(f"{left}: {error.strerror}") from error
     except OSError as error:
         raise CheckoutError(f"{left}: {error}") from error
     return kept
 
 
-def _obstacle(entry: Entry) -> str:
+def _obstacle(entry: QuarantinedFile) -> str:
     """Why no plain file can be written at the entry's path without following or destroying something; '' if it can."""
     for path in repo_paths.upwards(entry.path):
         try:
@@ -148,7 +148,7 @@ def _obstacle(entry: Entry) -> str:
     return ""
 
 
-def _add(beside: Entry, content: bytes | None, facts: Mapping[str, str]) -> Entry:
+def _add(beside: QuarantinedFile, content: bytes | None, facts: Mapping[str, str]) -> QuarantinedFile:
     """Store a new entry for the same path, synced to disk. Raises: OSError."""
     name = time.strftime("%Y%m%d-%H%M%S-") + os.urandom(3).hex()
     at = time.time()
@@ -173,7 +173,7 @@ def _add(beside: Entry, content: bytes | None, facts: Mapping[str, str]) -> Entr
     return beside._replace(name=name, at=at, about=about)
 
 
-def current_content(entry: Entry) -> bytes | None:
+def current_content(entry: QuarantinedFile) -> bytes | None:
     """What is at the entry's path now; None if that is no readable file."""
     with suppress(OSError):
         return _read(_full(entry))
@@ -194,7 +194,7 @@ def _sha256(content: bytes) -> str:
     return digests.of("sha256", content).hex()
 
 
-def _full(entry: Entry) -> str:
+def _full(entry: QuarantinedFile) -> str:
     return os.path.join(entry.root, os.fsdecode(repo_paths.to_bytes(entry.path)))
 
 

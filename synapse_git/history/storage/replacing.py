@@ -31,18 +31,18 @@ _WRITER_POLL_S = 0.02
 _DEATH_PATIENCE_S = 2.0
 
 
-class Changed(OSError):
+class ConcurrentWrite(OSError):
     """Somebody else has written the file, or is about to. Their version stays."""
 
     def __init__(self, why: str = "somebody is writing to it") -> None:
         super().__init__(errno.EBUSY, why)
 
 
-class Rescued(Changed):
+class Rescued(ConcurrentWrite):
     """Two saves have crossed, and one of them is kept under the name that the message gives."""
 
 
-class Snapshot(NamedTuple):
+class PathSnapshot(NamedTuple):
     """What stands at a path. ``mode``: as `stat` has it, 0 for nothing or a directory. ``blob``: its content's id."""
 
     mode: int = 0
@@ -72,14 +72,14 @@ class _Step(msgspec.Struct, frozen=True):
     new: str
 
 
-def snapshot(full: str) -> Snapshot:
+def snapshot(full: str) -> PathSnapshot:
     """Raises: OSError."""
     try:
         status = os.lstat(full)
     except (FileNotFoundError, NotADirectoryError):
-        return Snapshot()
+        return PathSnapshot()
     if stat.S_ISDIR(status.st_mode):
-        return Snapshot()
+        return PathSnapshot()
     if stat.S_ISLNK(status.st_mode):
         blob = blob_id(os.readlink(os.fsencode(full)))
     elif stat.S_ISREG(status.st_mode):
@@ -87,7 +87,7 @@ def snapshot(full: str) -> Snapshot:
             blob = stream_id(file, status.st_size)
     else:
         raise OSError(errno.EINVAL, "it is not a regular file")
-    return Snapshot(status.st_mode, status.st_size, blob, _stamp(status))
+    return PathSnapshot(status.st_mode, status.st_size, blob, _stamp(status))
 
 
 class Replacer(ExitStack):
@@ -98,10 +98,10 @@ class Replacer(ExitStack):
         self._folder = folder
         self._log: BinaryIO | None = None
 
-    def replace(self, full: str, old: Snapshot, new: NewFile | None) -> None:
+    def replace(self, full: str, old: PathSnapshot, new: NewFile | None) -> None:
         """Put ``new`` in the place of ``old``; None deletes it. The directory must exist.
 
-        Raises: Changed, if the file is no longer ``old``; OSError. The file stays as it is in both cases.
+        Raises: ConcurrentWrite, if the file is no longer ``old``; OSError. The file stays as it is in both cases.
         """
         draft, aside = (f"{os.path.dirname(full)}/{_DRAFT}{int.from_bytes(os.urandom(6))}" for _ in range(2))
         new_blob = blob_id(new.content) if new else ""
@@ -113,7 +113,7 @@ class Replacer(ExitStack):
             if old.mode:
                 _displace(full, old, draft if new else "", aside)
             elif new and not file_system.rename_if_free(draft, full):
-                raise Changed
+                raise ConcurrentWrite
         finally:
             if rescued := _remove_drafts(step):
                 raise Rescued(f"somebody saved it meanwhile, and one of the versions is now in {rescued}")
@@ -166,11 +166,11 @@ def _write(draft: str, new: NewFile, *, sync: bool) -> None:
             os.fsync(file.fileno())
 
 
-def _displace(full: str, old: Snapshot, draft: str, aside: str) -> None:
-    """Move the file to ``aside``, and ``draft``, if there is one, into its place. Raises: Changed, OSError."""
+def _displace(full: str, old: PathSnapshot, draft: str, aside: str) -> None:
+    """Move the file to ``aside``, and ``draft``, if there is one, into its place. Raises: ConcurrentWrite, OSError."""
     _wait_for_writers(full)
     if _stamp(os.lstat(full)) != old.stamp:
-        raise Changed
+        raise ConcurrentWrite
     if draft and _exchange(draft, aside, full):
         if not os.path.lexists(aside):
             return  # some FUSE file systems rename when asked to swap, so there is no old file left to check
@@ -184,7 +184,7 @@ def _displace(full: str, old: Snapshot, draft: str, aside: str) -> None:
     try:
         _check_unchanged(aside, old)
         if draft and not file_system.rename_if_free(draft, full):
-            raise Changed
+            raise ConcurrentWrite
     except OSError:
         file_system.rename_if_free(aside, full)
         raise
@@ -199,22 +199,22 @@ def _exchange(draft: str, aside: str, full: str) -> bool:
     return False
 
 
-def _check_unchanged(aside: str, old: Snapshot) -> None:
-    """A program that opened the file before it was moved still writes to it. Raises: Changed, OSError."""
+def _check_unchanged(aside: str, old: PathSnapshot) -> None:
+    """A program that opened the file before it was moved still writes to it. Raises: ConcurrentWrite, OSError."""
     moved = snapshot(aside)
     if (moved.mode, moved.blob) != (old.mode, old.blob):
-        raise Changed
+        raise ConcurrentWrite
     _wait_for_writers(aside)
     if _stamp(os.lstat(aside)) != moved.stamp:
-        raise Changed
+        raise ConcurrentWrite
 
 
 def _wait_for_writers(path: str) -> None:
-    """Raises: Changed, if a program keeps the file open for writing."""
+    """Raises: ConcurrentWrite, if a program keeps the file open for writing."""
     deadline = time.monotonic() + _WRITER_PATIENCE_S
     while file_system.is_open_for_writing(path):
         if time.monotonic() > deadline:
-            raise Changed("a program has it open for writing. Stop that, and try again")
+            raise ConcurrentWrite("a program has it open for writing. Stop that, and try again")
         time.sleep(_WRITER_POLL_S)
 
 

@@ -17,7 +17,7 @@ from synapse_git.base import repo_paths
 from synapse_git.changes.plumbing import index
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.isolation.alone import own_changes, own_repository
-from synapse_git.isolation.alone.own_changes import Change
+from synapse_git.isolation.alone.own_changes import OwnChange
 from synapse_git.isolation.environment.ignored_files import is_within
 from synapse_git.isolation.files import mirror
 from synapse_git.repo import git, no_hooks, refs
@@ -71,8 +71,8 @@ class CopiedTree:
         self._state_file = f"{state_path}.state"
         self._state = self._read_state()
         self._stamps: dict[str, tuple[int, ...]] = {}
-        self._changes: Sequence[Change] = ()
-        self._comparison: git.Question | None = None
+        self._changes: Sequence[OwnChange] = ()
+        self._comparison: git.GitProcess | None = None
 
     @property
     def links(self) -> list[str]:
@@ -91,7 +91,7 @@ class CopiedTree:
         if self._comparison:
             self._comparison.cancel()
 
-    def finish_refresh(self, head: str, changes: Sequence[Change], spared: Collection[str]) -> None:
+    def finish_refresh(self, head: str, changes: Sequence[OwnChange], spared: Collection[str]) -> None:
         """Ignored files stay, so builds keep their caches. ``spared``: the paths that the caller fills."""
         seen = _parsed(self._answer(self._comparison)) if self._comparison else None
         changed = {change.path for change in changes}
@@ -170,11 +170,11 @@ class CopiedTree:
     def _git(self, *arguments: str) -> bytes:
         return self._answer(self._ask(*arguments))
 
-    def _ask(self, *arguments: str) -> git.Question:
+    def _ask(self, *arguments: str) -> git.GitProcess:
         env = git.scrubbed(os.environ) | self._variables()
-        return git.Question(["-C", self.root, *self._options(), *arguments], env, owns_index=True)
+        return git.GitProcess(["-C", self.root, *self._options(), *arguments], env, owns_index=True)
 
-    def _answer(self, question: git.Question) -> bytes:
+    def _answer(self, question: git.GitProcess) -> bytes:
         with git.deadline(_TIMEOUT_S):
             return question.result()
 

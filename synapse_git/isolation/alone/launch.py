@@ -61,7 +61,7 @@ def _thin_virtualenvs(copy: PrivateCopy, prefixes: Sequence[str], env: Mapping[s
         if real not in thin:
             thin[real] = f"{copy.state_folder}/venv{len(thin)}"
             for_uv = prefix == os.path.normpath(env.get("UV_PROJECT_ENVIRONMENT", ""))
-            virtualenvs.make(prefix, virtualenvs.Place(thin[real], thin[real]), copy.sources, for_uv=for_uv)
+            virtualenvs.make(prefix, virtualenvs.Venv(thin[real], thin[real]), copy.sources, for_uv=for_uv)
         thin[prefix] = thin[real]
     return thin
 

@@ -17,7 +17,7 @@ from synapse_git.isolation.files import mirror
 from synapse_git.repo.git_objects import GITLINK
 
 
-class Change(NamedTuple):
+class OwnChange(NamedTuple):
     """``path``: relative, as the system spells it. ``mode``: as `os.lstat` gives it, 0 for a deleted file.
 
     ``content``: for a link, its target. None for a large file, which is copied from the original.
@@ -28,13 +28,13 @@ class Change(NamedTuple):
     content: bytes | None
 
 
-def changes(parts: Sequence[Part], chosen: Chosen) -> list[Change]:
+def changes(parts: Sequence[Part], chosen: Chosen) -> list[OwnChange]:
     """Deletions come first, since a directory may take a file's place. Submodules are left out."""
     in_files = [change_of(part, chosen) for part in parts if part.blob.mode != GITLINK]
     return sorted(in_files, key=lambda change: bool(change.mode))
 
 
-def write(change: Change, original: str, root: str) -> None:
+def write(change: OwnChange, original: str, root: str) -> None:
     """Make the change below ``root``, where nothing is anybody's work. Raises: OSError."""
     if not change.mode:
         mirror.remove_below(root, change.path)
@@ -48,7 +48,7 @@ def write(change: Change, original: str, root: str) -> None:
         mirror.put_file(target, change.content, stat.S_IMODE(change.mode))
 
 
-def is_intact(change: Change, original: str, root: str) -> bool:
+def is_intact(change: OwnChange, original: str, root: str) -> bool:
     """Is there a regular file below ``root`` with the content and executable bit that `write` gave it?"""
     file = f"{root}/{change.path}"
     try:
@@ -62,19 +62,19 @@ def is_intact(change: Change, original: str, root: str) -> bool:
         return False
 
 
-def change_of(part: Part, chosen: Chosen) -> Change:
+def change_of(part: Part, chosen: Chosen) -> OwnChange:
     """If somebody else has renamed the file, it is under its old name."""
     file = part.file
     path = index.argument(file.place_for(chosen).path if part.partial else file.path)
     if not part.blob.mode:
-        return Change(path, 0, b"")
+        return OwnChange(path, 0, b"")
     mode, seen = file.state.copy.mode, file.load(file.state.copy.blob) if file.content is not None else None
     if not part.partial:
-        return Change(path, mode, seen)
+        return OwnChange(path, mode, seen)
     content = part.blob.content or b""
     if file.state.stored:  # a divided file has no filter, so only its line ends are converted
         content = line_ends.candidates(content, seen, size=0)[0]
-    return Change(path, _with_mode_of(part.blob, mode) if part.blob.mode != file.mode else mode, content)
+    return OwnChange(path, _with_mode_of(part.blob, mode) if part.blob.mode != file.mode else mode, content)
 
 
 def _with_mode_of(blob: Blob, mode: int) -> int:

@@ -52,7 +52,7 @@ class Carrier:
         warnings: list[str] = []
         for path, source in environment.virtualenvs.items():
             if path not in kept:
-                place = virtualenvs.Place(f"{self._root}/{path}", mirror.make_parents(into, path))
+                place = virtualenvs.Venv(f"{self._root}/{path}", mirror.make_parents(into, path))
                 virtualenvs.make(source, place, self.sources, self._counter(path, place.built_at))
                 warnings += self._imports_left_behind(source)
         for path in environment.dependencies:

@@ -11,7 +11,7 @@ from typing import NamedTuple
 from synapse_git.agents import programs
 from synapse_git.base import files, layout, repo_paths, texts
 from synapse_git.history.storage import selection
-from synapse_git.history.storage.selection import Patterns, Selection
+from synapse_git.history.storage.selection import Patterns, RecordingRules
 from synapse_git.isolation.files import databases
 from synapse_git.isolation.toolchains import poetry, virtualenvs
 from synapse_git.repo import git
@@ -57,12 +57,12 @@ class Environment(NamedTuple):
         return [*self.small_files, *self.included]
 
 
-def start_listing(root: str) -> git.Question:
+def start_listing(root: str) -> git.GitProcess:
     """Git reads every directory for `environment`, so a caller with other work to do starts that first."""
     return _untracked(root, "--exclude-standard", "--directory")
 
 
-def environment(root: str, env: Mapping[str, str], listing: git.Question | None = None) -> Environment:
+def environment(root: str, env: Mapping[str, str], listing: git.GitProcess | None = None) -> Environment:
     """``listing``: from `start_listing`. Raises: CheckoutError."""
     of_poetry = poetry.outside_virtualenvs(root, env)
     listed = _paths(listing or start_listing(root))
@@ -106,7 +106,7 @@ def left_out(original: str, root: str, environment: Environment, *, with_caches:
     return sorted(missing)
 
 
-def build_output(carried: Collection[str], listing: git.Question) -> list[str]:
+def build_output(carried: Collection[str], listing: git.GitProcess) -> list[str]:
     """List the ignored paths in a copy that a build there may have made. ``listing``: `start_listing` of that copy.
 
     Raises: CheckoutError.
@@ -174,7 +174,7 @@ def listed_for_copies(root: str) -> list[str]:
 
 def _small_files(root: str, ignored: Iterable[str]) -> Iterator[str]:
     """Of an ignored directory, only the settings that lie directly in it."""
-    rules = Selection.read(root)
+    rules = RecordingRules.read(root)
     for path in ignored:
         full = f"{root}/{path}"
         if _is_output(path) or rules.rebuildable.cover(path):
@@ -202,10 +202,10 @@ def _is_small_file(full: str) -> bool:
     return status.st_size <= _MAX_SMALL_FILE_BYTES and not (status.st_mode & stat.S_IXUSR and b"\0" in start)
 
 
-def _untracked(root: str, *rules: str) -> git.Question:
+def _untracked(root: str, *rules: str) -> git.GitProcess:
     """Those that match the ignore rules which the options ``rules`` name."""
-    return git.Question(["-C", root, "ls-files", "-z", "--others", "--ignored", *rules], git.scrubbed(os.environ))
+    return git.GitProcess(["-C", root, "ls-files", "-z", "--others", "--ignored", *rules], git.scrubbed(os.environ))
 
 
-def _paths(listing: git.Question) -> list[str]:
+def _paths(listing: git.GitProcess) -> list[str]:
     return [path.rstrip("/") for path in os.fsdecode(listing.result()).split("\0")[:-1]]

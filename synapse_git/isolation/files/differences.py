@@ -17,7 +17,7 @@ def between(original: str, root: str) -> set[str]:
     """Without ignored files. The two may be different clones. Raises: CheckoutError."""
     env = git.scrubbed(os.environ)
     commands = [["-C", top, *words] for words in (_STATUS, ("ls-files", "--stage", "-z")) for top in (original, root)]
-    questions = [git.Question(words, env) for words in commands]
+    questions = [git.GitProcess(words, env) for words in commands]
     try:
         with git.deadline(_TIMEOUT_S):
             answers = [os.fsdecode(question.result()).split("\0")[:-1] for question in questions]

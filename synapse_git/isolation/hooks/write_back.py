@@ -71,7 +71,7 @@ def _apply_with_retries(replacer: Replacer, tree: WorkingTree, fix: Fix, credit:
             return _apply(replacer, tree, fix, credit)
         except OSError as error:
             # A retry would hide the message about a save that was kept under another name.
-            may_retry = isinstance(error, replacing.Changed) and not isinstance(error, replacing.Rescued)
+            may_retry = isinstance(error, replacing.ConcurrentWrite) and not isinstance(error, replacing.Rescued)
             if attempt == _ATTEMPTS or not may_retry:
                 raise CheckoutError(
                     f"the pre-commit hook's fix cannot be written to {repo_paths.show(fix.path)}: {error.strerror}. "

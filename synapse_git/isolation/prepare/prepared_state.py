@@ -8,7 +8,7 @@ from contextlib import suppress
 from typing import Any
 
 from synapse_git.base import digests, files, layout
-from synapse_git.base.versioned_files import Format, NewerFormat
+from synapse_git.base.versioned_files import Format, NewerFile
 from synapse_git.repo import checkout_ids
 
 NAME = "prepared.json"
@@ -47,14 +47,14 @@ def _path(root: str) -> str:
 
 
 def _read(root: str) -> dict[str, Any]:
-    with suppress(NewerFormat):
+    with suppress(NewerFile):
         return _FORMAT.read(_path(root))
     return {}
 
 
 def _update(root: str, fields: dict[str, Any]) -> None:
     """A sandbox may forbid it. The step is then asked for again, and the files count as work."""
-    with suppress(OSError, NewerFormat):
+    with suppress(OSError, NewerFile):
         files.make_folder(os.path.dirname(_path(root)))
         _FORMAT.write(_path(root), _read(root) | fields)
 

@@ -40,7 +40,7 @@ _CLEAN_UP_PATIENCE_S = 10.0
 _MOST_NAMED = 5
 
 
-class Request(NamedTuple):
+class SplitRequest(NamedTuple):
     """``agent``: who asks, '' for the person. ``start``: a revision, '' for HEAD. ``at``: as for `location.choose`."""
 
     branch: str
@@ -51,7 +51,7 @@ class Request(NamedTuple):
     force: bool
 
 
-class Outcome(NamedTuple):
+class SplitResult(NamedTuple):
     """``moved``, ``left``: the files whose changes are now only in the worktree at ``root``, and those in both.
 
     ``along``: the note on the unmerged commits that the branch begins with, or ''.
@@ -79,12 +79,12 @@ class Split:
 
     caller: Caller
     work: Work
-    request: Request
+    request: SplitRequest
     registry: WorktreeRegistry
     say: Callable[[str], None]
     showing_progress: Callable[[], AbstractContextManager[Progress]]
 
-    def run(self) -> Outcome:
+    def run(self) -> SplitResult:
         """Only for the main thread. Raises: NotMovable, SynapseError."""
         here, request = self.caller.checkout, self.request
         worktree = NewWorktree(here, request.branch, request.writer, request.start, request.at)
@@ -128,9 +128,9 @@ class Split:
 
     def _notes_on_division(self) -> Iterator[str]:
         """Say how the part that moves was adjusted, and in which files either part had no check of names."""
-        moved = commit_plan.plan(self.work, commit_plan.Request([self.request.writer]))
+        moved = commit_plan.plan(self.work, commit_plan.CommitSpec([self.request.writer]))
         yield from adjustments.notes(moved.parts, by(self.request.writer), "the worktree")
-        staying = undo_plan.plan(self.work, undo_request.Request(self.request.writer))
+        staying = undo_plan.plan(self.work, undo_request.UndoRequest(self.request.writer))
         if paths := {*unchecked.paths(moved.cuts), *unchecked.paths(staying.cuts)}:
             yield unchecked.note(sorted(paths))
 
@@ -151,7 +151,7 @@ class Split:
             ) from error
         return root, preparation
 
-    def _move(self, worktree: NewWorktree, root: str, paths: Sequence[str]) -> Outcome:
+    def _move(self, worktree: NewWorktree, root: str, paths: Sequence[str]) -> SplitResult:
         """The hub moves the changes, as it does for `undo`. ``paths``: the checkout's changed files."""
         work, request = self.work, self.request
         body = {
@@ -179,7 +179,7 @@ class Split:
             notes.append(f"{_listed(left)} could not be removed here, so those changes are in both places")
         if unstaged := [*map(repo_paths.from_wire, answer["unstaged"])]:
             notes.append(f"the index had other lines of {_listed(unstaged)}. See: synapse-git recover --list PATH")
-        return Outcome(root, moved, left, notes)
+        return SplitResult(root, moved, left, notes)
 
     def _roll_back(self, worktree: NewWorktree, *, only_if_clean: bool = False) -> None:
         try:

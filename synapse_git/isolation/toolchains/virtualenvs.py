@@ -35,7 +35,7 @@ _ACTIVATED_PATH = re.compile(r"""VIRTUAL_ENV=['"]?(/[^'"\n]+)""")
 _MADE_BY_UV = re.compile(rb"^uv = ", re.MULTILINE)
 
 
-class Place(NamedTuple):
+class Venv(NamedTuple):
     """A virtualenv for ``path``. It is written at ``built_at``, from where the caller moves it if the two differ."""
 
     path: str
@@ -54,7 +54,7 @@ def is_virtualenv(directory: str) -> bool:
 
 
 def make(
-    original: str, place: Place, sources: Relocation, count: Callable[[], None] = lambda: None, *, for_uv: bool = False
+    original: str, place: Venv, sources: Relocation, count: Callable[[], None] = lambda: None, *, for_uv: bool = False
 ) -> None:
     """What was installed into it stays until the original changes, unless it hides something. Raises: OSError.
 

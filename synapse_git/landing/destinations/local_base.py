@@ -6,7 +6,7 @@ from synapse_git.base import repo_paths, texts
 from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.model.outcome import NotLanded, Reason
 from synapse_git.repo import bases
-from synapse_git.repo.bases import Why
+from synapse_git.repo.bases import BaseReason
 from synapse_git.repo.branch_refs import LOCAL
 from synapse_git.repo.mainlines import Mainline
 
@@ -19,7 +19,7 @@ def check(common_dir: str, branch: Branch, main: str) -> None:
     base = known.of(branch.ref, branch.commit)
     if base.lines == (known.mainlines.of_ref(LOCAL + main) or known.mainlines.main,):
         return
-    if base.why is Why.ITSELF:
+    if base.why is BaseReason.ITSELF:
         fix = f"To land it all the same: {_into(main, branch)}"
         raise NotLanded(Reason.BASE, "it is a long-lived branch, and nobody has said that it goes into another", fix)
     commands = "    Or: ".join(_command(line, branch) for line in base.lines[:_MAX_NAMED])

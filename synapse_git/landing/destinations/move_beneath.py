@@ -134,7 +134,7 @@ def _replace(tree: WorkingTree, replacements: Collection[Replacement]) -> None:
                 continue
             try:
                 replacer.replace(tree.full(file.path), standing, NewFile(standing.mode, file.after))
-            except replacing.Changed as error:
+            except replacing.ConcurrentWrite as error:
                 # A retry would hide the message about a save that was kept under another name.
                 kind = Unmergeable if isinstance(error, replacing.Rescued) else BeingWritten
                 raise kind(file.path, f"cannot be replaced: {error.strerror}") from error

@@ -10,14 +10,14 @@ from synapse_git.landing.destinations.network import Network
 from synapse_git.landing.destinations.push_target import Target
 from synapse_git.landing.model import steps
 from synapse_git.landing.model.branches import Branch
-from synapse_git.landing.model.invocation import Invocation
+from synapse_git.landing.model.invocation import LandContext
 from synapse_git.landing.model.outcome import NotLanded, Reason
 from synapse_git.landing.stages.destination import Candidate
 from synapse_git.repo import git, temporary_worktrees
 from synapse_git.repo.checkout import Checkout
 
 
-def push(invocation: Invocation, candidate: Candidate, target: Target) -> list[str]:
+def push(invocation: LandContext, candidate: Candidate, target: Target) -> list[str]:
     """Push if the remote is still at ``target.tip``. Returns what hooks and the remote printed. Raises: NotLanded."""
     branch, shown = candidate.branch, repo_paths.show(target.short)
     invocation.reporter.message(f"pushing {shown}")

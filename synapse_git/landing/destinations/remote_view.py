@@ -10,7 +10,7 @@ from synapse_git.base import repo_paths, texts
 from synapse_git.landing.destinations import forge_address, forges
 from synapse_git.landing.destinations.network import Network
 from synapse_git.landing.destinations.push_target import Target
-from synapse_git.landing.model.invocation import Invocation
+from synapse_git.landing.model.invocation import LandContext
 from synapse_git.landing.model.steps import Done
 from synapse_git.repo import git, remotes
 from synapse_git.repo.remotes import RemoteBranch
@@ -52,7 +52,7 @@ class RemoteView:
 class LiveRemoteView(RemoteView):
     """Asks the remotes, and fetches each branch once. Methods may also raise `NotLanded`."""
 
-    def __init__(self, invocation: Invocation, env: Mapping[str, str]) -> None:
+    def __init__(self, invocation: LandContext, env: Mapping[str, str]) -> None:
         super().__init__(invocation.checkout.common_dir)
         self._root = invocation.checkout.root
         self._reporter = invocation.reporter

@@ -10,14 +10,14 @@ from contextlib import ExitStack, contextmanager, suppress
 from typing import NamedTuple
 
 from synapse_git.base import files, processes, repo_paths, texts
-from synapse_git.base.versioned_files import Format, NewerFormat
+from synapse_git.base.versioned_files import Format, NewerFile
 
 STALLED_AFTER_S = 300.0
 
 _FORMAT = Format(version=1, max_bytes=1 << 16)
 
 
-class Activity(NamedTuple):
+class RunningLanding(NamedTuple):
     """Times are in Unix seconds. ``pid``: that of `land`, 0 if it runs in a sandbox with other numbers."""
 
     agent: str
@@ -42,7 +42,7 @@ def announced(common_dir: str, agent: str, branch: str, root: str) -> Iterator[N
     process = processes.look_up(os.getpid())
     fields = {"agent": agent, "branch": branch, "root": root, "since": time.time()}
     with ExitStack() as stack:
-        with suppress(OSError, NewerFormat):  # it is only for display
+        with suppress(OSError, NewerFile):  # it is only for display
             _FORMAT.write(_path(common_dir), fields | {"pid": os.getpid(), "start": process.start if process else ""})
             fcntl.flock(stack.enter_context(files.open_file(_path(common_dir))), fcntl.LOCK_EX)
         yield
@@ -54,19 +54,19 @@ def note_output(common_dir: str) -> None:
         os.utime(_path(common_dir))
 
 
-def read(common_dir: str) -> Activity | None:
+def read(common_dir: str) -> RunningLanding | None:
     """The landing that runs in this repository, if any."""
     path = _path(common_dir)
-    with suppress(OSError, NewerFormat, LookupError, TypeError, ValueError):
+    with suppress(OSError, NewerFile, LookupError, TypeError, ValueError):
         if files.is_locked(path):
             stored = _FORMAT.read(path)
             pid = stored["pid"] if processes.is_running(stored["pid"], stored["start"]) else 0
             agent, branch, root = str(stored["agent"]), str(stored["branch"]), str(stored["root"])
-            return Activity(agent, branch, root, float(stored["since"]), files.written_at(path), int(pid))
+            return RunningLanding(agent, branch, root, float(stored["since"]), files.written_at(path), int(pid))
     return None
 
 
-def stalled(common_dir: str) -> Activity | None:
+def stalled(common_dir: str) -> RunningLanding | None:
     """The running landing, if it has printed nothing for `STALLED_AFTER_S`."""
     running = read(common_dir)
     return running if running and time.time() - running.printed_at >= STALLED_AFTER_S else None

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 from synapse_git.base import texts
 from synapse_git.base.errors import UsageError
 from synapse_git.client.worktree_registry import WorktreeRegistry
-from synapse_git.landing.model.outcome import Outcome
+from synapse_git.landing.model.outcome import LandResult
 from synapse_git.repo import checkout, settings
 from synapse_git.repo.checkout import Checkout
 
@@ -33,7 +33,7 @@ class Reporter(Protocol):
     def progress(self) -> AbstractContextManager[Progress]:
         """Show one test run while the block lasts."""
 
-    def outcome(self, outcome: Outcome) -> None:
+    def outcome(self, outcome: LandResult) -> None:
         """Show what became of a branch."""
 
     def spelled(self, conflicts: Sequence[Conflict]) -> Sequence[Conflict]:
@@ -46,7 +46,7 @@ def test_command_of(here: Checkout) -> str:
 
 
 @dataclass(frozen=True)
-class Invocation:
+class LandContext:
     """``agent_option``: the name that the user chose to act under, or ''. Git's hooks and the tests get it too.
 
     ``attended``: a person at a terminal can type a password.

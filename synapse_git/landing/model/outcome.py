@@ -8,7 +8,7 @@ from enum import StrEnum
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from synapse_git.landing.model.set_aside import Entry
+    from synapse_git.landing.model.set_aside import SetAsideFiles
     from synapse_git.merging.inherited_commits import UnmergedCommit
 
 
@@ -56,7 +56,7 @@ class NotLanded(Exception):
 
 
 @dataclass
-class Outcome:
+class LandResult:
     """``root``: the branch's worktree, '' if it has none. ``commit``: what main was moved to, or what was pushed.
 
     ``pushed_to``: such as ``origin/one``. ``pull_request``: its URL. ``opened``: it is new.
@@ -77,6 +77,6 @@ class Outcome:
     into: str = ""
     is_inferred: bool = False
     commits: Sequence[UnmergedCommit] = ()
-    set_aside: Entry | None = None
+    set_aside: SetAsideFiles | None = None
     failure: NotLanded | None = None
     notes: list[str] = field(default_factory=list)

@@ -16,7 +16,7 @@ from synapse_git.landing.model import branches, state
 from synapse_git.repo.checkout import Checkout
 
 if TYPE_CHECKING:
-    from synapse_git.landing.model.outcome import Outcome
+    from synapse_git.landing.model.outcome import LandResult
 
 _FORMAT = Format(version=1, max_bytes=4 << 20)
 _MAX_RESULTS = 200
@@ -27,7 +27,7 @@ class Result(NamedTuple):
     """``tip``: the branch's commit afterwards. ``failure``: why it did not land, '' if it did. ``at``: Unix seconds.
 
     ``by_pr``: it was pushed instead, or was to be. ``pull_request``: the URL, if it is known.
-    ``is_inferred``: see `Outcome`.
+    ``is_inferred``: see `LandResult`.
     """
 
     branch: str
@@ -61,7 +61,7 @@ def _result(row: Mapping[str, Any]) -> Result:
     )
 
 
-def record(common_dir: str, outcome: Outcome, *, by_pr: bool = False) -> None:
+def record(common_dir: str, outcome: LandResult, *, by_pr: bool = False) -> None:
     """Best effort: the landing is over, whatever fails here. The caller has the landing lock."""
     from synapse_git.landing.model.outcome import Status  # readers start sooner without it
 

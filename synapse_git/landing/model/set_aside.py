@@ -10,7 +10,7 @@ from contextlib import suppress
 from typing import Any, NamedTuple
 
 from synapse_git.base import repo_paths, texts
-from synapse_git.base.versioned_files import Format, NewerFormat
+from synapse_git.base.versioned_files import Format, NewerFile
 from synapse_git.isolation.files import mirror
 
 KEPT_DAYS = 14
@@ -19,7 +19,7 @@ _KEPT_S = KEPT_DAYS * 86_400
 _FORMAT = Format(version=1, max_bytes=64 << 20)
 
 
-class Entry(NamedTuple):
+class SetAsideFiles(NamedTuple):
     """``paths`` of the worktree ``root`` were moved into ``folder`` at ``at``, in Unix seconds."""
 
     folder: str
@@ -51,11 +51,11 @@ def folder(common_dir: str) -> str:
     return f"{common_dir}/synapse/set-aside"
 
 
-def move(common_dir: str, root: str, paths: Sequence[str]) -> Entry:
+def move(common_dir: str, root: str, paths: Sequence[str]) -> SetAsideFiles:
     """Move all of ``paths`` out of the worktree, or none. Raises: OSError, also if it is on another file system."""
     os.makedirs(folder(common_dir), mode=0o700, exist_ok=True)
     made = tempfile.mkdtemp(prefix=f"{os.path.basename(root)[:40]}-", dir=folder(common_dir))
-    entry = Entry(made, root, sorted(paths), time.time())
+    entry = SetAsideFiles(made, root, sorted(paths), time.time())
     try:
         # The record comes first, so that the files are listed even if this process is killed.
         _FORMAT.write(f"{made}/entry.json", {"root": root, "paths": entry.paths, "at": entry.at})
@@ -67,7 +67,7 @@ def move(common_dir: str, root: str, paths: Sequence[str]) -> Entry:
     return entry
 
 
-def move_back(entry: Entry) -> bool:
+def move_back(entry: SetAsideFiles) -> bool:
     """Undo `move`. False if some of the files have to stay where they are."""
     moved = [path for path in entry.paths if os.path.lexists(f"{entry.place}/{path}")]
     if any(os.path.lexists(f"{entry.root}/{path}") for path in moved):
@@ -81,15 +81,17 @@ def move_back(entry: Entry) -> bool:
     return True
 
 
-def entries(common_dir: str) -> list[Entry]:
+def entries(common_dir: str) -> list[SetAsideFiles]:
     """Newest first. One whose record cannot be read is left out, and so is never deleted."""
     found = []
     with suppress(OSError):
         for name in os.listdir(folder(common_dir)):
             place = f"{folder(common_dir)}/{name}"
-            with suppress(NewerFormat, LookupError, TypeError, ValueError):
+            with suppress(NewerFile, LookupError, TypeError, ValueError):
                 stored = _FORMAT.read(f"{place}/entry.json")
-                found.append(Entry(place, str(stored["root"]), [*map(str, stored["paths"])], float(stored["at"])))
+                found.append(
+                    SetAsideFiles(place, str(stored["root"]), [*map(str, stored["paths"])], float(stored["at"]))
+                )
     return sorted(found, key=lambda entry: -entry.at)
 
 

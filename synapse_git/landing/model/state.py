@@ -41,7 +41,7 @@ class Failure(NamedTuple):
 
 
 @dataclass
-class State:
+class LandingState:
     """``green``: the last commit of main known to pass, and the test command; ``failures``: by branch.
 
     ``leftovers``: by worktree, the untracked files that appeared during tests, with their modification times in ns.
@@ -86,7 +86,7 @@ def last_tested_at(here: Checkout) -> float:
     return max(files.written_at(log_file(here, in_copy=in_copy)) for in_copy in (False, True))
 
 
-def read(here: Checkout) -> State:
+def read(here: Checkout) -> LandingState:
     """A damaged file counts as empty: no work depends on it. Raises: CheckoutError, for a newer format."""
     path = f"{folder(here)}/state.json"
     try:
@@ -96,12 +96,12 @@ def read(here: Checkout) -> State:
         running = Running(*stored["running"]) if stored["running"] else None
         failures = {name: Failure(*fields) for name, fields in stored["failures"].items()}
         test_output, crashed = [*stored.get("test_output", ())], dict(stored.get("crashed", {}))
-        return State(running, stored["green"], failures, dict(stored["leftovers"]), test_output, crashed)
+        return LandingState(running, stored["green"], failures, dict(stored["leftovers"]), test_output, crashed)
     except (OSError, ValueError, KeyError, TypeError, AttributeError):
-        return State()
+        return LandingState()
 
 
-def write(here: Checkout, state: State) -> None:
+def write(here: Checkout, state: LandingState) -> None:
     """Raises: CheckoutError."""
     try:
         files.write(f"{folder(here)}/state.json", json.dumps({"format": _FORMAT, **asdict(state)}).encode(), 0o600)

@@ -6,12 +6,12 @@ from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager, nullcontext
 
 from synapse_git.agents import agent_names, consent, pending_calls, process_calls
-from synapse_git.agents.consent import Stake, Topic
+from synapse_git.agents.consent import ApprovalItem, Topic
 from synapse_git.base.errors import Refused
 from synapse_git.client.hub_actors import HubActors
 from synapse_git.landing.model import branches
 from synapse_git.landing.model.branches import Branch
-from synapse_git.landing.model.invocation import Invocation
+from synapse_git.landing.model.invocation import LandContext
 from synapse_git.landing.model.outcome import NotLanded
 from synapse_git.landing.stages import landing_question, permission
 from synapse_git.landing.stages.destination import Destinations
@@ -21,7 +21,7 @@ from synapse_git.repo import commit_lists
 
 
 @contextmanager
-def applicant(invocation: Invocation) -> Iterator[permission.Applicant]:
+def applicant(invocation: LandContext) -> Iterator[permission.Applicant]:
     """The caller, with the edit history open."""
     from synapse_git.history import opening  # slow to load, and only agents need it
 
@@ -35,15 +35,15 @@ def applicant(invocation: Invocation) -> Iterator[permission.Applicant]:
         yield permission.Applicant(caller.agent, works_in, caller.hub, store, HubActors(caller.hub))
 
 
-def require_for_pull(invocation: Invocation, reason: str, ids: tuple[str, ...]) -> None:
+def require_for_pull(invocation: LandContext, reason: str, ids: tuple[str, ...]) -> None:
     """Raise Refused if an agent takes the upstream without an approval of ``ids``."""
     caller = invocation.caller
     if not agent_names.by_agent(caller.env):
         return
     call = process_calls.own(caller.hub, caller.agent)
-    stake = Stake(landing_question.text("synapse-git land", reason), Topic.BRANCH, ids=ids)
-    if not pending_calls.has_yes(caller.hub, call, stake):
-        fix = pending_calls.refuse_step(caller.hub, call, [stake])
+    item = ApprovalItem(landing_question.text("synapse-git land", reason), Topic.BRANCH, ids=ids)
+    if not pending_calls.has_yes(caller.hub, call, item):
+        fix = pending_calls.refuse_step(caller.hub, call, [item])
         raise Refused(
             {"reason": "NOT_AUTHORISED", "detail": f"this landing needs the user's yes: {reason}", "fix": fix}
         )
@@ -52,7 +52,7 @@ def require_for_pull(invocation: Invocation, reason: str, ids: tuple[str, ...]) 
 class LandingApproval:
     """Belongs to one run of `land`. Methods raise `Refused` if an agent lacks an approval, and `CheckoutError`."""
 
-    def __init__(self, invocation: Invocation, request: permission.Request) -> None:
+    def __init__(self, invocation: LandContext, request: permission.LandRequest) -> None:
         self._invocation = invocation
         self._here = invocation.checkout
         self._request = request
@@ -142,7 +142,7 @@ class LandingApproval:
     def _shown_ids(self) -> set[str]:
         caller = self._invocation.caller
         approved = pending_calls.approved(caller.hub, process_calls.own(caller.hub, caller.agent))
-        return consent.shown_ids(approved, Stake("", Topic.BRANCH))
+        return consent.shown_ids(approved, ApprovalItem("", Topic.BRANCH))
 
     def _refusal(
         self, reason: str, meant: Sequence[Branch], inherited: Sequence[UnmergedCommit], other_way: str = ""
@@ -150,8 +150,10 @@ class LandingApproval:
         """Leave the question for the call's repeat."""
         caller, tips = self._invocation.caller, {branch.name: branch.commit for branch in meant}
         question = landing_question.text("synapse-git land", reason, landing_question.about_tips(self._here, tips))
-        stake = Stake(question, Topic.BRANCH, ids=landing_question.ids(self._request.way, tips.values(), inherited))
-        how = pending_calls.refuse_running(caller.hub, process_calls.own(caller.hub, caller.agent), [stake])
+        item = ApprovalItem(
+            question, Topic.BRANCH, ids=landing_question.ids(self._request.way, tips.values(), inherited)
+        )
+        how = pending_calls.refuse_running(caller.hub, process_calls.own(caller.hub, caller.agent), [item])
         detail = f"this landing needs the user's yes: {reason}"
         fix = f"{how} They can also allow it permanently: git config synapse.land.agents allow"
         if other_way:

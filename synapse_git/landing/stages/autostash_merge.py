@@ -9,14 +9,14 @@ from synapse_git.base import texts
 from synapse_git.base.errors import SynapseError
 from synapse_git.landing.model import uncommitted_files
 from synapse_git.landing.model.branches import Branch
-from synapse_git.landing.model.invocation import Invocation
+from synapse_git.landing.model.invocation import LandContext
 from synapse_git.landing.model.outcome import NotLanded
 from synapse_git.landing.stages import claims
 from synapse_git.landing.stages.destination import Candidate
 from synapse_git.merging import trial_merge, worktree_changes
 from synapse_git.merging.attributes import Attributes
 from synapse_git.merging.trial_merge import NewCommit
-from synapse_git.merging.worktree_changes import Change
+from synapse_git.merging.worktree_changes import DirtyFile
 from synapse_git.repo import git
 
 _STATUS = ("status", "--porcelain", "-z", "--no-renames", "--untracked-files=no", "--ignore-submodules=none")
@@ -25,7 +25,7 @@ _STAGED_EDITS = ("M ", "T ", "D ")
 _STASHABLE = (*_STAGED_EDITS, "A ", " M", " T", " D")
 
 
-def advice(invocation: Invocation, candidate: Candidate, in_the_way: Collection[str], *, is_tested: bool) -> str:
+def advice(invocation: LandContext, candidate: Candidate, in_the_way: Collection[str], *, is_tested: bool) -> str:
     """Sentences that end with the command which moves main to the candidate, and keeps the work ``in_the_way``.
 
     Empty if that command might conflict, lose something or go against a claim.
@@ -58,7 +58,9 @@ def _tracked_states(root: str) -> dict[str, str]:
     return {entry[3:]: entry[:2] for entry in entries}
 
 
-def _survives_stash(root: str, states: dict[str, str], changes: Sequence[Change], in_the_way: Collection[str]) -> bool:
+def _survives_stash(
+    root: str, states: dict[str, str], changes: Sequence[DirtyFile], in_the_way: Collection[str]
+) -> bool:
     """Would a stash take away all that is in the way, and lose nothing? It resets every tracked file."""
     stashed = {change.path for change in changes}
     if not stashed.issuperset(in_the_way):  # untracked and ignored files stay where they are
@@ -82,7 +84,7 @@ def _may_hide_edits(root: str) -> bool:
     return any(entry[:1].islower() for entry in entries)
 
 
-def _applies_cleanly(invocation: Invocation, main: Branch, changes: Sequence[Change], commit: str) -> bool:
+def _applies_cleanly(invocation: LandContext, main: Branch, changes: Sequence[DirtyFile], commit: str) -> bool:
     """Merge the uncommitted changes with ``commit``, which contains main, outside of the repository."""
     here = invocation.checkout
     with trial_merge.opened(main.root, here.common_dir, here.settings, drivers_as_text=True) as merger:

@@ -12,7 +12,7 @@ from synapse_git.base.errors import CheckoutError
 from synapse_git.history import sharing
 from synapse_git.landing.model import branches, state, uncommitted_files
 from synapse_git.landing.model.branches import Branch
-from synapse_git.landing.model.invocation import Invocation
+from synapse_git.landing.model.invocation import LandContext
 from synapse_git.landing.stages import checks, claims, combine, work_merges
 from synapse_git.landing.stages.people import people_in
 from synapse_git.merging import merged_branches, trial_merge
@@ -20,7 +20,7 @@ from synapse_git.repo import checkout, operations
 from synapse_git.repo.checkout import Checkout
 
 
-def check(invocation: Invocation, branch: Branch, main: Branch) -> None:
+def check(invocation: LandContext, branch: Branch, main: Branch) -> None:
     """Raise the NotLanded at which moving ``main`` to ``branch`` would end. This changes nothing."""
     here = invocation.checkout
     checks.check_finished(invocation, branch, state.read(here), by_pr=False)
@@ -35,7 +35,7 @@ def check(invocation: Invocation, branch: Branch, main: Branch) -> None:
         checks.check_main(invocation, main, incoming, people_in(invocation, branch.root), branch.commit, base)
 
 
-def check_pull_request(invocation: Invocation, branch: Branch, main: Branch) -> None:
+def check_pull_request(invocation: LandContext, branch: Branch, main: Branch) -> None:
     """Raise the NotLanded at which proposing ``branch`` for the remote's ``main`` would end. This changes nothing."""
     here = invocation.checkout
     checks.check_finished(invocation, branch, state.read(here), by_pr=True)

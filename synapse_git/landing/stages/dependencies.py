@@ -6,12 +6,12 @@ from synapse_git.base import repo_paths, texts
 from synapse_git.isolation.environment import ignored_files, lock_files
 from synapse_git.landing.model import branches
 from synapse_git.landing.model.branches import Branch
-from synapse_git.landing.model.invocation import Invocation
+from synapse_git.landing.model.invocation import LandContext
 from synapse_git.landing.stages import combine
 from synapse_git.repo import ancestry, git, reflogs, settings, temporary_worktrees
 
 
-def advice(invocation: Invocation, branch: Branch, main: Branch) -> str:
+def advice(invocation: LandContext, branch: Branch, main: Branch) -> str:
     """Name the changed lock files and their install; '' if there are none. Raises: CheckoutError."""
     here = invocation.checkout
     fork = ancestry.merge_base(here.common_dir, branch.commit, main.commit)
@@ -31,7 +31,7 @@ def advice(invocation: Invocation, branch: Branch, main: Branch) -> str:
     return f"{why}. Install them on top of {main.shown}, then land again: cd {texts.shell(branch.root)} && {install}"
 
 
-def _update_command(invocation: Invocation, branch: Branch, main: Branch) -> str:
+def _update_command(invocation: LandContext, branch: Branch, main: Branch) -> str:
     """The command that brings main into the branch, to be typed in its worktree."""
     there = invocation.checkout_at(branch.root)
     if branches.divergence(there, branch, main).has_merges:
@@ -39,7 +39,7 @@ def _update_command(invocation: Invocation, branch: Branch, main: Branch) -> str
     return combine.rebase_command(there, branch, main)
 
 
-def _not_installed(invocation: Invocation, branch: Branch) -> set[str]:
+def _not_installed(invocation: LandContext, branch: Branch) -> set[str]:
     """The lock files that have changed on the branch, as by an earlier rebase, with no install since."""
     log = reflogs.of(invocation.checkout.common_dir, branch.ref)
     changed = _changed_locks(invocation, log[-1].commit, branch.commit) if log else set()
@@ -49,6 +49,6 @@ def _not_installed(invocation: Invocation, branch: Branch) -> set[str]:
     return changed.intersection(lock_files.newer_than_installed(branch.root, environment))
 
 
-def _changed_locks(invocation: Invocation, old: str, new: str) -> set[str]:
+def _changed_locks(invocation: LandContext, old: str, new: str) -> set[str]:
     changed = branches.changes(invocation.checkout, "--diff-filter=AM", old, new)
     return set(filter(lock_files.needs_install, changed))

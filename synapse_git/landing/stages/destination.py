@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from typing import NamedTuple, Protocol
 
 from synapse_git.landing.model.branches import Branch
-from synapse_git.landing.model.outcome import NotLanded, Outcome
+from synapse_git.landing.model.outcome import LandResult, NotLanded
 from synapse_git.landing.model.steps import Steps
 from synapse_git.landing.stages.combine import Method
 
@@ -76,5 +76,5 @@ class Destination(Protocol):
         ``base``: the merge base, if ``commit`` is not combined with ``main`` yet.
         """
 
-    def deliver(self, candidate: Candidate, steps: Steps, outcome: Outcome) -> bool:
+    def deliver(self, candidate: Candidate, steps: Steps, outcome: LandResult) -> bool:
         """Fill in ``outcome`` on success. False if main has moved, so that the branch must be combined again."""

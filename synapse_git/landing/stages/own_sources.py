@@ -12,14 +12,14 @@ from synapse_git.isolation.environment import leads_back, variables
 from synapse_git.isolation.files.relocation import Relocation
 from synapse_git.isolation.toolchains import virtualenvs
 from synapse_git.landing.model import first_checkout
-from synapse_git.landing.model.invocation import Invocation
-from synapse_git.landing.model.outcome import NotLanded, Outcome, Reason
+from synapse_git.landing.model.invocation import LandContext
+from synapse_git.landing.model.outcome import LandResult, NotLanded, Reason
 
 _PYTHONPATH = re.compile(r"""\bPYTHONPATH=['"]?([^\s'";&]+)""")
 _WORKING_DIRECTORY = re.compile(r"\$PWD\b|\$\{PWD\}|\$\(pwd\)")
 
 
-def check(invocation: Invocation, root: str) -> None:
+def check(invocation: LandContext, root: str) -> None:
     """Refuse a worktree inside the main checkout that would use dependencies which link back to main's code."""
     main_root, root = _main_root(invocation), os.path.realpath(root)
     if root == main_root or not repo_paths.covers(main_root, root):
@@ -37,7 +37,7 @@ def check(invocation: Invocation, root: str) -> None:
         raise NotLanded(Reason.TESTS, detail, fix)
 
 
-def environment(invocation: Invocation, root: str, env: Mapping[str, str]) -> dict[str, str]:
+def environment(invocation: LandContext, root: str, env: Mapping[str, str]) -> dict[str, str]:
     """``env`` with the worktree's virtualenv in place of an active one that imports from the main checkout."""
     main_root, root = _main_root(invocation), os.path.realpath(root)
     own = leads_back.own_virtualenvs(root)
@@ -48,7 +48,7 @@ def environment(invocation: Invocation, root: str, env: Mapping[str, str]) -> di
     return variables.relocated(env, Relocation(moves)) if moves else dict(env)
 
 
-def warnings(invocation: Invocation, outcome: Outcome) -> Iterator[str]:
+def warnings(invocation: LandContext, outcome: LandResult) -> Iterator[str]:
     """Name any other way by which the tests may have reached the main checkout's code."""
     main_root = _main_root(invocation)
     if outcome.root and (root := os.path.realpath(outcome.root)) != main_root:
@@ -57,12 +57,12 @@ def warnings(invocation: Invocation, outcome: Outcome) -> Iterator[str]:
             yield f"the tests of {repo_paths.show(outcome.branch)} may have run the wrong code: {warning}"
 
 
-def _as_the_tests_see(invocation: Invocation, env: Mapping[str, str]) -> Mapping[str, str]:
+def _as_the_tests_see(invocation: LandContext, env: Mapping[str, str]) -> Mapping[str, str]:
     """``env`` with the PYTHONPATH that the test command sets."""
     if search_paths := _PYTHONPATH.findall(invocation.test_command):
         return {**env, "PYTHONPATH": _WORKING_DIRECTORY.sub(".", ":".join(search_paths))}
     return env
 
 
-def _main_root(invocation: Invocation) -> str:
+def _main_root(invocation: LandContext) -> str:
     return os.path.realpath(first_checkout.root(invocation.checkout.common_dir))

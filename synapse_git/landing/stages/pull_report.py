@@ -10,8 +10,8 @@ from synapse_git.base import files, repo_paths, texts
 from synapse_git.base.errors import CheckoutError, SynapseError
 from synapse_git.landing.model import branches
 from synapse_git.landing.model.branches import Pull
-from synapse_git.landing.model.invocation import Invocation
-from synapse_git.landing.model.outcome import NotLanded, Outcome, Reason, Status
+from synapse_git.landing.model.invocation import LandContext
+from synapse_git.landing.model.outcome import LandResult, NotLanded, Reason, Status
 from synapse_git.landing.stages import combine, people, pull_plan, stopped_rebase
 from synapse_git.landing.stages.combine import Method
 from synapse_git.landing.stages.pull_plan import PullPlan
@@ -23,7 +23,7 @@ _FRESH_FETCH_S = 60.0
 
 
 @contextmanager
-def failures_in(outcome: Outcome) -> Iterator[None]:
+def failures_in(outcome: LandResult) -> Iterator[None]:
     """Catch the failure of the block, and store it in ``outcome``."""
     try:
         yield
@@ -42,7 +42,7 @@ def failures_in(outcome: Outcome) -> Iterator[None]:
 
 
 def describe(
-    invocation: Invocation, pull: Pull, plan: PullPlan | None, outcome: Outcome, *, is_in_place: bool = False
+    invocation: LandContext, pull: Pull, plan: PullPlan | None, outcome: LandResult, *, is_in_place: bool = False
 ) -> None:
     """Say what ``plan`` does. This replaces the notes of an earlier attempt, but not those of a finished rebase."""
     here = invocation.checkout
@@ -72,7 +72,7 @@ def incoming(here: Checkout, local: str, base: str) -> list[UnmergedCommit]:
     return [UnmergedCommit(commit.id, commit.parents, commit.authored, commit.subject) for commit in commits]
 
 
-def on_pushing(invocation: Invocation, plan: PullPlan | None) -> list[str]:
+def on_pushing(invocation: LandContext, plan: PullPlan | None) -> list[str]:
     """Advise the forced push, if the rebase has rewritten pushed commits."""
     if not plan or not plan.push:
         return []
@@ -80,7 +80,7 @@ def on_pushing(invocation: Invocation, plan: PullPlan | None) -> list[str]:
     return [f"this has rewritten pushed commits. To update the remote branch: {invocation.typed('git')} {push}"]
 
 
-def on_withdrawn(here: Checkout, pull: Pull, outcome: Outcome) -> list[str]:
+def on_withdrawn(here: Checkout, pull: Pull, outcome: LandResult) -> list[str]:
     """Name what a forced push has removed, if a merge or a failed pull has left it on the branch."""
     if isinstance(outcome.failure, stopped_rebase.Stopped):
         return []
@@ -100,7 +100,7 @@ def dropped(here: Checkout, plan: PullPlan) -> str:
     return _short_ids(pull_plan.withdrawn_commits(here, plan.local, plan.fetched.ref)) if plan.drops_commits else ""
 
 
-def announce_dropped(invocation: Invocation, plan: PullPlan, names: str) -> None:
+def announce_dropped(invocation: LandContext, plan: PullPlan, names: str) -> None:
     """Tell the checkout's agents what was `dropped`, since a colleague's forced push may have removed it by mistake."""
     if not names:
         return
@@ -112,7 +112,7 @@ def announce_dropped(invocation: Invocation, plan: PullPlan, names: str) -> None
         people.tell(invocation, people.people_in(invocation, plan.local.root), text)
 
 
-def _report_nothing_new(here: Checkout, pull: Pull, outcome: Outcome) -> None:
+def _report_nothing_new(here: Checkout, pull: Pull, outcome: LandResult) -> None:
     outcome.status = Status.ALREADY
     if pull.is_fetched and files.written_at(f"{here.git_dir}/FETCH_HEAD") < time.time() - _FRESH_FETCH_S:
         outcome.notes.append("that goes by the last fetch. For newer commits, run this first: git fetch")

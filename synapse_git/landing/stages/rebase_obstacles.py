@@ -11,7 +11,7 @@ import re
 from synapse_git.base import repo_paths, texts
 from synapse_git.landing.model import branches
 from synapse_git.landing.model.branches import Pull
-from synapse_git.landing.model.invocation import Invocation
+from synapse_git.landing.model.invocation import LandContext
 from synapse_git.landing.stages import claims, people, pull_plan, stopped_rebase
 from synapse_git.landing.stages.pull_plan import PullPlan
 from synapse_git.repo import checkout, commit_logs, git
@@ -22,12 +22,12 @@ _PATHS_PER_CALL = 500
 _ASSUMED_UNCHANGED = re.compile(r"\0h 100\d+ (\w+) 0\t([^\0]+)")
 
 
-def in_checkout(invocation: Invocation) -> str:
+def in_checkout(invocation: LandContext) -> str:
     """Find another agent or an uncommitted change."""
     return _other_agent(invocation) or _edits(invocation.checkout)
 
 
-def claimed(invocation: Invocation, plan: PullPlan) -> str:
+def claimed(invocation: LandContext, plan: PullPlan) -> str:
     """Find a claim for which our Git hook would refuse one of the rebased commits."""
     here = invocation.checkout
     own = set(commit_logs.paths(here.common_dir, f"{plan.base}..{plan.local.commit}"))
@@ -36,7 +36,7 @@ def claimed(invocation: Invocation, plan: PullPlan) -> str:
     return f"of a claim: {texts.conflict(invocation.reporter.spelled(held)[0])}" if held else ""
 
 
-def advice_at_conflict(invocation: Invocation, pull: Pull, plan: PullPlan) -> str:
+def advice_at_conflict(invocation: LandContext, pull: Pull, plan: PullPlan) -> str:
     """Say how to get at a conflict that a pull has met in its temporary worktree."""
     here = invocation.checkout
     if checkout.is_linked_worktree(here.root):
@@ -53,7 +53,7 @@ def advice_at_conflict(invocation: Invocation, pull: Pull, plan: PullPlan) -> st
     return f"Nothing has changed. To stop at the conflict and resolve it: {command}"
 
 
-def _other_agent(invocation: Invocation) -> str:
+def _other_agent(invocation: LandContext) -> str:
     """Find an agent that works here. An idle one counts only if it has claims or new files."""
     root = invocation.checkout.root
     if working := people.others_at_work(invocation, root):

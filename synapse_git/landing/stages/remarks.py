@@ -8,8 +8,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from synapse_git.base import repo_paths, texts
 from synapse_git.landing.model import branches, uncommitted_files
 from synapse_git.landing.model.branches import Branch
-from synapse_git.landing.model.invocation import Invocation
-from synapse_git.landing.model.outcome import Outcome, Status
+from synapse_git.landing.model.invocation import LandContext
+from synapse_git.landing.model.outcome import LandResult, Status
 from synapse_git.landing.stages import own_sources
 from synapse_git.landing.stages.destination import Candidate
 from synapse_git.merging import merged_branches, numbered_files
@@ -21,7 +21,7 @@ _NAMED_COMMITS = 10
 
 
 def on_landed(
-    invocation: Invocation, branch: Branch, main: Branch, changes: Mapping[str, str], outcome: Outcome
+    invocation: LandContext, branch: Branch, main: Branch, changes: Mapping[str, str], outcome: LandResult
 ) -> Iterator[str]:
     """``branch`` and ``main`` are as they were before the landing. Raises: CheckoutError."""
     yield from _on_tests(invocation, branch, outcome)
@@ -32,14 +32,14 @@ def on_landed(
     yield from _on_numbered_files(invocation, branch, main, changes)
 
 
-def on_pushed(invocation: Invocation, candidate: Candidate, outcome: Outcome) -> Iterator[str]:
+def on_pushed(invocation: LandContext, candidate: Candidate, outcome: LandResult) -> Iterator[str]:
     """Raises: CheckoutError."""
     branch, main = candidate.branch, candidate.main
     yield from _on_tests(invocation, branch, outcome)
     yield from _on_numbered_files(invocation, branch, main, candidate.changes)
 
 
-def _on_tests(invocation: Invocation, branch: Branch, outcome: Outcome) -> Iterator[str]:
+def _on_tests(invocation: LandContext, branch: Branch, outcome: LandResult) -> Iterator[str]:
     if not outcome.tested:
         return
     moved = refs.head(checkout.at(branch.root)) != outcome.commit
@@ -50,7 +50,7 @@ def _on_tests(invocation: Invocation, branch: Branch, outcome: Outcome) -> Itera
 
 
 def _on_numbered_files(
-    invocation: Invocation, branch: Branch, main: Branch, changes: Mapping[str, str]
+    invocation: LandContext, branch: Branch, main: Branch, changes: Mapping[str, str]
 ) -> Iterator[str]:
     if numbered_files.taken(changes):
         of_main = branches.changes(invocation.checkout, "--merge-base", branch.commit, main.commit)
@@ -64,7 +64,7 @@ def changed_by_tests(root: str, leftovers: Mapping[str, int]) -> Iterator[str]:
         yield f"changed during the tests, and not landed: {texts.few([*map(repo_paths.show, left)])}"
 
 
-def on_all(invocation: Invocation, main: Branch, outcomes: Sequence[Outcome]) -> list[str]:
+def on_all(invocation: LandContext, main: Branch, outcomes: Sequence[LandResult]) -> list[str]:
     """What concerns no single branch."""
     here, notes = invocation.checkout, []
     if not invocation.test_command and any(outcome.status in (*_DONE, Status.PLANNED) for outcome in outcomes):

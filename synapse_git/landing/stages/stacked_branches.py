@@ -5,14 +5,14 @@ from __future__ import annotations
 from synapse_git.base import texts
 from synapse_git.landing.model import branches
 from synapse_git.landing.model.branches import Branch
-from synapse_git.landing.model.invocation import Invocation
+from synapse_git.landing.model.invocation import LandContext
 from synapse_git.landing.stages import approval, permission, pull_plan
 from synapse_git.landing.stages.pull_plan import PullPlan
 from synapse_git.repo import commit_lists, mainlines
 from synapse_git.repo.checkout import Checkout
 
 
-def why_they_stay(invocation: Invocation, plan: PullPlan) -> str:
+def why_they_stay(invocation: LandContext, plan: PullPlan) -> str:
     """Return a note if the setting must be off for a rebase in place; '' otherwise. Raises: CheckoutError."""
     here = invocation.checkout
     moved = _moved_by_git(here, plan)

@@ -17,7 +17,7 @@ from synapse_git.history import sharing
 from synapse_git.history.storage import makers
 from synapse_git.landing.model import branches
 from synapse_git.landing.model.branches import Branch, Pull
-from synapse_git.landing.model.invocation import Invocation
+from synapse_git.landing.model.invocation import LandContext
 from synapse_git.landing.model.outcome import NotLanded, Reason
 from synapse_git.landing.model.steps import Done, Steps
 from synapse_git.landing.stages import approval, combine, conflict_lines, people
@@ -57,7 +57,7 @@ class Stopped(NotLanded):
     """The rebase is unfinished, and waits for the caller."""
 
 
-def begin(invocation: Invocation, steps: Steps, pull: Pull, plan: PullPlan, *, may_move_others: bool) -> list[str]:
+def begin(invocation: LandContext, steps: Steps, pull: Pull, plan: PullPlan, *, may_move_others: bool) -> list[str]:
     """Rebase in the checkout itself, and return notes for the report. Raises: Stopped, NotLanded, CheckoutError.
 
     ``may_move_others``: the setting ``rebase.updateRefs`` applies.
@@ -69,7 +69,7 @@ def begin(invocation: Invocation, steps: Steps, pull: Pull, plan: PullPlan, *, m
     return _run(invocation, steps, pull._replace(local=plan.local), plan.fetched, _BEGIN, given)
 
 
-def own_start(invocation: Invocation, pull: Pull) -> str:
+def own_start(invocation: LandContext, pull: Pull) -> str:
     """Find the commit at which the stopped rebase began; '' if no rebase is unfinished.
 
     Raises: NotLanded, if `land` may not go on with that rebase; CheckoutError.
@@ -96,7 +96,7 @@ def own_start(invocation: Invocation, pull: Pull) -> str:
     raise NotLanded(Reason.BUSY, "another rebase is unfinished here", fix)
 
 
-def _check_not_cut_off(invocation: Invocation, pull: Pull, output: Sequence[str] = ()) -> None:
+def _check_not_cut_off(invocation: LandContext, pull: Pull, output: Sequence[str] = ()) -> None:
     if operations.is_rebase_cut_off(invocation.checkout.git_dir):
         again = f"{invocation.typed('git')} rebase --abort && {command(invocation, pull)}"
         fix = (
@@ -106,7 +106,7 @@ def _check_not_cut_off(invocation: Invocation, pull: Pull, output: Sequence[str]
         raise NotLanded(Reason.BUSY, "a rebase is unfinished here, and has not stopped at a commit", fix, output=output)
 
 
-def _starter(invocation: Invocation) -> str:
+def _starter(invocation: LandContext) -> str:
     """Name who has typed the unfinished ``git rebase``: the person, unless the hub has recorded an agent."""
     git_dir = invocation.checkout.git_dir
     key = operations.key(git_dir, operations.detached_at(git_dir))
@@ -115,7 +115,7 @@ def _starter(invocation: Invocation) -> str:
     return maker.agent if maker and maker.agent else agent_names.person(invocation.caller.hub)
 
 
-def _may_continue(invocation: Invocation, starter: str) -> bool:
+def _may_continue(invocation: LandContext, starter: str) -> bool:
     """The person may continue any agent's rebase. Another agent may do so once the starter's session has ended."""
     caller = invocation.caller
     if agent_names.related(starter, caller.agent) or caller.agent == agent_names.person(caller.hub):
@@ -123,7 +123,7 @@ def _may_continue(invocation: Invocation, starter: str) -> bool:
     return KnownActors(caller.hub).state(starter) is ActorState.ENDED
 
 
-def check_resolved(invocation: Invocation, pull: Pull) -> None:
+def check_resolved(invocation: LandContext, pull: Pull) -> None:
     """Raise Stopped if a file still has conflict markers, or is not staged. Raises: CheckoutError."""
     here = invocation.checkout
     markers = left_markers.in_files(here)
@@ -148,7 +148,7 @@ def check_resolved(invocation: Invocation, pull: Pull) -> None:
         raise _at_conflict(invocation, pull, f"your resolution is not staged in {_names(unstaged)}", unstaged)
 
 
-def _check_no_side_taken(invocation: Invocation, pull: Pull) -> None:
+def _check_no_side_taken(invocation: LandContext, pull: Pull) -> None:
     """Stop an agent once if it has resolved a file by taking one side, and so drops work that had merged cleanly.
 
     Our Git hook checks that too. But if nothing is left to commit, Git drops the commit and runs no hook.
@@ -163,7 +163,7 @@ def _check_no_side_taken(invocation: Invocation, pull: Pull) -> None:
         raise Stopped(Reason.CONFLICT, taken_sides.problem(taken), fix, paths=[side.path for side in taken])
 
 
-def go_on(invocation: Invocation, steps: Steps, pull: Pull) -> list[str]:
+def go_on(invocation: LandContext, steps: Steps, pull: Pull) -> list[str]:
     """Commit the staged resolution, copy the remaining commits, and return notes for the report.
 
     ``pull`` has the branch as it was before the rebase. Raises: Stopped, NotLanded, CheckoutError.
@@ -187,7 +187,7 @@ def _misnamed_commit(here: Checkout, start: str) -> str:
 
 
 def _run(
-    invocation: Invocation, steps: Steps, pull: Pull, base: Branch, script: str, variables: Mapping[str, str]
+    invocation: LandContext, steps: Steps, pull: Pull, base: Branch, script: str, variables: Mapping[str, str]
 ) -> list[str]:
     """Run a script that rebases, with our changelog driver. Return notes, with the output of Git and its hooks."""
     here = invocation.checkout
@@ -205,7 +205,7 @@ def _run(
     return notes + [f"| {line}" for line in done.errors if line.strip()]
 
 
-def _check_finished(invocation: Invocation, pull: Pull, done: Done) -> None:
+def _check_finished(invocation: LandContext, pull: Pull, done: Done) -> None:
     here = invocation.checkout
     if done.ok:
         return
@@ -219,7 +219,7 @@ def _check_finished(invocation: Invocation, pull: Pull, done: Done) -> None:
     raise Stopped(Reason.GIT, "Git has stopped in the middle", fix, output=done.errors)
 
 
-def _at_conflict(invocation: Invocation, pull: Pull, detail: str, paths: Sequence[str]) -> Stopped:
+def _at_conflict(invocation: LandContext, pull: Pull, detail: str, paths: Sequence[str]) -> Stopped:
     states = changed_files(invocation.checkout)
     unstaged = [path for path in left_markers.conflicts(invocation.checkout.root) if states.get(path, "  ")[1] != " "]
     lines = conflict_lines.of_files(invocation.checkout, {path: states.get(path, "") for path in paths})
@@ -232,12 +232,12 @@ def _at_conflict(invocation: Invocation, pull: Pull, detail: str, paths: Sequenc
     return Stopped(Reason.CONFLICT, detail, fix, paths=paths, output=lines)
 
 
-def command(invocation: Invocation, pull: Pull) -> str:
+def command(invocation: LandContext, pull: Pull) -> str:
     """Spell the command that begins the rebase, and goes on with it."""
     return f"{invocation.typed('synapse-git')} land --rebase {texts.shell_operand(pull.name)}"
 
 
-def _going_on(invocation: Invocation, pull: Pull, paths: Sequence[str]) -> str:
+def _going_on(invocation: LandContext, pull: Pull, paths: Sequence[str]) -> str:
     """Spell the line that stages ``paths`` and goes on. ``git add -u`` would also take back a submodule's update."""
     here = invocation.checkout
     states = changed_files(here)
@@ -248,7 +248,7 @@ def _going_on(invocation: Invocation, pull: Pull, paths: Sequence[str]) -> str:
     return f"{stage} && {command(invocation, pull)}"
 
 
-def _giving_up(invocation: Invocation) -> str:
+def _giving_up(invocation: LandContext) -> str:
     return f"To give up: {invocation.typed('git')} rebase --abort"
 
 

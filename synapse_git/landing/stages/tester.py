@@ -14,8 +14,8 @@ from synapse_git.base.errors import CheckoutError
 from synapse_git.base.interruptions import uninterrupted
 from synapse_git.landing.model import activity, state, uncommitted_files
 from synapse_git.landing.model.branches import Branch
-from synapse_git.landing.model.invocation import Invocation, Progress
-from synapse_git.landing.model.outcome import NotLanded, Outcome, Reason
+from synapse_git.landing.model.invocation import LandContext, Progress
+from synapse_git.landing.model.outcome import LandResult, NotLanded, Reason
 from synapse_git.landing.model.steps import Steps, last_lines
 from synapse_git.landing.stages import checks, combine, own_sources, remarks, submodules
 from synapse_git.repo import checkout, refs, settings
@@ -69,7 +69,7 @@ class _PrivateRun(NamedTuple):
 class Tester:
     """``remembered`` is shared with the caller. It is written before and after each run, in case `land` is killed."""
 
-    def __init__(self, invocation: Invocation, steps: Steps, lock: int, remembered: state.State) -> None:
+    def __init__(self, invocation: LandContext, steps: Steps, lock: int, remembered: state.LandingState) -> None:
         self._invocation = invocation
         self._here = invocation.checkout
         self._command = invocation.test_command
@@ -86,7 +86,7 @@ class Tester:
             self._return_to_branch(running)
         self._note_leftovers(_ORPHANED_TESTS_S)
 
-    def run_together(self, branch: Branch, main: Branch, combined: str, outcome: Outcome) -> None:
+    def run_together(self, branch: Branch, main: Branch, combined: str, outcome: LandResult) -> None:
         """Test the commit ``combined``, which the branch's worktree has checked out. Raises: NotLanded.
 
         ``outcome.tested`` ends up false if the superproject's command does not work in this submodule.

@@ -9,7 +9,7 @@ from synapse_git.landing.model.branches import Branch
 from synapse_git.merging import merged_branches
 from synapse_git.merging.merged_cache import MergedPart
 from synapse_git.repo import commit_lists, ref_lists
-from synapse_git.repo.bases import Bases, Why
+from synapse_git.repo.bases import BaseReason, Bases
 from synapse_git.repo.mainlines import Mainline
 
 
@@ -54,7 +54,7 @@ def by_base(known: Bases, candidates: Collection[Branch]) -> dict[Mainline, list
     groups: dict[Mainline, list[Branch]] = {}
     for branch in candidates:
         base = known.of(branch.ref, branch.commit)
-        for line in base.lines if base.why is not Why.ITSELF else ():
+        for line in base.lines if base.why is not BaseReason.ITSELF else ():
             groups.setdefault(line, []).append(branch)
     return groups
 

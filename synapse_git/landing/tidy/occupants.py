@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from synapse_git.agents import agent_tasks
 from synapse_git.agents.known_actors import KnownActors
-from synapse_git.landing.model.invocation import Invocation
+from synapse_git.landing.model.invocation import LandContext
 from synapse_git.landing.stages.people import people_in
 
 
-def people_still_in(invocation: Invocation, root: str) -> list[str]:
+def people_still_in(invocation: LandContext, root: str) -> list[str]:
     """List `people_in`, without the sessions that have only visited the worktree and are done there.
 
     A visitor is done when that turn is over, or when it runs `tidy` itself.

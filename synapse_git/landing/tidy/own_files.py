@@ -60,7 +60,7 @@ def find(root: str, main_root: str) -> OwnFiles:
 
 
 def _add_ignored(root: str, main_root: str, ignored: list[str], found: OwnFiles) -> None:
-    rules = selection.Selection.read(root)
+    rules = selection.RecordingRules.read(root)
     listed = {path.removesuffix("/") for path in ignored}
     # Git may list both a directory and what is in it.
     waiting = sorted(path for path in listed if listed.isdisjoint(repo_paths.upwards(os.path.dirname(path))))

@@ -15,7 +15,7 @@ from synapse_git.base.interruptions import uninterrupted
 from synapse_git.isolation.environment import leads_back
 from synapse_git.landing.model import branches, set_aside
 from synapse_git.landing.model.branches import Branch
-from synapse_git.landing.model.set_aside import Entry
+from synapse_git.landing.model.set_aside import SetAsideFiles
 from synapse_git.landing.model.steps import Steps
 from synapse_git.landing.tidy import own_files, own_refs
 from synapse_git.repo import checkout, git, operations, refs, unseen_worktrees
@@ -33,7 +33,7 @@ git config --remove-section "branch.$name" 2>/dev/null || true"""
 _PID = re.compile(r"\bpid[ :=]+([1-9]\d{0,8})\b", re.IGNORECASE)
 
 
-class Verdict(NamedTuple):
+class TidyDecision(NamedTuple):
     """``kept``: why the branch and its worktree stay, '' if they go.
 
     ``doubtful``: the files to move out of the worktree first. ``set_aside``: where they are afterwards.
@@ -43,7 +43,7 @@ class Verdict(NamedTuple):
     branch: Branch
     kept: str = ""
     doubtful: Sequence[str] = ()
-    set_aside: Entry | None = None
+    set_aside: SetAsideFiles | None = None
     also_in: Sequence[str] = ()
 
     @property
@@ -54,22 +54,22 @@ class Verdict(NamedTuple):
         return f"the branch stays, since it is also checked out in {_listed(self.also_in)}"
 
 
-def judge(here: Checkout, branch: Branch, main_root: str, people: Sequence[str]) -> Verdict:
+def judge(here: Checkout, branch: Branch, main_root: str, people: Sequence[str]) -> TidyDecision:
     """May the worktree of a merged branch go? Raises: CheckoutError, OSError.
 
     ``main_root``: the checkout of main, '' for the first one. ``people``: who is at work in the worktree.
     """
     if not branch.root:
-        return Verdict(branch)
+        return TidyDecision(branch)
     if not os.path.isdir(branch.root):
         advice = unseen_worktrees.advice(here.common_dir, branch.root)
-        return Verdict(branch, f"its worktree is not at {repo_paths.show(branch.root)}. {advice}")
+        return TidyDecision(branch, f"its worktree is not at {repo_paths.show(branch.root)}. {advice}")
     if why := _in_use(here, branch.root, people):
-        return Verdict(branch, why)
+        return TidyDecision(branch, why)
     return _judge_content(branch, main_root or checkout.work_tree(here.common_dir, os.environ))
 
 
-def carry_out(here: Checkout, steps: Steps, verdict: Verdict) -> Verdict:
+def carry_out(here: Checkout, steps: Steps, verdict: TidyDecision) -> TidyDecision:
     """Remove what may go, and return what became of it. Git may still refuse. Raises: CheckoutError."""
     if verdict.kept:
         return verdict
@@ -80,11 +80,11 @@ def carry_out(here: Checkout, steps: Steps, verdict: Verdict) -> Verdict:
             entry = set_aside.move(here.common_dir, branch.root, verdict.doubtful) if verdict.doubtful else None
         except OSError as error:
             why = f"{_listed(verdict.doubtful)} cannot be moved to the git dir ({error.strerror})"
-            return Verdict(branch, f"{why}. Move or delete that yourself, then run this again")
+            return TidyDecision(branch, f"{why}. Move or delete that yourself, then run this again")
         kept = _remove(here, steps, branch, keeps_branch=bool(also_in))
         if kept and entry and os.path.lexists(f"{branch.root}/.git") and set_aside.move_back(entry):
             entry = None
-    return Verdict(branch, kept, set_aside=entry, also_in=also_in)
+    return TidyDecision(branch, kept, set_aside=entry, also_in=also_in)
 
 
 def _remove(here: Checkout, steps: Steps, branch: Branch, *, keeps_branch: bool) -> str:
@@ -123,27 +123,27 @@ def _has_stale_lock(root: str) -> bool:
     return bool(pids) and not any(processes.is_running(int(pid), "") for pid in pids)
 
 
-def _judge_content(branch: Branch, main_root: str) -> Verdict:
+def _judge_content(branch: Branch, main_root: str) -> TidyDecision:
     submodules = list(_submodules(branch.root))
     doubtful = []
     for path in ("", *submodules):
         place = f"its submodule {repo_paths.show(path)}" if path else "its worktree"
         root = os.path.normpath(f"{branch.root}/{path}")
         if operation := operations.unfinished(checkout.at(root)):
-            return Verdict(branch, f"a {operation.noun} is unfinished in {place}")
+            return TidyDecision(branch, f"a {operation.noun} is unfinished in {place}")
         found = own_files.find(root, os.path.normpath(f"{main_root}/{path}"))
         if found.work:
-            return Verdict(branch, f"{place} has files that exist nowhere else: {_listed(found.work)}")
+            return TidyDecision(branch, f"{place} has files that exist nowhere else: {_listed(found.work)}")
         doubtful += [os.path.join(path, inner) for inner in found.doubtful]
     if own := own_refs.submodule_with_commits(branch.root, main_root, submodules):
         name, commit = own
         why = f"its submodule {repo_paths.show(name)} has commits that may exist nowhere else, such as {commit[:10]}"
         # No command is given: an agent would run it, and nothing could bring these commits back.
-        return Verdict(branch, f"{why}. Push them first. If the user wants them gone, remove the worktree by hand")
+        return TidyDecision(branch, f"{why}. Push them first. If the user wants them gone, remove the worktree by hand")
     if private := own_refs.private_refs(branch):
         keep = f"git -C {texts.shell(branch.root)} tag NAME {texts.shell(private[0])}"
-        return Verdict(branch, f"only its worktree has what is in {_listed(private)}. Keep that first: {keep}")
-    return Verdict(branch, doubtful=sorted(doubtful))
+        return TidyDecision(branch, f"only its worktree has what is in {_listed(private)}. Keep that first: {keep}")
+    return TidyDecision(branch, doubtful=sorted(doubtful))
 
 
 def _submodules(root: str) -> Iterator[str]:

@@ -12,7 +12,7 @@ from synapse_git.landing.model import branches, own_commits
 from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.stages import partial_reverts
 from synapse_git.landing.tidy import merged, removal
-from synapse_git.landing.tidy.removal import Verdict
+from synapse_git.landing.tidy.removal import TidyDecision
 from synapse_git.repo import bases, mainlines, reflogs
 from synapse_git.repo.bases import Bases
 from synapse_git.repo.checkout import Checkout
@@ -31,7 +31,7 @@ class Merged(NamedTuple):
     branches: list[Branch]
     begun: set[str]
     main_root: str
-    held_back: list[Verdict]
+    held_back: list[TidyDecision]
 
 
 def remote_bases(here: Checkout, *, with_branches: bool) -> dict[RemoteBranch, list[Branch]]:
@@ -73,7 +73,7 @@ def find(here: Checkout, *, with_branches: bool = False) -> Merged:
         elif why := why_it_stays(
             here, known.mainlines, branch, [branches.of_ref(line.published, local) for line in lines]
         ):
-            held_back[branch] = Verdict(branch, why)
+            held_back[branch] = TidyDecision(branch, why)
         else:
             found[branch.name] = branch
     main_root = branches.of_ref(main.local, local).root if main.local else ""
@@ -99,20 +99,20 @@ def _candidates(known: Bases, local: Mapping[str, Branch], *, with_branches: boo
     return [branch for branch in local.values() if (branch.root or with_branches) and branch.ref not in aliases]
 
 
-def _only_landed(branch: Branch, base: Mainline, local_name: str) -> Verdict:
+def _only_landed(branch: Branch, base: Mainline, local_name: str) -> TidyDecision:
     local = repo_paths.show(local_name)
     why = f"it has landed on {local}, but {repo_paths.show(base.published.short)} lacks it"
     into = "" if base.is_main else f" --into {texts.shell(local_name)}"
     command = f"synapse-git land --no-pr{into} --remove {texts.shell_operand(branch.name)}"
-    return Verdict(branch, f"{why}. Push {local} first, or remove it now: {command}")
+    return TidyDecision(branch, f"{why}. Push {local} first, or remove it now: {command}")
 
 
-def _in_doubt(branch: Branch, having: Mainline, lacking: Mainline) -> Verdict:
+def _in_doubt(branch: Branch, having: Mainline, lacking: Mainline) -> TidyDecision:
     name = having.published.short
     why = f"{repo_paths.show(name)} has it, but it may be meant for {repo_paths.show(lacking.published.short)}"
     way = "--pr" if having.remote else "--no-pr"
     command = f"synapse-git land {way} --into {texts.shell(name)} --remove {texts.shell_operand(branch.name)}"
-    return Verdict(branch, f"{why}. If it is not: {command}")
+    return TidyDecision(branch, f"{why}. If it is not: {command}")
 
 
 def _merged_into(here: Checkout, known: Bases, candidates: Sequence[Branch], base: str) -> list[Branch]:
@@ -131,24 +131,24 @@ def _is_bookmark(known: Bases, branch: Branch) -> bool:
     return len(log) == 1 and bool(start) and not start.endswith(f"/{branch.name}")
 
 
-def judge(here: Checkout, found: Merged, people_in: Callable[[str], Sequence[str]]) -> Iterator[Verdict]:
+def judge(here: Checkout, found: Merged, people_in: Callable[[str], Sequence[str]]) -> Iterator[TidyDecision]:
     """Lazily, so that each worktree is checked just before it is removed. A nested one comes first."""
     worktrees = []
     for one in found.branches:
         worktrees += [one._replace(root=root) for root in branches.worktrees_of(here, one)] if one.root else [one]
     for branch in sorted(worktrees, key=lambda branch: (-branch.root.count("/"), branch.root)):
         if branch.root and branch.name not in found.begun:
-            yield Verdict(branch, "it has had no commit of its own")
+            yield TidyDecision(branch, "it has had no commit of its own")
             continue
         try:
             verdict = removal.judge(here, branch, found.main_root, people_in(branch.root))
         except (CheckoutError, OSError) as error:
-            verdict = Verdict(branch, texts.said(error))
+            verdict = TidyDecision(branch, texts.said(error))
         yield verdict
     yield from found.held_back
 
 
-def foreseen(verdicts: Sequence[Verdict]) -> Iterator[Verdict]:
+def foreseen(verdicts: Sequence[TidyDecision]) -> Iterator[TidyDecision]:
     """``verdicts`` as `removal.carry_out` would return them, one after the other."""
     for index, verdict in enumerate(verdicts):
         standing = [*(earlier for earlier in verdicts[:index] if earlier.kept), *verdicts[index + 1 :]]

@@ -20,7 +20,7 @@ _WORD = re.compile(r"[\w$]+")
 _MAX_DEPTH = 30
 
 
-class State(IntEnum):
+class BindingState(IntEnum):
     """Of several ways to a name, the highest counts."""
 
     MISSING = 0
@@ -34,7 +34,7 @@ class Binding(NamedTuple):
     ``searched``: the files on which the answer depends, in groups that many answers share.
     """
 
-    state: State
+    state: BindingState
     links: tuple[tuple[str, str], ...] = ()
     searched: tuple[frozenset[str], ...] = ()
 
@@ -43,7 +43,7 @@ class Binding(NamedTuple):
         return set[str]().union(*(group.intersection(paths) for group in self.searched))
 
 
-UNKNOWN = Binding(State.UNKNOWN)
+UNKNOWN = Binding(BindingState.UNKNOWN)
 
 
 class _Namespace(NamedTuple):
@@ -75,7 +75,7 @@ class Bindings:
         """Like `in_file`, but a wildcard of Java supplies only the project's classes."""
         own = self._defined(path, name, is_outside=False)
         declared = self.declarations(path)
-        if declared is None or own.links or own.state is not State.MISSING:
+        if declared is None or own.links or own.state is not BindingState.MISSING:
             return own
         return _best([own, *self._without_import(path, declared, name)])
 
@@ -89,8 +89,8 @@ class Bindings:
         if not paths:
             return UNKNOWN
         found = self.exported(paths, name)
-        if family == "Python" and found.state is State.MISSING and self.resolver.resolve(importer, inner):
-            return Binding(State.BOUND)  # a package has its modules without importing them
+        if family == "Python" and found.state is BindingState.MISSING and self.resolver.resolve(importer, inner):
+            return Binding(BindingState.BOUND)  # a package has its modules without importing them
         return found
 
     def exported(self, paths: tuple[str, ...], name: str) -> Binding:
@@ -98,11 +98,11 @@ class Bindings:
         if len(paths) == 1:
             own = self._defined(paths[0], name, is_outside=True)
             # A wildcard overrides nothing, and passes on no default export.
-            if own.links or own.state is State.UNKNOWN or name == "default":
+            if own.links or own.state is BindingState.UNKNOWN or name == "default":
                 return own
         namespace = self._namespace(paths)
         found = [self._defined(path, name, is_outside=True) for path in namespace.by_name.get(name, ())]
-        otherwise = State.UNKNOWN if namespace.is_open else State.MISSING
+        otherwise = BindingState.UNKNOWN if namespace.is_open else BindingState.MISSING
         return _best([*found, Binding(otherwise, searched=(namespace.paths,))])
 
     def _without_import(self, path: str, declared: Declarations, name: str) -> Iterator[Binding]:
@@ -130,13 +130,13 @@ class Bindings:
                 return UNKNOWN
         if declared.has_every_name or (is_outside and declared.has_unknown_exports):
             found.append(UNKNOWN)
-        return _best([*found, Binding(State.MISSING, searched=(frozenset([path]),))])
+        return _best([*found, Binding(BindingState.MISSING, searched=(frozenset([path]),))])
 
     def _follow(self, path: str, definition: Definition) -> Binding:
         link, source = (path, definition.name), definition.source
         is_repeated = (path, definition) in self._following or len(self._following) > _MAX_DEPTH
         if source is None or not source.name or is_repeated:
-            return Binding(State.BOUND, (link,))
+            return Binding(BindingState.BOUND, (link,))
         self._following.add((path, definition))
         try:
             if source.module:
@@ -146,8 +146,8 @@ class Bindings:
         finally:
             self._following.remove((path, definition))
         # An import binds its name, unless the project's files show that it fails.
-        fails = origin.state is State.MISSING and any(origin.searched)
-        return Binding(State.MISSING if fails else State.BOUND, (link, *origin.links), origin.searched)
+        fails = origin.state is BindingState.MISSING and any(origin.searched)
+        return Binding(BindingState.MISSING if fails else BindingState.BOUND, (link, *origin.links), origin.searched)
 
     def _read_namespace(self, start: tuple[str, ...]) -> _Namespace:
         waiting, paths, is_open = [*start], set(start), False

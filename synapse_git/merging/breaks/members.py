@@ -7,12 +7,12 @@ import posixpath
 from synapse_git.languages import parsers
 from synapse_git.languages.symbols import Declarations, Definition, Form, Use
 from synapse_git.merging.breaks.removals import Removal, Remover
-from synapse_git.merging.breaks.side_code import FileChange, SideCode
+from synapse_git.merging.breaks.side_code import SideCode, SideFile
 
 _OWN_CRATE = ("crate", "self", "super")
 
 
-def is_lost(remover: Remover, removal: Removal, user: SideCode, change: FileChange, use: Use) -> bool:
+def is_lost(remover: Remover, removal: Removal, user: SideCode, change: SideFile, use: Use) -> bool:
     """Does the removal break this new use in a file of ``user``? Raises: CheckoutError."""
     definition, after = removal.definition, user.after(change)
     if definition is None or definition.is_import or after is None:
@@ -31,7 +31,7 @@ def is_lost(remover: Remover, removal: Removal, user: SideCode, change: FileChan
 class _Case:
     """One use, and the ``path`` of a removed definition of its name."""
 
-    def __init__(self, user: SideCode, change: FileChange, after: Declarations, use: Use, path: str) -> None:
+    def __init__(self, user: SideCode, change: SideFile, after: Declarations, use: Use, path: str) -> None:
         self._user = user
         self._change = change
         self._after = after

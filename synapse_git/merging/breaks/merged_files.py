@@ -10,7 +10,7 @@ from functools import cache, partial
 from synapse_git.base.repo_paths import from_wire
 from synapse_git.languages.symbols import Declarations
 from synapse_git.merging.breaks.removals import Remover
-from synapse_git.merging.breaks.side_code import FileChange, SideCode
+from synapse_git.merging.breaks.side_code import SideCode, SideFile
 from synapse_git.merging.outlines import directory_renames
 
 
@@ -24,7 +24,7 @@ class MergedFiles:
         self._carried: dict[str, str] = {}
         self._new_directory = cache(partial(directory_renames.new_name, user.code.contents, self._side))
 
-    def place(self, change: FileChange) -> str:
+    def place(self, change: SideFile) -> str:
         """Where the merge has a file of the user. '' if it is deleted, which Git reports itself."""
         if self._is_deleted(change.old_path):
             file = self._side.file(change.old_path)

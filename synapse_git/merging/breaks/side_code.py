@@ -25,7 +25,7 @@ from synapse_git.merging.outlines.sides import LocalSide
 _MAX_MISSING = 20
 
 
-class FileChange(NamedTuple):
+class SideFile(NamedTuple):
     """``old`` is the base's version of ``old_path``, and ``new`` the side's version of ``path``."""
 
     old_path: str
@@ -118,13 +118,13 @@ class SideCode:
     def in_base(self, path: str) -> Version:
         return self.code.contents.in_commit(self.side.base, path)
 
-    def before(self, change: FileChange) -> Declarations | None:
+    def before(self, change: SideFile) -> Declarations | None:
         return self.code.declarations(change.old_path, change.old)
 
-    def after(self, change: FileChange) -> Declarations | None:
+    def after(self, change: SideFile) -> Declarations | None:
         return self.code.declarations(change.path, change.new)
 
-    def _new_definitions(self, change: FileChange) -> list[Definition]:
+    def _new_definitions(self, change: SideFile) -> list[Definition]:
         """Those that the base's version of the file lacks, by row."""
         before, after = self.before(change), self.after(change)
         if before is None or after is None:
@@ -133,7 +133,7 @@ class SideCode:
         added = [new for new in after.definitions if (new.owner, new.name, new.identity) not in known]
         return sorted(added, key=lambda new: new.row)
 
-    def new_uses(self, change: FileChange, names: frozenset[str]) -> Iterator[Use]:
+    def new_uses(self, change: SideFile, names: frozenset[str]) -> Iterator[Use]:
         """The uses on added lines, if the file has more uses of that kind than before."""
         wanted = names & change.lines.gained
         if not wanted or self.after(change) is None or self.before(change) is None:
@@ -147,7 +147,7 @@ class SideCode:
             if is_added and (_kind(use) not in earlier or self._is_in_diff(change, use.row)):
                 yield use
 
-    def _is_in_diff(self, change: FileChange, row: int) -> bool:
+    def _is_in_diff(self, change: SideFile, row: int) -> bool:
         """`ChangedLines` goes by text, so it cannot tell an added line from an equal old one."""
         diff = self.code.contents.diff(self.in_base(change.old_path), change.new)
         places = diff.places if diff else ()
@@ -180,7 +180,7 @@ class SideCode:
                 break
         return found
 
-    def _change(self, path: str) -> FileChange:
+    def _change(self, path: str) -> SideFile:
         """``path``: the old or the new name of any file, also of an unchanged one."""
         old_path = new_path = path
         if path in self.side.paths and self.side.letter(path) in "AD" and (file := self.side.file(path)):
@@ -189,7 +189,7 @@ class SideCode:
             elif file.renamed:
                 old_path = from_wire(file.renamed)
         old, new = self.in_base(old_path), self.side.version(new_path)
-        return FileChange(old_path, new_path, old, new, self.code.changed_lines(parsers.family(path), old, new))
+        return SideFile(old_path, new_path, old, new, self.code.changed_lines(parsers.family(path), old, new))
 
 
 def module_word(path: str) -> str:

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from synapse_git.base.repo_paths import from_wire
 from synapse_git.languages.symbols import Definition
-from synapse_git.merging.breaks.side_code import FileChange, SideCode
+from synapse_git.merging.breaks.side_code import SideCode, SideFile
 from synapse_git.merging.outlines import directory_renames
 from synapse_git.merging.outlines.contents import Contents, Version
 from synapse_git.merging.outlines.sides import Side
@@ -62,7 +62,7 @@ def find(changes: SideCode, path: str, definition: Definition) -> Successor:
     return Successor()
 
 
-def _most_similar(changes: SideCode, change: FileChange, old: Definition) -> Definition | None:
+def _most_similar(changes: SideCode, change: SideFile, old: Definition) -> Definition | None:
     """None unless one new name is closer than all others, and close enough."""
     old_words = _words(changes, change.old, old)
     similarities: dict[Definition, float] = {}
@@ -78,7 +78,7 @@ def _most_similar(changes: SideCode, change: FileChange, old: Definition) -> Def
     return closest.popitem()[1] if best >= _MIN_SIMILARITY and len(closest) == 1 else None
 
 
-def _is_rename(changes: SideCode, change: FileChange, old: Definition, new: Definition) -> bool:
+def _is_rename(changes: SideCode, change: SideFile, old: Definition, new: Definition) -> bool:
     """Is there more evidence than that two short definitions are similar?"""
     if len(_words(changes, change.old, old)) >= _MIN_DISTINCTIVE_WORDS:
         return True

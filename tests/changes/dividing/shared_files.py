@@ -33,7 +33,7 @@ def written(box, files):
 
 
 def plan(repo, writer):
-    return repo.with_recorder(lambda recorder: commit_plan.plan(Work.of(recorder), commit_plan.Request([writer])))
+    return repo.with_recorder(lambda recorder: commit_plan.plan(Work.of(recorder), commit_plan.CommitSpec([writer])))
 
 
 def appended(box, writers, end="\n"):

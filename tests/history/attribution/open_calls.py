@@ -3,13 +3,13 @@
 import os
 
 from synapse_git.history.attribution import lock_writers
-from synapse_git.history.attribution.evidence import Earlier
-from synapse_git.history.attribution.file_writers import Call, Changed, Worktree
+from synapse_git.history.attribution.evidence import PastWrite
+from synapse_git.history.attribution.file_writers import Call, ChangedWorktree, ObservedChange
 from synapse_git.history.attribution.inquiry import Inquiry
 from synapse_git.history.lines import line_matching
 from synapse_hub.guard.calls.intent import patch_context
 from synapse_hub.guard.calls.intent.call_intent import read_intent
-from synapse_hub.guard.calls.intent.call_scopes import Surroundings
+from synapse_hub.guard.calls.intent.call_scopes import NearbyWorktrees
 from synapse_hub.guard.calls.intent.call_steps import steps_of
 from synapse_hub.guard.dialects.agent_event import AgentEvent, Moment
 
@@ -33,7 +33,7 @@ class OpenCalls:
         if isinstance(given, str):
             event = event._replace(edits=(), command=given)
         intent = read_intent(event)
-        steps = steps_of(intent, given, Surroundings(roots, roots, roots))
+        steps = steps_of(intent, given, NearbyWorktrees(roots, roots, roots))
         named = tuple(map(os.fsencode, intent.named))
         lacks_context = patch_context.is_missing(intent, given)
         call = Call(agent, agent, BEGAN, intent.reason, named, intent.writes, steps=steps, lacks_context=lacks_context)
@@ -41,12 +41,14 @@ class OpenCalls:
         return call
 
     def changed(self, path="app.py", **facts):
-        changed = Changed(f"{self._root}/{path}", True, NOW, NOW, 0.0, worktree=Worktree(self._root), spans=list)
+        changed = ObservedChange(
+            f"{self._root}/{path}", True, NOW, NOW, 0.0, worktree=ChangedWorktree(self._root), spans=list
+        )
         return changed._replace(**facts)
 
     def writers(self, path="app.py", old=OLD, new=NEW, **facts):
         changed = self.changed(path, **facts)
-        inquiry = Inquiry(changed, self._calls, [], lambda *_: Earlier.NOTHING)
+        inquiry = Inquiry(changed, self._calls, [], lambda *_: PastWrite.NOTHING)
         findings = [inquiry.whole()]
         if inquiry.needs_text:
             shares = inquiry.shares(line_matching.split(old.encode()), line_matching.split(new.encode()))

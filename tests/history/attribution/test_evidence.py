@@ -6,12 +6,12 @@ import time
 
 import pytest
 
-from synapse_git.history.attribution.file_writers import Call, Changed, Worktree
+from synapse_git.history.attribution.file_writers import Call, ChangedWorktree, ObservedChange
 from synapse_git.history.attribution.inquiry import Inquiry
 from synapse_git.history.attribution.step_writes import StepWrites
 from synapse_git.history.lines import line_matching
 from synapse_hub.guard.calls.intent.call_intent import read_intent
-from synapse_hub.guard.calls.intent.call_scopes import Surroundings
+from synapse_hub.guard.calls.intent.call_scopes import NearbyWorktrees
 from synapse_hub.guard.calls.intent.call_steps import steps_of
 from synapse_hub.guard.dialects.agent_event import AgentEvent, Moment
 
@@ -32,13 +32,13 @@ class Scene:
         for agent, command in zip("abcd", commands, strict=False):
             intent = read_intent(AgentEvent("claude", Moment.BEFORE, agent, str(directory), command=command))
             named = tuple(map(os.fsencode, intent.named))
-            steps = steps_of(intent, None, Surroundings([self.root], [self.root], [self.root]))
+            steps = steps_of(intent, None, NearbyWorktrees([self.root], [self.root], [self.root]))
             self.calls.append(Call(agent, agent, 1.0, "", named, intent.writes, steps=steps))
 
     def save(self, text, *, later_s=0.0):
         """Returns the lines that this adds, by writer: a letter, several for an uncertain one, or '' for the person."""
-        changed = Changed(
-            self.path, True, time.time() + later_s, time.time() + later_s, 0.0, worktree=Worktree(self.root)
+        changed = ObservedChange(
+            self.path, True, time.time() + later_s, time.time() + later_s, 0.0, worktree=ChangedWorktree(self.root)
         )
         inquiry = Inquiry(changed, self.calls, [], lambda call, number: self.writes.earlier(changed, call, number))
         old, added = line_matching.split(self.text.encode()), {}
@@ -163,7 +163,7 @@ def test_a_script_that_also_starts_programs_is_not_over_when_its_text_has_arrive
 def test_the_blank_lines_before_an_appended_function_are_its_writers(scene):
     first, second = "\n\ndef start(server):\n    server.listen(80)\n", "\n\ndef stop(client):\n    client.close(1)\n"
     both = scene(appending(first), appending(second))
-    changed = Changed(both.path, True, time.time(), time.time(), 0.0, worktree=Worktree(both.root))
+    changed = ObservedChange(both.path, True, time.time(), time.time(), 0.0, worktree=ChangedWorktree(both.root))
     inquiry = Inquiry(changed, both.calls, [], lambda call, number: both.writes.earlier(changed, call, number))
     old, new = (line_matching.split(text.encode()) for text in (BEFORE, BEFORE + first + second))
     assert b"".join(inquiry.shares(old, new)[0][1]).decode() == BEFORE + first

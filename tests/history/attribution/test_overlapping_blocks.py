@@ -6,12 +6,12 @@ import time
 
 import pytest
 
-from synapse_git.history.attribution.evidence import Earlier
-from synapse_git.history.attribution.file_writers import Call, Changed, Worktree
+from synapse_git.history.attribution.evidence import PastWrite
+from synapse_git.history.attribution.file_writers import Call, ChangedWorktree, ObservedChange
 from synapse_git.history.attribution.inquiry import Inquiry
 from synapse_git.history.lines import line_matching
 from synapse_hub.guard.calls.intent.call_intent import read_intent
-from synapse_hub.guard.calls.intent.call_scopes import Surroundings
+from synapse_hub.guard.calls.intent.call_scopes import NearbyWorktrees
 from synapse_hub.guard.calls.intent.call_steps import steps_of
 from synapse_hub.guard.dialects.agent_event import AgentEvent, Moment
 
@@ -55,14 +55,14 @@ def shares(tmp_path):
         if isinstance(given, str):
             event = event._replace(edits=(), command=given)
         intent = read_intent(event)
-        steps = steps_of(intent, given, Surroundings([root], [root], [root]))
+        steps = steps_of(intent, given, NearbyWorktrees([root], [root], [root]))
         named = tuple(map(os.fsencode, intent.named))
         return Call(agent, agent, 1.0, intent.reason, named, intent.writes, steps=steps, edits_unasked=unasked)
 
     def divide(old, new, *, unasked=True, **inputs):
-        changed = Changed(f"{root}/app.py", True, time.time(), time.time(), 0.0, worktree=Worktree(root))
+        changed = ObservedChange(f"{root}/app.py", True, time.time(), time.time(), 0.0, worktree=ChangedWorktree(root))
         calls = [call_of(agent, given, unasked) for agent, given in inputs.items()]
-        inquiry = Inquiry(changed, calls, [], lambda *_: Earlier.NOTHING)
+        inquiry = Inquiry(changed, calls, [], lambda *_: PastWrite.NOTHING)
         found = inquiry.shares(line_matching.split(old.encode()), line_matching.split(new.encode()))
         writers = [inquiry.cause(finding).writer for finding, _ in found]
         texts = [b"".join(lines).decode() for _, lines in found]

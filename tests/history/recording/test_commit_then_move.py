@@ -4,7 +4,7 @@ import os
 import time
 
 from synapse_git.history.attribution.file_writers import Call
-from synapse_git.history.attribution.writing_steps import Kind, Purpose, Reach, WritingStep
+from synapse_git.history.attribution.writing_steps import Purpose, StepKind, WriteExtent, WritingStep
 from synapse_git.history.recording.calls import Calls
 
 
@@ -13,8 +13,8 @@ def test_a_move_after_a_commit_is_not_in_doubt(here):
     recorder = here.driver.recorder
     root = recorder.tree.root
     named = (os.fsencode(f"{root}/old"), os.fsencode(f"{root}/new"))
-    move = WritingStep(Kind.PROGRAM, targets=named, name="mv", writes_once=True)
-    build = WritingStep(Kind.PROGRAM, Reach.UNKNOWN, purpose=Purpose.RUNS, name="go build")
+    move = WritingStep(StepKind.PROGRAM, targets=named, name="mv", writes_once=True)
+    build = WritingStep(StepKind.PROGRAM, WriteExtent.UNKNOWN, purpose=Purpose.RUNS, name="go build")
     now = time.time()
     calls = Calls(recorder.store)
     calls.put(Call("call", "ana", now, "mv", named, running_since=now, synced=now, steps=(move, build)))

@@ -8,7 +8,7 @@ import pytest
 
 from synapse_git.agents import agent_tasks
 from synapse_git.agents.agent_tasks import AgentTask
-from synapse_git.agents.known_actors import Activity, KnownActors
+from synapse_git.agents.known_actors import KnownActors, WorkState
 from synapse_git.base.constants import HISTORY_RETENTION_SECONDS
 from synapse_git.changes.work import earlier_work
 from synapse_git.history.recovery import dropped_stashes
@@ -102,5 +102,5 @@ def test_an_idle_session_stays_idle(box, repo):
     agent_tasks.put(box.env, "long-gone", AgentTask("An old task"))
     make_old(box.state / "tasks")
     SimulatedAgent.started(box, program="codex").play_turn("Look too", ["true"])
-    assert KnownActors(box.env).activity(idle.name) is Activity.IDLE
+    assert KnownActors(box.env).activity(idle.name) is WorkState.IDLE
     assert agent_tasks.of(box.env, "long-gone") is None

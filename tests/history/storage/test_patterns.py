@@ -1,7 +1,7 @@
 """The patterns in settings match what Git's own would."""
 
 from synapse_git.history import sharing
-from synapse_git.history.storage.selection import Patterns, Selection
+from synapse_git.history.storage.selection import Patterns, RecordingRules
 
 PATHS = ["a/b.json", "a/c/b.json", "x/a/b.json", "x/y/a/c/d", "[id].ts", "i.ts"]
 
@@ -17,13 +17,13 @@ def test_patterns_cover_what_git_ignores(box):
 def test_an_excluded_pattern_also_covers_deeper_files(box):
     box.cwd = box.init("patterns")
     box.done("git", "config", "synapse.history.exclude", "a/*.json")
-    assert [*filter(Selection.read(str(box.cwd)).excluded.cover, PATHS)] == PATHS[:2]
+    assert [*filter(RecordingRules.read(str(box.cwd)).excluded.cover, PATHS)] == PATHS[:2]
 
 
 def test_what_a_pattern_protected_in_earlier_releases_stays_protected(box):
     box.cwd = box.init("patterns")
     for pattern in ("config/*.yml", "config/secret*.yml", "config/**.yml", "conf*/db.yml"):
         box.done("git", "config", "synapse.history.exclude", pattern)
-        assert Selection.read(str(box.cwd)).excluded.cover("config/secrets/db.yml"), pattern
+        assert RecordingRules.read(str(box.cwd)).excluded.cover("config/secrets/db.yml"), pattern
         (exception,) = sharing.parse([f"!{pattern}"])
         assert exception.applies_to("config/secrets/db.yml"), pattern

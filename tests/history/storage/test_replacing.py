@@ -10,7 +10,7 @@ import pytest
 
 from synapse_git.base import file_system
 from synapse_git.history.storage import replacing
-from synapse_git.history.storage.replacing import Changed, NewFile, Replacer, snapshot
+from synapse_git.history.storage.replacing import ConcurrentWrite, NewFile, Replacer, snapshot
 
 NEW = NewFile(0o100644, b"new\n")
 CHANGES = {"replace": (b"old\n", NEW), "delete": (b"old\n", None), "create": (None, NEW)}
@@ -72,7 +72,7 @@ def test_a_save_before_any_step_is_in_the_file_afterwards(tmp_path, before_step,
             before_step[0] = lambda: next(steps) == number and save(file)  # noqa: B023
             try:
                 replacer.replace(str(file), snapshot(str(file)), new)
-            except Changed:
+            except ConcurrentWrite:
                 assert b"new" not in file.read_bytes()
             if next(steps) <= number:
                 break
@@ -112,7 +112,7 @@ def test_of_two_saves_that_collide_both_are_kept(tmp_path, monkeypatch):
 
     file, saves, exchange = prepared(tmp_path, 0, b"old\n"), iter([b"one\n", b"two\n"]), file_system.exchange
     monkeypatch.setattr(file_system, "exchange", save_first)
-    with Replacer(str(tmp_path)) as replacer, pytest.raises(Changed, match=r"file\.synapse-saved-"):
+    with Replacer(str(tmp_path)) as replacer, pytest.raises(ConcurrentWrite, match=r"file\.synapse-saved-"):
         replacer.replace(str(file), snapshot(str(file)), NEW)
     assert sorted(contents(file.parent).values()) == [b"new\ntwo\n", b"old\none\n"]
 
@@ -138,7 +138,7 @@ def test_a_file_that_is_open_for_writing_stays(tmp_path, monkeypatch, exchange):
     file = prepared(tmp_path, 0, b"old\n")
     with Replacer(str(tmp_path)) as replacer:
         with open(file, "ab") as writer:
-            with pytest.raises(Changed, match="open for writing"):
+            with pytest.raises(ConcurrentWrite, match="open for writing"):
                 replacer.replace(str(file), snapshot(str(file)), NEW)
             writer.write(b"saved\n")
         assert contents(file.parent) == {"file": b"old\nsaved\n"}
@@ -157,7 +157,7 @@ def test_a_file_that_is_opened_for_writing_just_before_the_swap_stays(tmp_path, 
     monkeypatch.setattr(replacing, "_WRITER_PATIENCE_S", 0)
     monkeypatch.setattr(file_system, "exchange", open_first)
     with ExitStack() as opened, Replacer(str(tmp_path)) as replacer:
-        with pytest.raises(Changed, match="open for writing"):
+        with pytest.raises(ConcurrentWrite, match="open for writing"):
             replacer.replace(str(file), snapshot(str(file)), NEW)
         writers[0].write(b"saved\n")
     assert contents(file.parent) == {"file": b"old\nsaved\n"}

@@ -10,7 +10,7 @@ from contextlib import contextmanager
 import pytest
 
 from synapse_git.agents import pending_calls
-from synapse_hub.api.idle_restart import IDLE_S, Growth
+from synapse_hub.api.idle_restart import IDLE_S, RestartPolicy
 from tests.hub.guard.agent_hooks.codex_chat import Chat
 from tests.hub.watch.watching import is_live, owners
 from tests.simulated_agent.agent import SimulatedAgent
@@ -30,7 +30,7 @@ LONG_ENOUGH_S = 8
 
 def test_only_a_large_hub_that_has_been_idle_throughout_restarts():
     is_idle = True
-    growth = Growth(lambda: is_idle, 80, 0, is_restarted=False)
+    growth = RestartPolicy(lambda: is_idle, 80, 0, is_restarted=False)
     assert not growth.calls_for_restart(100, 10 * IDLE_S)
     is_idle = False
     assert not growth.calls_for_restart(200, 20 * IDLE_S)
@@ -40,7 +40,7 @@ def test_only_a_large_hub_that_has_been_idle_throughout_restarts():
 
 
 def test_a_hub_that_needs_the_memory_does_not_restart_again_and_again():
-    growth = Growth(lambda: True, 80, 0, is_restarted=True)
+    growth = RestartPolicy(lambda: True, 80, 0, is_restarted=True)
     assert not growth.calls_for_restart(200, IDLE_S / 2)
     assert not growth.calls_for_restart(200, 10 * IDLE_S)
     assert growth.calls_for_restart(400, 12 * IDLE_S)

@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 
 from synapse_git.base.constants import MAX_DECLARED_PATHS, MAX_HEADER_BYTES, WIRE_PROTOCOL_VERSION
-from synapse_git.client.hub_client import Answer, Line, connect
+from synapse_git.client.hub_client import Answer, HubConnection, connect
 from tests.support.box import Box
 from tests.support.stopwatch import Stopwatch
 
@@ -36,7 +36,7 @@ class Wire:
         """``body`` is sent as JSON, ``raw`` as it is."""
         data = raw if raw is not None else json.dumps(body).encode() if body is not None else b""
         given = headers if any(name == "Content-Type" for name, _ in headers) else (JSON, *headers)
-        with Line(self.path, time.monotonic() + 10) as line:
+        with HubConnection(self.path, time.monotonic() + 10) as line:
             return line.ask(method, target, given, data)
 
     def post(self, route: str, body: Any = None, *headers: tuple[str, str], raw: bytes | None = None) -> dict[str, Any]:
@@ -235,7 +235,7 @@ def test_events_stream_the_journal(wire: Wire) -> None:
     """Server-Sent Events with ids of incarnation and seq; without ``follow`` they end at the present."""
     for number in range(3):
         wire.claim(f"t{number}", paths=[f"d{number}"])
-    with Line(wire.path, time.monotonic() + 5) as line:
+    with HubConnection(wire.path, time.monotonic() + 5) as line:
         text = b"".join(line.stream("/v2/events?after=1:1&follow=false")).decode()
     assert re.findall(r"^id: (.+)$", text, re.MULTILINE) == ["1:2", "1:3"]
     assert json.loads(text.split("data: ")[1].split("\n")[0])["claim"]["task_id"] == "t1"
@@ -243,7 +243,7 @@ def test_events_stream_the_journal(wire: Wire) -> None:
 
 def test_events_follow_what_comes(wire: Wire) -> None:
     """A subscriber hears of a grant without asking again."""
-    with Line(wire.path, time.monotonic() + 5) as line:
+    with HubConnection(wire.path, time.monotonic() + 5) as line:
         stream = line.stream("/v2/events?after=0")
         wire.claim("t1")
         assert b"claim_granted" in next(stream)
@@ -349,7 +349,7 @@ def test_spooled_overrides_are_recorded_at_start_and_bad_ones_kept(box: Box) -> 
     (spool / "1.json").write_text(json.dumps(fields))
     (spool / "2.json").write_text("{")
     wire = Wire(box)
-    with Line(wire.path, time.monotonic() + 5) as line:
+    with HubConnection(wire.path, time.monotonic() + 5) as line:
         text = b"".join(line.stream("/v2/events?follow=false")).decode()
     assert text.count("guard_override") >= 1 and '"spooled_at":5.0' in text
     assert sorted(path.name for path in spool.iterdir()) == ["2.json.rejected"]

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from synapse_hub.checkouts.head_moves import Action, HeadMoves
+from synapse_hub.checkouts.head_moves import HeadMoves, ReflogMessage
 from tests.support.box import Box
 
 
@@ -86,7 +86,7 @@ def test_without_a_log_every_move_is_taken_for_a_commit(box: Box, repo: Path) ->
     ],
 )
 def test_a_subject_is_never_taken_for_the_action(message: str, facts: str) -> None:
-    action = Action.parse(message)
+    action = ReflogMessage.parse(message)
     assert [name for name in ("commits", "merges", "rebases") if getattr(action, name)] == facts.split()
 
 

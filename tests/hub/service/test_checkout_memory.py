@@ -1,14 +1,14 @@
 """What the hub remembers of checkouts: who is at work there, and how they are watched."""
 
 from synapse_git.base.constants import MAX_REMEMBERED_EDITS
-from synapse_hub.core.activity import Activity
+from synapse_hub.core.activity import CheckoutActivity
 from synapse_hub.service.checkout_memory import CheckoutMemory, WatchState
 
 NOW = 1_700_000_000.0
 
 
 def test_an_agent_is_present_for_an_hour_after_its_last_sign():
-    activity = Activity()
+    activity = CheckoutActivity()
     activity.enter("claude-1", NOW)
     activity.wrote("a", "claude-2", NOW + 3000)
     assert activity.present(NOW + 3001) == {"claude-1", "claude-2"}
@@ -16,7 +16,7 @@ def test_an_agent_is_present_for_an_hour_after_its_last_sign():
 
 
 def test_an_edit_is_announced_until_it_is_made():
-    activity = Activity()
+    activity = CheckoutActivity()
     activity.editing("a", "claude-1", NOW)
     assert [activity.announcers("a", NOW + at) for at in (-1, 2)] == [(), ("claude-1",)]
     activity.wrote("a", "claude-1", NOW + 3)
@@ -24,14 +24,14 @@ def test_an_edit_is_announced_until_it_is_made():
 
 
 def test_an_edit_that_was_under_way_at_a_time_counts_after_its_end_too():
-    activity = Activity()
+    activity = CheckoutActivity()
     activity.editing("a", "claude-1", NOW)
     activity.wrote("a", "claude-1", NOW + 3)
     assert [activity.edited_since("claude-1", NOW + at) for at in (-1, 2, 4)] == [["a"], ["a"], []]
 
 
 def test_memory_is_bounded():
-    activity = Activity()
+    activity = CheckoutActivity()
     for number in range(MAX_REMEMBERED_EDITS + 1):
         activity.wrote(f"f{number}", f"claude-{number}", NOW)
     assert activity.edited_since("claude-0", 0.0) == [] and activity.edited_since("claude-1", 0.0) == ["f1"]

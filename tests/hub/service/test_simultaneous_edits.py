@@ -6,7 +6,7 @@ import asyncio
 import time
 from pathlib import Path
 
-from synapse_hub.core.verdict import Question
+from synapse_hub.core.verdict import Query
 from synapse_hub.service.services import Services
 from synapse_hub.service.verdicts import Caller, EditTrial
 from tests.hub.services import running
@@ -16,7 +16,7 @@ def test_the_file_is_the_work_of_the_one_that_got_it(tmp_path: Path) -> None:
     """Both saw it free. The other one wrote nothing, so the first may commit it."""
 
     async def ask(services: Services) -> list[str]:
-        questions = [Question(agent, "", "wt:1", "edit") for agent in ("claude-1", "claude-2")]
+        questions = [Query(agent, "", "wt:1", "edit") for agent in ("claude-1", "claude-2")]
         trials = [EditTrial(services, question, Caller("uid:1"), claims=True) for question in questions]
         for trial in trials:
             trial.judge(["a.py"])

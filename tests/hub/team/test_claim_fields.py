@@ -19,7 +19,7 @@ from synapse_hub.core.refusals import Decided
 from synapse_hub.journal.rows_and_snapshots import capture, restore
 from synapse_hub.service.teams import claim_records
 from synapse_hub.service.teams.namespace_change import convert
-from synapse_hub.team.joining import Repository
+from synapse_hub.team.joining import LocalRepository
 from tests.hub.services import FakeClock, running
 from tests.hub.team.two_hubs import NAMESPACE, pair
 
@@ -133,7 +133,7 @@ def test_the_feed_brings_every_field_into_the_cache(team):
 
 def move_to_team(side):
     grant(side.rig, replace(CLAIM, namespace="local:1"))
-    repository = Repository(namespace="local:1", configured=NAMESPACE)
+    repository = LocalRepository(namespace="local:1", configured=NAMESPACE)
     assert asyncio.run(convert(side.services, [repository], NAMESPACE)) == [CLAIM.task_id]
 
 
@@ -151,6 +151,6 @@ def test_a_move_to_a_team_keeps_every_field_that_a_member_can_send(team):
 def test_a_claim_moves_without_an_optional_field_that_the_owner_rejects(team):
     """As one of an earlier release does. Here the field is too long."""
     grant(team.b.rig, replace(CLAIM, namespace="local:1", origin="wt:" + "1" * 100))
-    repository = Repository(namespace="local:1", configured=NAMESPACE)
+    repository = LocalRepository(namespace="local:1", configured=NAMESPACE)
     assert asyncio.run(convert(team.b.services, [repository], NAMESPACE)) == [CLAIM.task_id]
     assert changed_fields(at_owner(team)) == OF_EACH_HUB | OF_EACH_GRANT | OF_THE_GRANTER | {"givers", "origin"}

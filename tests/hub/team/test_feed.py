@@ -16,8 +16,8 @@ from synapse_hub.hub_config import HubFile, Namespace, Peer
 from synapse_hub.journal.sqlite_store import open_reader, read
 from synapse_hub.team.feed import Feed
 from synapse_hub.team.feed_client import FeedReader
-from synapse_hub.team.feed_lines import AnyLine, Claimed, Letter, Snapshot, UpTo, decode_line
-from synapse_hub.team.lease_cache import Moment, OwnerClaims
+from synapse_hub.team.feed_lines import AnyLine, BatchEnd, Claimed, FeedMessage, FeedStart, decode_line
+from synapse_hub.team.lease_cache import ClockReading, OwnerClaims
 from synapse_hub.team.membership import Membership
 from synapse_hub.team.outline_board import OutlineBoard
 from tests.hub.services import Rig, give, running, take
@@ -34,9 +34,9 @@ class Teller:
         self.share(SHARED)
         self.feed = Feed(rig.hub, self.team, OutlineBoard(self.team))
         self.listener = self.feed.listen(rig.hub.state)
-        self.claims = OwnerClaims("b", Moment(0.0, 0.0))
+        self.claims = OwnerClaims("b", ClockReading(0.0, 0.0))
         now = rig.clock.at
-        self.reader = FeedReader(self.claims, "b", Moment(now, now))
+        self.reader = FeedReader(self.claims, "b", ClockReading(now, now))
 
     def share(self, *namespaces: str) -> None:
         entries = {name: Namespace(owner="a", members=("b",)) for name in namespaces}
@@ -93,7 +93,7 @@ def test_after_the_snapshot_a_peer_is_told_what_has_changed(teller: Teller) -> N
     """Each task once, however often it changed."""
     teller.held("one")
     teller.held("two")
-    assert [type(line) for line in teller.hears()] == [Snapshot, Claimed, Claimed, UpTo]
+    assert [type(line) for line in teller.hears()] == [FeedStart, Claimed, Claimed, BatchEnd]
     teller.does(UpdateTask(agent="ana", namespace=SHARED, task_id="one", note="half"))
     teller.does(UpdateTask(agent="ana", namespace=SHARED, task_id="one", note="half way"))
     teller.does(msgspec.structs.replace(give("two"), namespace=SHARED))
@@ -101,7 +101,7 @@ def test_after_the_snapshot_a_peer_is_told_what_has_changed(teller: Teller) -> N
     assert sorted(type(line).__name__ for line in teller.hears()) == ["Claimed", "Claimed", "Freed", "UpTo"]
     assert set(teller.known()) == {"one", "three"}
     assert teller.claims.get((SHARED, "one"), 0.0).note == "half way"  # type: ignore[union-attr]  # it is there
-    assert [type(line) for line in teller.hears()] == [UpTo]
+    assert [type(line) for line in teller.hears()] == [BatchEnd]
 
 
 def test_what_does_not_begin_with_a_snapshot_is_not_believed(teller: Teller) -> None:
@@ -109,7 +109,7 @@ def test_what_does_not_begin_with_a_snapshot_is_not_believed(teller: Teller) -> 
     teller.hears()
     teller.held("one")
     (changed, end) = map(decode_line, teller.feed.batch("b", teller.listener))
-    reader = FeedReader(teller.claims, "b", Moment(0.0, 0.0))
+    reader = FeedReader(teller.claims, "b", ClockReading(0.0, 0.0))
     for line in (changed, end):
         with pytest.raises(ValueError, match="snapshot"):
             reader.take(line)
@@ -127,7 +127,7 @@ def test_where_something_may_be_missing_everything_is_told_anew(teller: Teller, 
         teller.feed.publish([], teller.rig.hub.state)
     else:
         teller.share(SHARED, "acme/web")
-    assert isinstance(teller.hears()[0], Snapshot)
+    assert isinstance(teller.hears()[0], FeedStart)
     assert set(teller.known()) == (set() if cause == "missed" else {"one", "elsewhere"})
 
 
@@ -138,16 +138,16 @@ def test_what_is_told_was_so_at_the_time_that_is_told(teller: Teller) -> None:
     teller.rig.clock.at += 30
     teller.rig.answer(take("two", namespace=SHARED, worktree=""))
     end = teller.hears()[-1]
-    assert isinstance(end, UpTo) and end.now == teller.rig.clock.at - 30
+    assert isinstance(end, BatchEnd) and end.now == teller.rig.clock.at - 30
     teller.feed.publish([], teller.rig.hub.state)
     end = teller.hears()[-1]
-    assert isinstance(end, UpTo) and end.now == teller.rig.clock.at
+    assert isinstance(end, BatchEnd) and end.now == teller.rig.clock.at
 
 
 def test_inv_cr_4_what_the_hub_owns_is_told_with_each_batch(teller: Teller) -> None:
     """So that two that own the same find out."""
     end = teller.hears()[-1]
-    assert isinstance(end, UpTo) and end.owns == (SHARED,)
+    assert isinstance(end, BatchEnd) and end.owns == (SHARED,)
 
 
 def test_letters_for_agents_of_the_peer_are_told_until_they_are_acknowledged(teller: Teller) -> None:
@@ -155,11 +155,11 @@ def test_letters_for_agents_of_the_peer_are_told_until_they_are_acknowledged(tel
     for turn in ("first", "second"):
         for to in ("b/ben", "ben", "c/cy", "bb/ben", None):
             teller.does(SendMessage(agent="ana", to=to, body=f"{turn} for {to}"))
-        (letter,) = (line for line in teller.hears() if isinstance(line, Letter))
+        (letter,) = (line for line in teller.hears() if isinstance(line, FeedMessage))
         assert (letter.sender, letter.to, letter.body) == ("a/ana", "ben", f"{turn} for b/ben")
     teller.does(Acknowledge(agent="b/ben", seq=letter.seq))
     teller.listener = teller.feed.listen(teller.rig.hub.state)
-    assert not any(isinstance(line, Letter) for line in teller.hears())
+    assert not any(isinstance(line, FeedMessage) for line in teller.hears())
 
 
 def test_the_feed_goes_on_until_its_listener_leaves_the_team(teller: Teller) -> None:

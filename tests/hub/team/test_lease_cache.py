@@ -23,7 +23,7 @@ from synapse_hub.core.refusals import Decided, Refusal
 from synapse_hub.core.state import State, apply_all
 from synapse_hub.journal.rows_and_snapshots import capture, restore
 from synapse_hub.team import lease_cache
-from synapse_hub.team.lease_cache import CachedClaim, ClaimIndex, Moment, OwnerClaims, OwnerClock, claim_of
+from synapse_hub.team.lease_cache import CachedClaim, ClaimIndex, ClockReading, OwnerClaims, OwnerClock, claim_of
 from tests.hub.services import FakeClock, running, take
 
 NOW = 1_000_000.0
@@ -46,11 +46,11 @@ class Member:
     """Hub b, started long ago, and what the owner says to it."""
 
     def __init__(self) -> None:
-        self.claims = OwnerClaims("b", Moment(0.0, 0.0))
+        self.claims = OwnerClaims("b", ClockReading(0.0, 0.0))
 
     def answered(self, seq: int = 7, sent: float = NOW, **more: Any) -> None:
         """An agent holds the task, by the answer to a request that left at ``sent``."""
-        self.claims.answer(KEY, claim_of(document(**more)), seq, OwnerClock(Moment(sent, sent), THERE))
+        self.claims.answer(KEY, claim_of(document(**more)), seq, OwnerClock(ClockReading(sent, sent), THERE))
 
     def told(self, seq: int, at: float, *claims: Claim, host: str = "b") -> list[Claim]:
         """The feed brings a snapshot."""
@@ -58,10 +58,10 @@ class Member:
         for claim in claims:
             index.put(CachedClaim(claim.key, claim, host))
         self.claims.replace(index, seq, "h")
-        return self.claims.update([], seq, Moment(at, at))
+        return self.claims.update([], seq, ClockReading(at, at))
 
     def covers(self, lease: float = NOW, wall: float = 0.0, path: str = "src/a.py") -> bool:
-        return self.claims.covers("ben", KEY[0], "wt:1", path, Moment(lease, wall or lease))
+        return self.claims.covers("ben", KEY[0], "wt:1", path, ClockReading(lease, wall or lease))
 
 
 @pytest.fixture
@@ -73,7 +73,7 @@ def member() -> Member:
 
 def claim(**more: Any) -> Claim:
     """The same claim with its times by this hub's clock."""
-    return OwnerClock(Moment(NOW, NOW), THERE).translated(claim_of(document(**more)))
+    return OwnerClock(ClockReading(NOW, NOW), THERE).translated(claim_of(document(**more)))
 
 
 def test_inv_mh_2_what_the_owner_said_counts_for_a_minute_from_before_it_was_asked(member: Member) -> None:
@@ -94,7 +94,7 @@ def test_inv_mh_2_a_lease_that_ends_sooner_counts_no_longer() -> None:
 def test_inv_mh_2_after_a_start_nothing_counts_while_an_older_request_may_arrive() -> None:
     """What the owner says once it cannot arrive any more counts."""
     member = Member()
-    member.claims = OwnerClaims("b", Moment(NOW, NOW))
+    member.claims = OwnerClaims("b", ClockReading(NOW, NOW))
     member.answered(sent=NOW + IN_FLIGHT_SECONDS - 1)
     assert not member.covers(NOW + IN_FLIGHT_SECONDS)
     member.told(7, NOW + IN_FLIGHT_SECONDS, claim())
@@ -108,13 +108,13 @@ def test_a_claim_covers_what_lies_at_its_paths_and_beneath(member: Member, path:
     """As a shared tree compares paths; for its holder only."""
     assert member.covers(path=path) is covered
     assert bool(member.claims.covering(KEY[0], "wt:1", path, NOW)) is covered
-    assert not member.claims.covers("cy", KEY[0], "wt:1", path, Moment(NOW, NOW))
+    assert not member.claims.covers("cy", KEY[0], "wt:1", path, ClockReading(NOW, NOW))
     assert not member.claims.covering("other", "wt:1", path, NOW)
 
 
 def test_a_command_in_flight_covers_nothing_until_it_has_its_answer(member: Member) -> None:
     """It may be a release that the owner has carried out. Of two the second is still open."""
-    now = Moment(NOW, NOW)
+    now = ClockReading(NOW, NOW)
     assert member.claims.begin(KEY, "first", now, PATIENCE_S) and member.claims.begin(KEY, "second", now, PATIENCE_S)
     assert not member.claims.begin(KEY, "first", now, PATIENCE_S)
     member.claims.finish(KEY, "first")
@@ -125,7 +125,7 @@ def test_a_command_in_flight_covers_nothing_until_it_has_its_answer(member: Memb
 
 def test_what_never_had_an_answer_is_waited_for_as_long_as_it_can_arrive(member: Member) -> None:
     """It may reach the owner after the feed has told of the claim."""
-    member.claims.begin(KEY, "k", Moment(NOW, NOW), PATIENCE_S)
+    member.claims.begin(KEY, "k", ClockReading(NOW, NOW), PATIENCE_S)
     over = NOW + PATIENCE_S + IN_FLIGHT_SECONDS
     member.told(8, over - 0.001, claim())
     assert not member.covers(over)
@@ -137,7 +137,7 @@ def test_the_later_event_of_the_owner_counts_whoever_tells_it(member: Member) ->
     """An answer and the feed may overtake each other."""
     member.told(6, NOW)
     assert member.covers(), "the snapshot is older than the answer"
-    member.claims.answer(KEY, None, 9, OwnerClock(Moment(NOW, NOW), THERE))
+    member.claims.answer(KEY, None, 9, OwnerClock(ClockReading(NOW, NOW), THERE))
     member.told(8, NOW, claim())
     assert not member.covers(), "it was given back since"
     member.told(9, NOW)
@@ -168,7 +168,7 @@ def test_there_is_room_for_so_many_claims(monkeypatch: pytest.MonkeyPatch) -> No
     monkeypatch.setattr(lease_cache, "MAX_CACHED_CLAIMS", 2)
     member = Member()
     changes = [CachedClaim((KEY[0], task), msgspec.structs.replace(claim(), task_id=task)) for task in "abca"]
-    member.claims.update(changes, 7, Moment(NOW, NOW))
+    member.claims.update(changes, 7, ClockReading(NOW, NOW))
     assert len(member.claims) == 2
 
 

@@ -13,7 +13,7 @@ from synapse_hub.core.commands import ReleaseClaim, TaskCommand
 from synapse_hub.core.refusals import Decided, Outcome
 from synapse_hub.team.feed_client import Batch
 from synapse_hub.team.feed_lines import AnyLine
-from synapse_hub.team.lease_cache import Moment
+from synapse_hub.team.lease_cache import ClockReading
 from tests.faults.scale import long_only, times
 from tests.hub.team.world import NAMESPACE, Edge, Request, Turn, World, violates
 
@@ -55,7 +55,7 @@ def test_no_history_lets_two_agents_work_on_one_path(kind: type[World]) -> None:
 class CountsFromTheAnswer(World):
     """A lease is counted from when the answer came, not from before it was asked for."""
 
-    def counted_from(self, edge: Edge, sent: Moment) -> Moment:
+    def counted_from(self, edge: Edge, sent: ClockReading) -> ClockReading:
         return edge.moment(self.true)
 
 
@@ -77,7 +77,7 @@ class BelievesTheFeedAtOnce(World):
 class ForgetsOlderCommands(World):
     """The answer to the last command about a task settles those before it."""
 
-    def conclude(self, edge: Edge, task: str, command: TaskCommand, key: str, word: Any, sent: Moment) -> None:
+    def conclude(self, edge: Edge, task: str, command: TaskCommand, key: str, word: Any, sent: ClockReading) -> None:
         super().conclude(edge, task, command, key, word, sent)
         edge.claims._open.pop((NAMESPACE, task), None)
 
@@ -93,7 +93,7 @@ class TrustsFromTheStart(World):
     """What the process before has asked for is not waited for."""
 
     def valid(self, edge: Edge, task: TaskKey) -> bool:
-        edge.claims._trusted_from = Moment(0.0, 0.0)
+        edge.claims._trusted_from = ClockReading(0.0, 0.0)
         return super().valid(edge, task)
 
 
@@ -119,7 +119,7 @@ class KeepsWhatWasTakenAway(World):
 class BelievesLateAnswers(World):
     """An answer counts, though the feed has told of later events."""
 
-    def conclude(self, edge: Edge, task: str, command: TaskCommand, key: str, word: Any, sent: Moment) -> None:
+    def conclude(self, edge: Edge, task: str, command: TaskCommand, key: str, word: Any, sent: ClockReading) -> None:
         before, edge.claims._seq = edge.claims._seq, 0
         super().conclude(edge, task, command, key, word, sent)
         edge.claims._seq = before
@@ -129,7 +129,7 @@ class TrustsOneClock(World):
     """The wall clock ends nothing."""
 
     def valid(self, edge: Edge, task: TaskKey) -> bool:
-        return edge.claims.is_trusted(task, Moment(edge.lease(self.true), 0.0))
+        return edge.claims.is_trusted(task, ClockReading(edge.lease(self.true), 0.0))
 
 
 class KeepsLeasesForever(World):

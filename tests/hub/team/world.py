@@ -40,7 +40,7 @@ from synapse_hub.hub_config import HubFile
 from synapse_hub.team.feed import Feed
 from synapse_hub.team.feed_client import Batch, FeedCopy, FeedReader
 from synapse_hub.team.feed_lines import AnyLine, decode_line
-from synapse_hub.team.lease_cache import Moment, OwnerClaims, OwnerClock, claim_of
+from synapse_hub.team.lease_cache import ClockReading, OwnerClaims, OwnerClock, claim_of
 from synapse_hub.team.membership import Names
 from synapse_hub.team.outline_board import OutlineBoard
 from synapse_hub.team.signatures import SeenNonces
@@ -106,8 +106,8 @@ class Machine:
         """The lease clock stood still for so long, as a restored image's does; the wall clock was put right."""
         self._behind += seconds
 
-    def moment(self, true: float) -> Moment:
-        return Moment(self.lease(true), self.wall(true))
+    def moment(self, true: float) -> ClockReading:
+        return ClockReading(self.lease(true), self.wall(true))
 
 
 class Owner(Machine):
@@ -282,7 +282,7 @@ class World:
         """Is a refusal the last word?"""
         return turn.copies == 1
 
-    def counted_from(self, edge: Edge, sent: Moment) -> Moment:
+    def counted_from(self, edge: Edge, sent: ClockReading) -> ClockReading:
         """From when on a lease counts: before it was asked for."""
         del edge
         return sent
@@ -355,7 +355,7 @@ class World:
 
         self.send(edge, act, take)
 
-    def conclude(self, edge: Edge, task: str, command: TaskCommand, key: str, word: Any, sent: Moment) -> None:
+    def conclude(self, edge: Edge, task: str, command: TaskCommand, key: str, word: Any, sent: ClockReading) -> None:
         """As `Forwarder.forward` does."""
         outcome, seq, now = word
         held = None

@@ -129,7 +129,7 @@ def test_an_edit_that_ends_while_a_script_rewrites_its_file_takes_no_lines(here,
 
 
 def test_a_write_between_the_stat_and_the_read_of_a_file_is_its_writers(here, monkeypatch):
-    stat, calls = reading.Reader._stat, []
+    stat, calls = reading.CheckoutReader._stat, []
 
     def overtaken(reader, path, old):
         found = stat(reader, path, old)
@@ -139,7 +139,7 @@ def test_a_write_between_the_stat_and_the_read_of_a_file_is_its_writers(here, mo
             here.sh("echo from_ana >>src/a.py")
         return found
 
-    monkeypatch.setattr(reading.Reader, "_stat", overtaken)
+    monkeypatch.setattr(reading.CheckoutReader, "_stat", overtaken)
     here.checkout.sync(["src/a.py"])
     here.end(calls[0])
     assert here.added("src/a.py") == {"from_ana": ["ana"]}
@@ -155,14 +155,14 @@ def test_a_rename_between_the_events_and_the_read_of_a_file_keeps_its_owners(her
     call = here.begin("ana")
     if scans:
         here.sh(NEW_IGNORE_RULE)
-    read, pending = reading.Reader.read, list(moves)
+    read, pending = reading.CheckoutReader.read, list(moves)
 
     def overtaken(*arguments):
         if pending:
             here.sh(f"git mv {pending.pop(0)}")
         return read(*arguments)
 
-    monkeypatch.setattr(reading.Reader, "read", overtaken)
+    monkeypatch.setattr(reading.CheckoutReader, "read", overtaken)
     here.checkout.sync(["src/a.py"])
     assert here.losses() == []
     here.end(call)
@@ -174,13 +174,13 @@ def test_a_deletion_is_recorded_although_another_file_is_written_without_pause(h
     here.append("ana", "src/a.py", "from_ana")
     if scans:
         here.sh(NEW_IGNORE_RULE)
-    read = reading.Reader.read
+    read = reading.CheckoutReader.read
 
     def overtaken(*arguments):
         here.sh("echo more >>src/b.py")
         return read(*arguments)
 
-    monkeypatch.setattr(reading.Reader, "read", overtaken)
+    monkeypatch.setattr(reading.CheckoutReader, "read", overtaken)
     here.sh("rm src/a.py")
     here.checkout.sync()
     assert here.losses() == [("you", ["ana"])]
@@ -188,14 +188,14 @@ def test_a_deletion_is_recorded_although_another_file_is_written_without_pause(h
 
 def test_a_pass_over_many_files_is_repeated_only_once(here, monkeypatch):
     here.append("ana", "src/a.py", "from_ana")
-    read, passes = reading.Reader.read, []
+    read, passes = reading.CheckoutReader.read, []
 
     def overtaken(*arguments):
         passes.append(arguments)
         here.sh("echo more >>src/b.py")
         return read(*arguments)
 
-    monkeypatch.setattr(reading.Reader, "read", overtaken)
+    monkeypatch.setattr(reading.CheckoutReader, "read", overtaken)
     here.sh("rm src/a.py; touch $(seq 520)")
     here.checkout.sync()
     assert (len(passes), here.losses()) == (2, [("you", ["ana"])])
@@ -282,7 +282,7 @@ def test_an_edit_right_after_anothers_commit_of_the_file_is_its_writers(here, mo
     here.end(call)
     call = here.begin("ben", "src/a.py")
     scripts = ["git commit -qam ana; echo other >src/a.py"]
-    read = reading.Reader.read
+    read = reading.CheckoutReader.read
 
     def overtaken(*arguments):
         if scripts:
@@ -290,7 +290,7 @@ def test_an_edit_right_after_anothers_commit_of_the_file_is_its_writers(here, mo
         return read(*arguments)
 
     if during_a_pass:
-        monkeypatch.setattr(reading.Reader, "read", overtaken)
+        monkeypatch.setattr(reading.CheckoutReader, "read", overtaken)
         here.checkout.sync(["src/a.py"])
     else:
         here.sh(scripts.pop())

@@ -6,7 +6,7 @@ import pytest
 
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.undo import planning, undoing
-from synapse_git.changes.undo.request import Request
+from synapse_git.changes.undo.request import UndoRequest
 from synapse_git.changes.undo.write import recording
 from synapse_git.history.lines.writers import Cause
 from synapse_hub.work_services import undo_memory
@@ -21,7 +21,7 @@ from tests.changes.recorded import Recorded
 def test_the_message_agrees_with_the_files(box, monkeypatch, stage, words, content):
     def undo(recorder):
         with pytest.raises(CheckoutError) as raised, undo_memory.reporting_shortage() as before_writing:
-            undoing.undo(recorder, Request("ann"), lambda _: Cause(), before_writing=before_writing)
+            undoing.undo(recorder, UndoRequest("ann"), lambda _: Cause(), before_writing=before_writing)
         return str(raised.value)
 
     repo = Recorded(box, {"a.txt": "old\n"})

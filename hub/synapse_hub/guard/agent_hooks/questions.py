@@ -7,7 +7,7 @@ import time
 
 from synapse_git.agents import agent_tasks
 from synapse_git.agents.agent_names import session_of
-from synapse_git.agents.agent_tasks import AgentTask, Question
+from synapse_git.agents.agent_tasks import AgentTask, OpenQuestion
 from synapse_hub.guard.agent_hooks.open_calls import OpenCalls
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.dialects.agent_event import Moment
@@ -36,7 +36,7 @@ class Questions:
             return
         waiting = {agent for agent in self._calls.agents_in(session) if not self._calls.runs_command(agent)}
         self._askers[session] = {run.agent} if run.agent != session else waiting
-        question = Question(time.time(), os.path.realpath(run.home.outer.root))
+        question = OpenQuestion(time.time(), os.path.realpath(run.home.outer.root))
         agent_tasks.put(self._env, session, known._replace(question=question))
 
     def goes_on(self, agent: str) -> None:

@@ -17,7 +17,7 @@ _REPEAT_S = 2 * TIMEOUT_S
 
 
 @dataclass(frozen=True)
-class Hearing:
+class ReportedEvent:
     """One event of an agent. ``harnesses``: whose hooks have reported it.
 
     ``refusal``: why the first of them has denied the call, '' if it has not, None if it could not check it.
@@ -34,12 +34,12 @@ class RepeatedHooks:
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
-        self._recent: deque[Hearing] = deque(maxlen=_MAX_EVENTS)
+        self._recent: deque[ReportedEvent] = deque(maxlen=_MAX_EVENTS)
 
-    def hear(self, harness: str, event: AgentEvent) -> tuple[Hearing, bool]:
+    def hear(self, harness: str, event: AgentEvent) -> tuple[ReportedEvent, bool]:
         """Note that a hook installed for ``harness`` reports ``event``. True if it is the first to do so.
 
-        The caller must then set the `Hearing.refusal`. The same hook never repeats itself: that is another call.
+        The caller must then set the `ReportedEvent.refusal`. The same hook never repeats itself: that is another call.
         """
         sender = event.harness, event.session, event.subagent
         key = hash((sender, event.moment, event.call, event.edits, event.command, event.tool, event.prompt))
@@ -51,6 +51,6 @@ class RepeatedHooks:
                 if hearing.key == key and harness not in hearing.harnesses:
                     hearing.harnesses.add(harness)
                     return hearing, False
-            hearing = Hearing(key, now, {harness})
+            hearing = ReportedEvent(key, now, {harness})
             self._recent.append(hearing)
         return hearing, True

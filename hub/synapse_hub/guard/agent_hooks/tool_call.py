@@ -17,7 +17,7 @@ from typing import NamedTuple
 
 from synapse_git.agents import agent_tasks, pending_calls, start_points
 from synapse_git.agents.agent_names import session_of
-from synapse_git.agents.consent import Degree, Stake
+from synapse_git.agents.consent import ApprovalItem, Degree
 from synapse_git.agents.running_calls import RunningCall
 from synapse_git.base.errors import CheckoutError
 from synapse_git.history.storage import worktree_tips
@@ -42,7 +42,7 @@ from synapse_hub.guard.calls.records.command_processes import CommandProcesses, 
 from synapse_hub.guard.calls.records.history_record import HistoryRecord
 from synapse_hub.guard.calls.records.index_record import IndexRecord
 from synapse_hub.guard.calls.records.running_record import RunningRecords
-from synapse_hub.guard.calls.records.snapshot import Snapshot
+from synapse_hub.guard.calls.records.snapshot import CallSnapshot
 from synapse_hub.guard.calls.records.watched_pulls import WatchedPull
 from synapse_hub.guard.claims.claim_ends import ClaimEnds
 from synapse_hub.guard.claims.guard_log import GuardLog
@@ -124,7 +124,7 @@ class ToolCall:
         # What `begin` remembers for `end` and `abandon`.
         self._intent: Intent | None = None
         self._edits: dict[str, AnnouncedEdit] = {}
-        self._snapshot: Snapshot | None = None
+        self._snapshot: CallSnapshot | None = None
         self._branch_tips: list[BranchTips] = []
         self._worktrees_when_asked: dict[Checkout, list[WorktreeTip]] = {}
         self._pulls: list[WatchedPull] = []
@@ -391,7 +391,7 @@ class ToolCall:
         self._openings.append(_Opening(run, places, intent, synced_at))
         self._record.open(places, intent, run.event, synced_at, self._guard.sessions.places_of(self.agent))
         if places and not intent.is_edit:
-            self._snapshot = Snapshot.take(places, background=intent.background)
+            self._snapshot = CallSnapshot.take(places, background=intent.background)
 
     def _remember_worktrees(self, places: Sequence[Checkout]) -> None:
         """`recover` does not list those that go during a call to which the person has said yes."""
@@ -431,7 +431,7 @@ class ToolCall:
         try:
             named = self._record.finish(run.home_and(edited), intent, event, jobs)[:MAX_CLAIMED_FILES]
         finally:
-            stakes = () if goes_on else self._end_running(run, has_jobs=bool(jobs))
+            items = () if goes_on else self._end_running(run, has_jobs=bool(jobs))
         if event.failed:
             stages.edit_claims.give_back(self.agent, self._edits)
         else:
@@ -453,7 +453,7 @@ class ToolCall:
         if not intent.is_edit and intent.may_write:
             guard.sessions.memory.add_command(self.agent, self.began, time.time())
         stages.edit_claims.take_written(run, named, announced=intent.is_edit)
-        agreed = [stake.holder for stake in stakes if stake.degree >= Degree.EDIT]
+        agreed = [item.holder for item in items if item.degree >= Degree.EDIT]
         for here in run.home_and(edited):
             stages.line_notices.after_call(self.agent, here, self.began, agreed)
         if own_resets.may_reset(intent):
@@ -461,18 +461,18 @@ class ToolCall:
         moved_edits.tell_of_stashed(guard.sessions, guard.work.histories, self.agent, intent, self.began)
         wrong_pops.report(guard.sessions.notices, guard.work.histories, self.agent, intent, self.began)
         for pull in self._pulls:
-            pull_reports.report(guard.scene, run, pull)
+            pull_reports.report(guard.context, run, pull)
         large_builds.advise(guard.sessions.notices, guard.work, run)
         stages.briefing.after_call(run, intent.edits, named)
         stages.conflicts.note_writes(self.agent, [here for here, _ in run.checkouts.locate(named)])
         if intent.commits_or_pushes:
             stages.conflicts.tell_again(self.agent)
-            failed_pushes.explain(guard.sessions, guard.scene, run, intent)
+            failed_pushes.explain(guard.sessions, guard.context, run, intent)
         if intent.discards and run.home:
             stages.claim_ends.clean_up(self.agent, run.home)
         may_still_run = goes_on or event.background or bool(jobs)
         self._holders.tell(has_failed=event.failed, goes_on=may_still_run)
-        self._consent.clean_up(self.agent, stakes)
+        self._consent.clean_up(self.agent, items)
         for tips in self._branch_tips:
             stages.moved_branches.after(run.author, tips)
         self._forget_approved_worktrees()
@@ -496,13 +496,13 @@ class ToolCall:
             for text in own_resets.notices(history.store, self.agent, task.turn_start, self.began, time.time()):
                 self._guard.sessions.notices.add(self.agent, text)
 
-    def _end_running(self, run: HookRun, *, has_jobs: bool) -> Sequence[Stake]:
+    def _end_running(self, run: HookRun, *, has_jobs: bool) -> Sequence[ApprovalItem]:
         """Close the call's running record. Returns what it had a yes for."""
         event = run.event
         if not event.failed and (event.edits or "commit" in event.command.split()):
             pending_calls.move_on(self._guard.sessions.env, self.agent, _shown(event))
         if approved := self._stages.running.end(self.agent, self.id, background=event.background, has_jobs=has_jobs):
-            for question in dict.fromkeys(stake.question for stake in approved.stakes):
+            for question in dict.fromkeys(item.question for item in approved.stakes):
                 self._stages.log.approval(self.agent, run.home, question, time.time() - approved.began)
             self._consent.end(approved)
             self._holders.tell_caller(approved)

@@ -12,7 +12,7 @@ from synapse_git.base.bounded import trim
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.turns import review
 from synapse_git.changes.undo_key import next_turn, standing_undos
-from synapse_git.changes.undo_key.turn_states import State, TurnStates
+from synapse_git.changes.undo_key.turn_states import TurnState, TurnStates
 from synapse_git.changes.work.checkout_work import Work
 from synapse_git.history.storage import turns, unrecorded_calls
 from synapse_git.history.storage.store import Store
@@ -132,7 +132,7 @@ class TypedKeys:
                 for turn in reversed(recorded):
                     if step and turn.number == step.turn.number:
                         break
-                    if states.of(turn) is State.NO_CHANGES:
+                    if states.of(turn) is TurnState.NO_CHANGES:
                         return True
         return False
 

@@ -153,4 +153,4 @@ def _without_given_up(calls: Sequence[PendingCall]) -> list[PendingCall]:
 
 
 def _degree(call: PendingCall) -> Degree:
-    return max(stake.degree for stake in call.stakes)
+    return max(item.degree for item in call.stakes)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from synapse_git.changes.undo.request import Outcome, Request
+from synapse_git.changes.undo.request import UndoRequest, UndoResult
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.claims.after_undo import AfterUndo
 from synapse_hub.guard.sessions.notice_kinds import SplitOff
@@ -14,9 +14,9 @@ class AfterSplit:
         self._sessions = sessions
         self._after_undo = after_undo
 
-    def follow(self, here: Checkout, there: Checkout, request: Request, outcome: Outcome, began: float) -> None:
+    def follow(self, here: Checkout, there: Checkout, request: UndoRequest, outcome: UndoResult, began: float) -> None:
         """``began``: the Unix time before the split. Raises: CheckoutError."""
         # As the writer's own undo, of which it is not told.
-        self._after_undo.follow(here, Request(request.writer, request.writer), outcome, began)
+        self._after_undo.follow(here, UndoRequest(request.writer, request.writer), outcome, began)
         if outcome.done and request.actor != request.writer and self._sessions.is_live(request.writer):
             self._sessions.notices.post(self._sessions.listener(request.writer), SplitOff(there.root, request.actor))

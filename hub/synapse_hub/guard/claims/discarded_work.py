@@ -7,14 +7,14 @@ from collections.abc import Sequence
 
 from synapse_git.base.constants import AUTOMATIC
 from synapse_git.history.recording.losses.rewinds import REWIND
-from synapse_git.history.recording.recorder import Change
+from synapse_git.history.recording.recorder import RecordedChange
 from synapse_git.repo import guard_settings
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.claims.claim_ends import ClaimEnds
 from synapse_hub.guard.claims.finished import Occasion
 
 
-def end_claims(claim_ends: ClaimEnds, here: Checkout, changes: Sequence[Change]) -> None:
+def end_claims(claim_ends: ClaimEnds, here: Checkout, changes: Sequence[RecordedChange]) -> None:
     """Raises: CheckoutError."""
     discards = [change for change in changes if _may_discard_an_edit(change)]
     # A claim that lasts until the merge also stands for what is committed.
@@ -23,7 +23,7 @@ def end_claims(claim_ends: ClaimEnds, here: Checkout, changes: Sequence[Change])
     claim_ends.end_without_lines(here, [change.path for change in discards], time.time())
 
 
-def _may_discard_an_edit(change: Change) -> bool:
+def _may_discard_an_edit(change: RecordedChange) -> bool:
     """Work in the stash is meant to come back."""
     entry = change.entry
     by_person = not entry.writer.agents or entry.reason == REWIND

@@ -15,7 +15,7 @@ from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.spelling import Spelling
 from synapse_hub.checkouts.changed_paths import Paths
 from synapse_hub.core.commands import RecordEvent
-from synapse_hub.core.verdict import Question
+from synapse_hub.core.verdict import Query
 from synapse_hub.guard.claims.finished import Ending
 from synapse_hub.guard.claims.proposed_change import Action
 from synapse_hub.guard.line_authors.work_owners import WorkOwners
@@ -80,7 +80,7 @@ class MoveNotices:
         # `land` has checked the files into which it merges, and tells their holders itself.
         landed = landing_journal.planned_paths(here.git_dir, refs.head(here.git_dir))
         paths = set(paths).difference(map(here.spell, landed))
-        question = Question("", here.namespace(), here.tree(), action.value)
+        question = Query("", here.namespace(), here.tree(), action.value)
         present = {claim.owner for claim in self._services.claims.in_worktree(here.tree())}
         present.update(self._sessions.in_checkout(here.root))
 

@@ -9,7 +9,7 @@ from collections.abc import Callable, Collection
 from synapse_git.base import repo_paths
 from synapse_git.repo import checkout
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.core.activity import Activity
+from synapse_hub.core.activity import CheckoutActivity
 from synapse_hub.core.commands import RegisterWorktree
 from synapse_hub.guard.sessions.session_memory import SessionMemory
 from synapse_hub.guard.transport.event_loop import EventLoop
@@ -46,7 +46,7 @@ class Presence:
         self._loop.post(lambda: self._services.checkouts.note_home(agent, tree))
 
     def wrote(self, agent: str, here: Checkout, paths: Collection[str]) -> None:
-        def note(activity: Activity, now: float) -> None:
+        def note(activity: CheckoutActivity, now: float) -> None:
             for path in paths:
                 activity.wrote(path, agent, now)
 
@@ -58,7 +58,7 @@ class Presence:
     def withdraw(self, agent: str, here: Checkout, paths: Collection[str]) -> None:
         """The announced edits of ``paths`` will not be made."""
 
-        def note(activity: Activity, _now: float) -> None:
+        def note(activity: CheckoutActivity, _now: float) -> None:
             for path in paths:
                 activity.refused(path, agent)
 
@@ -80,6 +80,6 @@ class Presence:
         )
         self._loop.wait(worktrees.enter(self._services, command))
 
-    def _update(self, tree: str, change: Callable[[Activity, float], None]) -> None:
+    def _update(self, tree: str, change: Callable[[CheckoutActivity, float], None]) -> None:
         now = time.time()
         self._loop.post(lambda: change(self._services.checkouts.activity(("", tree)), now))

@@ -73,7 +73,7 @@ class ChangeChecks:
         staged = Staged(env["GIT_INDEX_FILE"], root, options=options, reverted=reverted)
         if not self._guard.sessions.has_tool_hooks(author):
             return self.inspect(hook, change, staged)
-        lines = StagedLines(self._guard.scene(change.author, change.here), change, env)
+        lines = StagedLines(self._guard.context(change.author, change.here), change, env)
         work, exempt_paths = lines.with_holds()
         staged = staged._replace(work=work, exempt_paths=exempt_paths, kept_out=line_owner_check.kept_out(work))
         inspection = self.inspect(hook, change, staged)
@@ -163,9 +163,9 @@ class ChangeChecks:
         if not self._guard.sessions.has_tool_hooks(change.author):
             return []
         here = change.here
-        stakes = self._guard.claims.persons.questions(change.author.name, here, in_tree(change.changed.paths, here))
-        if not stakes:
+        items = self._guard.claims.persons.questions(change.author.name, here, in_tree(change.changed.paths, here))
+        if not items:
             return []
         operation = git_operation.under_way(here.git_dir, hook.name, hook.pid)
         ways = (f"Abort the {operation.name} first:  {operation.way_out}",) if operation.way_out else ()
-        return [Finding("", Question(stake, ways)) for stake in stakes]
+        return [Finding("", Question(item, ways)) for item in items]

@@ -14,18 +14,18 @@ from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import index_entries
 from synapse_hub.guard.rules.model.facts import Commit
 from synapse_hub.guard.rules.model.owners import PERSON
-from synapse_hub.guard.rules.model.scene import Scene
+from synapse_hub.guard.rules.model.scene import CheckContext
 
 _MAX_FILES = 20
 _MAX_RANGES = 10
 
 
-def describe(scene: Scene, here: Checkout, commit: Commit, env: Mapping[str, str]) -> str:
+def describe(ctx: CheckContext, here: Checkout, commit: Commit, env: Mapping[str, str]) -> str:
     """Such as ``your corrections at a.py:2,7-9``, or ''. ``env`` names the commit's index. Raises: CheckoutError."""
     paths = [file.path for file in commit.files if file.doubtful or PERSON in file.owners]
     if not paths:
         return ""
-    work = Work.of(scene.work.checkout(here).recorder)
+    work = Work.of(ctx.work.checkout(here).recorder)
     corrected: dict[str, list[int]] = {}
     doubtful: dict[str, list[int]] = {file.path: [] for file in commit.files if file.doubtful}
     for path, entry in index_entries.read(here.root, paths, env).items():

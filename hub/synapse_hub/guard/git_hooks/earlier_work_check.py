@@ -12,7 +12,7 @@ from synapse_git.repo import guard_settings, operations, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.git_objects import GitObjects
 from synapse_hub.checkouts import changed_paths, index_entries
-from synapse_hub.checkouts.changed_paths import Changed, Paths
+from synapse_hub.checkouts.changed_paths import ChangedPaths, Paths
 from synapse_hub.core.claim import comparable, tree_key
 from synapse_hub.guard.claims import overrides, proposed_change
 from synapse_hub.guard.claims.guard_log import GuardLog
@@ -63,7 +63,9 @@ class EarlierWorkCheck:
             self._log.refusal(author.name, here, Action.COMMIT, refusal.reason)
             raise Denied(refusal, is_logged=True)
         if self._overridden_pid != hook.pid:
-            change = ProposedChange(author, here, guard_settings.of(here), Action.COMMIT, Changed(swept, swept), True)
+            change = ProposedChange(
+                author, here, guard_settings.of(here), Action.COMMIT, ChangedPaths(swept, swept), True
+            )
             self._log.override(change, reason)
             self._overridden_pid = hook.pid
         return []

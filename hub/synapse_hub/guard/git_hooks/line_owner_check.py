@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from synapse_git.agents import agent_names, rights
-from synapse_git.agents.rights import Verb, Verdict
+from synapse_git.agents.rights import Permission, Verb
 from synapse_git.base import repo_paths, texts
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.claims.proposed_change import ProposedChange
@@ -15,7 +15,7 @@ from synapse_hub.guard.git_hooks.inspection import Staged
 from synapse_hub.guard.rules.files import commit_lookups
 from synapse_hub.guard.rules.model.facts import Commit, Finding, StagedFile
 from synapse_hub.guard.rules.model.owners import PERSON
-from synapse_hub.guard.rules.model.scene import Scene
+from synapse_hub.guard.rules.model.scene import CheckContext
 from synapse_hub.guard.rules.verdicts import objections
 from synapse_hub.guard.rules.wording import phrases
 from synapse_hub.guard.sessions.authors import Author
@@ -28,12 +28,12 @@ _MAX_NAMED_FILES = 3
 class StagedLines:
     """The owners of the lines in one commit. ``env`` leads Git to its index."""
 
-    def __init__(self, scene: Scene, change: ProposedChange, env: Mapping[str, str]) -> None:
+    def __init__(self, ctx: CheckContext, change: ProposedChange, env: Mapping[str, str]) -> None:
         self._change = change
         self._env = env
-        self._scene = scene
-        self._scene.partners = _partners(scene.sessions, change.author, change.here)
-        self._work = commit_lookups.committed(self._scene, change.here, change.changed.paths, env)
+        self._ctx = ctx
+        self._ctx.partners = _partners(ctx.sessions, change.author, change.here)
+        self._work = commit_lookups.committed(self._ctx, change.here, change.changed.paths, env)
 
     def with_holds(self) -> tuple[Commit, set[str]]:
         """Return the work to judge, and the files on which the claims of others' edits do not count.
@@ -41,16 +41,16 @@ class StagedLines:
         Such a claim says no more than that its holder has work in the file. Unless the table makes that final, it is
         judged as that work, so that an approval can lift it.
         """
-        scene, here, claims = self._scene, self._change.here, self._scene.claims
+        ctx, here, claims = self._ctx, self._change.here, self._ctx.claims
         exempt_paths = self._shared_with_holders()
-        if not claims.anybody_else(scene.author, here):
+        if not claims.anybody_else(ctx.author, here):
             return self._work, exempt_paths
         files = {file.path: file for file in self._work.files}
         for path in self._change.changed.paths:
             if here.spell(path) in exempt_paths:
                 continue
-            holders = frozenset(map(scene.holder, claims.holders_by_edits(scene.agent, here, path)))
-            if holders and rights.of(max(holders).relation, Verb.COMMIT_BY_NAME) is not Verdict.FINAL:
+            holders = frozenset(map(ctx.holder, claims.holders_by_edits(ctx.agent, here, path)))
+            if holders and rights.of(max(holders).relation, Verb.COMMIT_BY_NAME) is not Permission.FINAL:
                 exempt_paths.add(here.spell(path))
                 file = files.get(path, StagedFile(path, frozenset()))
                 files[path] = file._replace(owners=file.owners | holders)
@@ -58,15 +58,15 @@ class StagedLines:
 
     def _shared_with_holders(self) -> set[str]:
         """Return the held files in which the author or its partners have lines to commit, as claims spell them."""
-        scene, here = self._scene, self._change.here
-        claims, recorder = scene.claims, scene.work.checkout(here).recorder
-        own, members = [], (scene.agent, *scene.partners)
+        ctx, here = self._ctx, self._change.here
+        claims, recorder = ctx.claims, ctx.work.checkout(here).recorder
+        own, members = [], (ctx.agent, *ctx.partners)
         for path in self._change.changed.paths:
             state = recorder.store.file(recorder.id, path)
             if state and any(any(map(writer.may_be, members)) for writer in state.ownership.owners):
                 own.append(path)
-        exempt_paths = claims.lines.exempt_paths(scene.agent, here, recorder, own, is_commit=True)
-        for path in own if scene.partners else ():
+        exempt_paths = claims.lines.exempt_paths(ctx.agent, here, recorder, own, is_commit=True)
+        for path in own if ctx.partners else ():
             owners = [claim.owner for claim in claims.lines.claims_on(here, path)]
             if owners and all(any(agent_names.related(owner, member) for member in members) for owner in owners):
                 exempt_paths.add(here.spell(path))
@@ -74,13 +74,11 @@ class StagedLines:
 
     def expect_commit(self) -> None:
         """Note whose work the commit has, for when it appears in the log."""
-        scene, here = self._scene, self._change.here
-        commit_lookups.note_rebase_step(scene, here, self._change.changed.paths)
-        corrections = committed_corrections.describe(scene, here, self._work, self._env)
-        is_mixed = bool(scene.partners) or _is_not_only_own(self._work, self._change.author)
-        scene.authorship.expect_commit(
-            here, has_persons_work=is_mixed, corrections=corrections, partners=scene.partners
-        )
+        ctx, here = self._ctx, self._change.here
+        commit_lookups.note_rebase_step(ctx, here, self._change.changed.paths)
+        corrections = committed_corrections.describe(ctx, here, self._work, self._env)
+        is_mixed = bool(ctx.partners) or _is_not_only_own(self._work, self._change.author)
+        ctx.authorship.expect_commit(here, has_persons_work=is_mixed, corrections=corrections, partners=ctx.partners)
 
     def remarks(self) -> list[str]:
         """Say whose work goes along with the agent's."""

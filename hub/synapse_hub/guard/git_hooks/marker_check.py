@@ -13,7 +13,7 @@ from synapse_git.merging.taken_sides import TakenSide
 from synapse_git.repo import guard_settings, left_markers
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.left_markers import LeftMarker
-from synapse_hub.checkouts.changed_paths import Changed
+from synapse_hub.checkouts.changed_paths import ChangedPaths
 from synapse_hub.guard.claims import overrides, proposed_change
 from synapse_hub.guard.claims.guard_log import GuardLog
 from synapse_hub.guard.claims.proposed_change import Action, ProposedChange
@@ -47,7 +47,9 @@ class MarkerCheck:
                 if taken_sides.first_refusal(here, taken):
                     raise Denied(_for_taken_sides(here, taken, _again(hook, author, here)))
         elif paths and self._overridden_pid != hook.pid:
-            change = ProposedChange(author, here, guard_settings.of(here), Action.COMMIT, Changed(paths, paths), True)
+            change = ProposedChange(
+                author, here, guard_settings.of(here), Action.COMMIT, ChangedPaths(paths, paths), True
+            )
             self._log.override(change, reason)
             self._overridden_pid = hook.pid
         return []

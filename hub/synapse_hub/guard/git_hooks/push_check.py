@@ -9,7 +9,7 @@ from synapse_git.base import hub_process, texts
 from synapse_git.repo import commit_lists, git, guard_settings, lfs, operations, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import changed_paths
-from synapse_hub.checkouts.changed_paths import Changed
+from synapse_hub.checkouts.changed_paths import ChangedPaths
 from synapse_hub.guard.claims import overrides
 from synapse_hub.guard.claims.after_commit import AfterCommit
 from synapse_hub.guard.claims.commit_check import CommitCheck
@@ -65,7 +65,7 @@ class PushCheck:
             return []
         author = authors.of_git_hook(call, here, self._guard.sessions.env)
         paths = self._without_uncommitted_holds(author, here, paths, [*leaving, "--not", "--remotes", *known])
-        change = ProposedChange(author, here, policy, Action.PUSH, Changed(paths, paths))
+        change = ProposedChange(author, here, policy, Action.PUSH, ChangedPaths(paths, paths))
         if policy.pre_push != "refuse":
             return self._warnings(change)
         change = change._replace(overriding=bool(overrides.reason(call.env)))
@@ -88,10 +88,10 @@ class PushCheck:
         if not self._guard.sessions.has_tool_hooks(author):
             return
         self._guard.sessions.notices.remember(author.name, [PUSH_HAS_RUN])
-        scene = self._guard.scene(author, here)
+        ctx = self._guard.context(author, here)
         for _, new, ref, _ in (line.rsplit(" ", 3) for line in call.lines.splitlines()):
             if ref.startswith("refs/heads/"):
-                pushed_amends.note_push(scene, here, new, ref.removeprefix("refs/heads/"))
+                pushed_amends.note_push(ctx, here, new, ref.removeprefix("refs/heads/"))
 
     def _without_uncommitted_holds(
         self, author: Author, here: Checkout, paths: list[str], span: Sequence[str]
@@ -104,12 +104,12 @@ class PushCheck:
         if not self._guard.sessions.has_tool_hooks(author):
             return paths
         self._after_commit.look(here)  # the same command line may have made the commits
-        scene, harmless = self._guard.scene(author, here), set()
+        ctx, harmless = self._guard.context(author, here), set()
         for path in paths:
             if holders := self._guard.claims.holders_by_edits(author.name, here, path):
                 pathspecs = [f":(literal){path}"]
                 commits = commit_lists.ids(here.root, *span, merges="none", pathspecs=pathspecs, missing="skip")
-                makers = {session_of(scene.maker(here, "commit", commit).name) for commit in commits}
+                makers = {session_of(ctx.maker(here, "commit", commit).name) for commit in commits}
                 if makers.isdisjoint(map(session_of, holders)):
                     harmless.add(path)
         return [path for path in paths if path not in harmless]
@@ -138,7 +138,7 @@ class PushCheck:
         if not self._guard.sessions.has_tool_hooks(author):
             return
         self._after_commit.look(here)  # the same command line may have made the commits
-        scene = self._guard.scene(author, here)
+        ctx = self._guard.context(author, here)
         remote = call.arguments[0]
         facts: list[Fact] = []
         for _, new, ref, old in (line.rsplit(" ", 3) for line in call.lines.splitlines()):
@@ -147,7 +147,7 @@ class PushCheck:
             branch = ref.removeprefix("refs/heads/")
             facts += push_lookups.under_way(here, running_command.step(call), remote, branch)
             if git.commit_id(here.root, old):
-                facts += forced_pushes.overwritten(scene, here, remote, branch, old, new if new.strip("0") else "")
+                facts += forced_pushes.overwritten(ctx, here, remote, branch, old, new if new.strip("0") else "")
             elif any(isinstance(effect, ForcePushes) for effect in running_command.step(call).effects):
                 # These commits were never fetched. Git itself rejects a push over them that is not forced.
                 facts.append(DroppedCommits(branch, frozenset({PERSON}), remote, tip=old))

@@ -20,7 +20,7 @@ from synapse_hub.guard.rules.model.facts import Finding
 from synapse_hub.guard.sessions import authors
 from synapse_hub.guard.transport.hook_call import HookCall
 from synapse_hub.shell.git.git_words import GitWords, invocation
-from synapse_hub.shell.model.command import Command
+from synapse_hub.shell.model.command import ShellCommand
 from synapse_hub.shell.model.effects import MovesBranch, MovesHead, Step
 
 
@@ -74,11 +74,11 @@ class RefCheck:
         if not author or not self._guard.sessions.has_tool_hooks(author):
             return
         self._after_commit.look(here)
-        scene = self._guard.scene(author, here)
-        scene.current = step
+        ctx = self._guard.context(author, here)
+        ctx.current = step
         updated = {line.split(" ", 2)[-1] for line in call.lines.splitlines()}
         moves = (one for one in forced if f"refs/heads/{one.branch}" in updated)
-        facts = [fact for one in moves for fact in ref_lookups.branch_moved(scene, here, one)]
+        facts = [fact for one in moves for fact in ref_lookups.branch_moved(ctx, here, one)]
         with self._log.refusals(author.name, here, Action.REF):
             enforcement.enforce(self._guard, author.name, [Finding(step.name, fact) for fact in facts])
 
@@ -86,5 +86,5 @@ class RefCheck:
 def _renames_or_copies(step: Step) -> bool:
     if step.name != "git branch":
         return False
-    words = GitWords(invocation(Command(list(step.words), step.directory)), ())
+    words = GitWords(invocation(ShellCommand(list(step.words), step.directory)), ())
     return words.has("m", "M", "move", "c", "C", "copy")

@@ -11,7 +11,7 @@ from synapse_git.repo import git
 from synapse_hub.guard.line_authors.git_operation import GIT_OPTIONS
 from synapse_hub.guard.transport.hook_call import HookCall
 from synapse_hub.shell.git import commit_options
-from synapse_hub.shell.git.git_words import GitWords, Invocation
+from synapse_hub.shell.git.git_words import GitCommand, GitWords
 from synapse_hub.shell.model.effects import CommitOptions
 from synapse_hub.shell.model.options import all_values, arguments
 
@@ -57,7 +57,7 @@ def _commit_words(hook: HookCall) -> GitWords | None:
         if equals:
             settings[key.lower()] = value
     directory = os.path.join(hook.directory, hook.env.get("GIT_PREFIX", ""))
-    return GitWords(Invocation(directory, [*leading], "commit", [*command[1:]], settings, elsewhere=False), ())
+    return GitWords(GitCommand(directory, [*leading], "commit", [*command[1:]], settings, elsewhere=False), ())
 
 
 def may_be_typed_elsewhere(hook: HookCall) -> bool:

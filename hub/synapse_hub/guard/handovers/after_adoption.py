@@ -6,7 +6,7 @@ import time
 from collections.abc import Sequence
 
 from synapse_git.agents import agent_tasks
-from synapse_git.changes.work.adoption import Request
+from synapse_git.changes.work.adoption import AdoptRequest
 from synapse_git.history import sharing
 from synapse_git.history.sharing import Shared
 from synapse_git.repo.checkout import Checkout
@@ -24,7 +24,7 @@ class AfterAdoption:
         self._claims = claims
         self._claim_ends = claim_ends
 
-    def follow(self, here: Checkout, request: Request, paths: Sequence[str]) -> None:
+    def follow(self, here: Checkout, request: AdoptRequest, paths: Sequence[str]) -> None:
         """``paths``: the files in which lines were adopted. Raises: SynapseError."""
         receiver = request.receiver
         self.move_claims(here, receiver, paths)

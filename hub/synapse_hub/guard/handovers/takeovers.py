@@ -65,7 +65,7 @@ class Takeovers:
         makers.pass_on(store, name, giver_key, self._sessions.actors.key_of(successor))
         turn_ends.resume(store, name)  # its error no longer needs the person
         if files:
-            activity.record(store, activity.Action.ADOPTION, actor, files, writer=name, to=successor)
+            activity.record(store, activity.ActivityKind.ADOPTION, actor, files, writer=name, to=successor)
         self._stop(name, successor)
         shows_requests = guard_settings.read(here).policy.show_task
         requests = self._open_requests(here, name, task.requests) if task and shows_requests else ()

@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 from synapse_git.agents.agent_names import session_of
 from synapse_git.base import texts
-from synapse_git.changes.work.adoption import Outcome, Request
+from synapse_git.changes.work.adoption import AdoptRequest, AdoptResult
 from synapse_git.changes.work.checkout_work import by, matches
 from synapse_git.changes.work.relations import Viewpoint
 from synapse_git.history.lines.writers import PERSON, YOU, Writer
@@ -21,8 +21,11 @@ _ADOPTED = "adopted"
 
 
 def adopt(
-    sessions: Sessions, watched: WatchedCheckout, request: Request, check: Callable[[dict[str, list[Writer]]], None]
-) -> Outcome:
+    sessions: Sessions,
+    watched: WatchedCheckout,
+    request: AdoptRequest,
+    check: Callable[[dict[str, list[Writer]]], None],
+) -> AdoptResult:
     """Give the lines to their new writer. Raises: CheckoutError, and what ``check`` raises.
 
     ``check``: gets the writers by file, if an agent may take none of them by itself. If it returns, the person has
@@ -55,12 +58,12 @@ def adopt(
         watched.version += 1
     watched.wake()
     if adopted:
-        action = activity.Action.ADOPTION
+        action = activity.ActivityKind.ADOPTION
         activity.record(recorder.store, action, request.actor, adopted, writer=request.writer, to=request.receiver)
-    return Outcome(adopted, left)
+    return AdoptResult(adopted, left)
 
 
-def _successor(sessions: Sessions, owner: Writer, request: Request) -> Writer | None:
+def _successor(sessions: Sessions, owner: Writer, request: AdoptRequest) -> Writer | None:
     """The writer that takes the place of ``owner``; None if the actor may not take those lines.
 
     What an agent adopts stays marked, so that discarding it gets the verdict that it got before.
@@ -83,11 +86,11 @@ def _successor(sessions: Sessions, owner: Writer, request: Request) -> Writer | 
     return None
 
 
-def _as_the_person_says(request: Request) -> Writer:
+def _as_the_person_says(request: AdoptRequest) -> Writer:
     return PERSON if request.receiver == YOU else Writer((request.receiver,))
 
 
-def users_command(root: str, request: Request) -> str:
+def users_command(root: str, request: AdoptRequest) -> str:
     """The command by which the user does what an agent has asked for, in any directory."""
     receiver = request.to or session_of(request.actor)
     typed = f"synapse-git adopt {texts.shell_operand(request.writer)} --to {texts.shell(receiver)}"

@@ -23,7 +23,7 @@ from synapse_hub.watch.histories import Histories
 _MAX_EXPECTED_COMMITS = 1000
 
 
-class Made(NamedTuple):
+class MadeBy(NamedTuple):
     """``agent``: who has it now, '' for the person. ``by_session``: a session made it, before the Unix time ``at``.
 
     ``name``: what its maker went by. A subagent's name stays when its session takes over.
@@ -114,13 +114,13 @@ class Authorship:
         unrecorded = [key for key in keys if makers.of(self._histories.of(here).store, kind, key) is None]
         self.record(here, kind, unrecorded, agent)
 
-    def author(self, here: Checkout, kind: Kind, key: str) -> Made:
+    def author(self, here: Checkout, kind: Kind, key: str) -> MadeBy:
         """What a session made is the person's once its name has gone to another."""
         maker = makers.of(self._histories.of(here).store, kind, key)
         if maker is None:
-            return Made()
+            return MadeBy()
         owner = self._sessions.owner_of(maker.agent, maker.session)
-        made = Made(owner, agent_names.is_session(maker.agent), maker.at, maker.name, maker.has_persons_work)
+        made = MadeBy(owner, agent_names.is_session(maker.agent), maker.at, maker.name, maker.has_persons_work)
         successor = self._sessions.actors.name_of(maker.passed_to) if maker.passed_to else ""
         if successor and self._sessions.is_live(successor):
             return made._replace(successor=successor)

@@ -10,16 +10,16 @@ from typing import NamedTuple
 from synapse_git.base.files import written_at
 from synapse_git.repo import git, ref_lists, reflogs, refs
 from synapse_git.repo.commit_lists import Commit
-from synapse_hub.checkouts.head_moves import Action
+from synapse_hub.checkouts.head_moves import ReflogMessage
 
 _MAX_ENTRIES = 200
 
 
-class Entry(NamedTuple):
+class BranchLogEntry(NamedTuple):
     """``action`` has moved a branch to ``commit``."""
 
     commit: Commit
-    action: Action
+    action: ReflogMessage
 
 
 def tips(common_dir: str) -> Mapping[str, str]:
@@ -28,10 +28,10 @@ def tips(common_dir: str) -> Mapping[str, str]:
     return _listed(common_dir, (refs.branches_stamp(common_dir), folders))
 
 
-def reflog(root: str, branch: str) -> list[Entry]:
+def reflog(root: str, branch: str) -> list[BranchLogEntry]:
     """The latest entries, newest first. Empty for a branch that is deleted or has no reflog."""
     entries = reflogs.described(root, f"refs/heads/{branch}", limit=_MAX_ENTRIES)
-    return [Entry(commit, Action.parse(message)) for commit, message in entries]
+    return [BranchLogEntry(commit, ReflogMessage.parse(message)) for commit, message in entries]
 
 
 def committed_since(root: str, branch: str, at: float) -> list[str]:
@@ -40,7 +40,7 @@ def committed_since(root: str, branch: str, at: float) -> list[str]:
     return [commit.id for commit in made if commit.committed_at >= int(at)]
 
 
-def originals(log: list[Entry], commit: Commit) -> list[str]:
+def originals(log: list[BranchLogEntry], commit: Commit) -> list[str]:
     """The commits from which rebases and amends have made ``commit``; itself, if ``log`` does not tell.
 
     Their makers own its content. Whoever has only rebased it does not.

@@ -13,7 +13,7 @@ from synapse_git.repo import refs
 from synapse_git.repo.branch_refs import LOCAL
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.commit_lists import Commit
-from synapse_hub.checkouts.head_moves import Move
+from synapse_hub.checkouts.head_moves import ReflogMove
 from synapse_hub.guard.line_authors import branch_logs
 
 _MAX_COMPARED_COMMITS = 100
@@ -44,7 +44,7 @@ class CommitCopies:
         noted = self._uncommitted.get(here.git_dir, [])
         self._uncommitted[here.git_dir] = [*noted, *commits][-_MAX_COMPARED_COMMITS:]
 
-    def sources(self, here: Checkout, moves: Sequence[Move]) -> dict[str, list[str]]:
+    def sources(self, here: Checkout, moves: Sequence[ReflogMove]) -> dict[str, list[str]]:
         """For each new commit, where its changes come from. That includes itself, unless it is only rebased."""
         sources: dict[str, list[str]] = {}
         for move in moves:
@@ -68,7 +68,7 @@ class CommitCopies:
         return carried
 
 
-def _rebases(moves: Sequence[Move]) -> Iterator[Sequence[Move]]:
+def _rebases(moves: Sequence[ReflogMove]) -> Iterator[Sequence[ReflogMove]]:
     """Yield the moves of each completed rebase. On a detached HEAD, Git logs no last step, so it ends with a pick."""
     spans: list[list[int]] = []
     for index, move in enumerate(moves):
@@ -82,20 +82,20 @@ def _rebases(moves: Sequence[Move]) -> Iterator[Sequence[Move]]:
             yield moves[first : last + 1]
 
 
-def _unseen_start(here: Checkout, moves: Sequence[Move]) -> list[Move]:
+def _unseen_start(here: Checkout, moves: Sequence[ReflogMove]) -> list[ReflogMove]:
     """Look up the start of a rebase that was under way when the hub first saw its worktree."""
     if not moves or not moves[0].action.rebases or not moves[0].commits:
         return []
     log = refs.head_log(here.git_dir, len(moves) + _MAX_COMPARED_COMMITS)
     earlier = dropwhile(lambda entry: entry.message != moves[0].how, log)
     for entry, before in pairwise(earlier):
-        move = Move(before.commit, entry.commit, entry.message)
+        move = ReflogMove(before.commit, entry.commit, entry.message)
         if move.action.rebases and move.action.step == "start":
             return [move]
     return []
 
 
-def _of_rebase(root: str, moves: Sequence[Move], known: dict[str, list[str]]) -> dict[str, list[str]]:
+def _of_rebase(root: str, moves: Sequence[ReflogMove], known: dict[str, list[str]]) -> dict[str, list[str]]:
     """Match the commits of one rebase with those that it has replaced, by author, date and subject, or by content."""
     made = [move for move in moves if move.commits]
     if not made:
@@ -117,7 +117,7 @@ def _of_rebase(root: str, moves: Sequence[Move], known: dict[str, list[str]]) ->
     return sources
 
 
-def _tip_before(root: str, moves: Sequence[Move]) -> str:
+def _tip_before(root: str, moves: Sequence[ReflogMove]) -> str:
     """The old tip of a rebased branch. HEAD was elsewhere if the command has named that branch."""
     end = moves[-1].action
     branch = end.detail.partition(LOCAL)[2] if end.step == "finish" else ""

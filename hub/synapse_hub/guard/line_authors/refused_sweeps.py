@@ -12,7 +12,7 @@ import msgspec
 
 from synapse_git.agents import pending_calls
 from synapse_git.agents.agent_names import session_of
-from synapse_git.agents.consent import PERSON, Degree, Stake
+from synapse_git.agents.consent import PERSON, ApprovalItem, Degree
 from synapse_git.agents.running_calls import RunningCall
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError
@@ -162,11 +162,11 @@ def _swept_files(
     return files
 
 
-def _is_among(refusal: _Refusal, stakes: Iterable[Stake]) -> bool:
+def _is_among(refusal: _Refusal, items: Iterable[ApprovalItem]) -> bool:
     """Is the person asked about committing the files that have stopped the commit?"""
     paths = set(map(repo_paths.from_bytes, refusal.paths))
-    for stake in stakes:
-        if stake.holder == PERSON and stake.degree is Degree.KEEP and not paths.isdisjoint(stake.paths):
+    for item in items:
+        if item.holder == PERSON and item.degree is Degree.KEEP and not paths.isdisjoint(item.paths):
             return True
     return False
 

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from synapse_git.agents import consent
 from synapse_git.agents.agent_names import session_of
-from synapse_git.agents.consent import PERSON, Degree, Stake
+from synapse_git.agents.consent import PERSON, ApprovalItem, Degree
 from synapse_git.agents.rights import Relation
 from synapse_git.agents.running_calls import RunningCall
 from synapse_git.base import repo_paths, texts
@@ -184,23 +184,23 @@ class LossReports:
         for stored in loss.entries:
             taken = self._taken(history, stored, loss)
             stash_ids = shown_stashes.ids_for(history, calls, stored)
-            if taken and all(self._is_approved(calls, stake, stored, stash_ids) for stake in taken):
+            if taken and all(self._is_approved(calls, item, stored, stash_ids) for item in taken):
                 entries.append(stored)
         return entries
 
     def _is_approved(
-        self, calls: Sequence[RunningCall], taken: Stake, stored: Stored, stash_ids: Sequence[str]
+        self, calls: Sequence[RunningCall], taken: ApprovalItem, stored: Stored, stash_ids: Sequence[str]
     ) -> bool:
         """``stash_ids``: under which a question about the stash may have shown this work."""
         env, at = self._sessions.env, stored.entry.at
         holder = "" if taken.holder == PERSON else taken.holder
         for shown_id in stash_ids:
-            in_stash = Stake("", holder=holder, degree=Degree.DISCARD, ids=(shown_id,))
+            in_stash = ApprovalItem("", holder=holder, degree=Degree.DISCARD, ids=(shown_id,))
             if is_approved(env, calls, in_stash, at):
                 return True
         return is_approved(env, calls, taken, at)
 
-    def _taken(self, history: RepositoryHistory, stored: Stored, loss: Loss) -> list[Stake]:
+    def _taken(self, history: RepositoryHistory, stored: Stored, loss: Loss) -> list[ApprovalItem]:
         """Whose work the entry has removed, as a question would name it. What no live agent holds is the person's."""
         view = self._sessions.handed()
 
@@ -212,12 +212,12 @@ class LossReports:
             is_own = any(map(writer.may_be, loss.writer.agents)) and not writer.is_doubtful
             return not is_own and writer.how != "git" and holder_of(writer) == holder
 
-        stakes = []
+        items = []
         for holder in set(map(holder_of, stored.entry.victims)):
-            stake = consent.about_work(holder, Degree.EDIT, loss.root, [stored.path])
+            item = consent.about_work(holder, Degree.EDIT, loss.root, [stored.path])
             content = shown_work.before_loss(history.store, stored, partial(is_of, holder))
-            stakes.append(stake._replace(contents=(content,) if content else ()))
-        return stakes
+            items.append(item._replace(contents=(content,) if content else ()))
+        return items
 
     def _hurts_the_person(self, loss: Loss) -> bool:
         """What an ended session has left, the person may throw away, and so may a session that began after it.

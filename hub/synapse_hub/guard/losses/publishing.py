@@ -10,7 +10,7 @@ from synapse_git.agents import consent
 from synapse_git.agents.agent_names import session_of
 from synapse_git.agents.consent import Degree
 from synapse_git.history.lines.line_matching import unwrapped
-from synapse_git.history.recording.recorder import Change, Recorder
+from synapse_git.history.recording.recorder import RecordedChange, Recorder
 from synapse_git.history.recovery import losses
 from synapse_git.repo import running_hooks
 from synapse_git.repo.checkout import Checkout
@@ -41,7 +41,7 @@ class Publisher:
         checkouts: Checkouts,
         reports: LossReports,
         lines: LineClaims,
-        on_changes: Callable[[Checkout, Sequence[Change]], None],
+        on_changes: Callable[[Checkout, Sequence[RecordedChange]], None],
         approved_calls: ApprovedCalls,
     ) -> None:
         self._approved_calls = approved_calls
@@ -83,7 +83,7 @@ class Publisher:
             self._on_changes(here, changes)
         return True
 
-    def _seen(self, here: Checkout, change: Change) -> SeenChange:
+    def _seen(self, here: Checkout, change: RecordedChange) -> SeenChange:
         """Where the person works under their claim with an agent, the edits of both count as the holder's."""
         entry, path, persons = change.entry, here.spell(change.path), self._lines.persons
         writers = entry.writer.agents
@@ -92,7 +92,7 @@ class Publisher:
             writers = (persons.name,)
         return SeenChange(path, change.at, writers, restored=entry.clean and bool(entry.after.mode))
 
-    def _is_allowed(self, here: Checkout, recorder: Recorder, change: Change) -> bool:
+    def _is_allowed(self, here: Checkout, recorder: Recorder, change: RecordedChange) -> bool:
         """Has an agent written with a yes or beside the holder's lines, or only formatted what edits have claimed?"""
         agents, claims = change.entry.writer.agents, self._lines.claims_on(here, change.path)
         if not agents or not claims or any(change.entry.writer.may_be(claim.owner) for claim in claims):
@@ -100,7 +100,7 @@ class Publisher:
         calls = self._approved_calls(agents, change.entry.at)
         holders = [session_of(claim.owner) for claim in claims]
         written = [consent.about_work(holder, Degree.KEEP, here.root, [change.path]) for holder in holders]
-        if all(is_approved(self._lines.sessions.env, calls, stake, change.entry.at) for stake in written):
+        if all(is_approved(self._lines.sessions.env, calls, item, change.entry.at) for item in written):
             return True
         if any(self._lines.lent_for_edit(agent, here, [here.spell(change.path)]) for agent in agents):
             return True
@@ -109,13 +109,13 @@ class Publisher:
         return all(self._lines.is_by_an_edit_here(claim, here) for claim in claims) and _is_layout(recorder, change)
 
 
-def _is_layout(recorder: Recorder, change: Change) -> bool:
+def _is_layout(recorder: Recorder, change: RecordedChange) -> bool:
     copies = change.entry.before, change.entry.after
     before, after = (recorder.store.blobs.get(copy.blob) if copy and copy.blob else None for copy in copies)
     return before is not None and after is not None and unwrapped(before) == unwrapped(after)
 
 
-def _is_an_edit(change: Change) -> bool:
+def _is_an_edit(change: RecordedChange) -> bool:
     """Not what Git did, such as a checkout in a submodule, nor a file that has an earlier content again."""
     entry = change.entry
     if entry.ignored or entry.writer.how == "git" or entry.after.mode == GITLINK:

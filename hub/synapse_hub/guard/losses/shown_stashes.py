@@ -38,9 +38,9 @@ def ids_for(history: RepositoryHistory, calls: Sequence[RunningCall], lost: Stor
 def _shown_entries(calls: Sequence[RunningCall]) -> set[str]:
     entries: set[str] = set()
     for call in calls:
-        for stake in call.stakes:
-            if stake.topic is Topic.OTHER:
-                entries.update(filter(_OBJECT_ID.fullmatch, stake.ids))
+        for item in call.stakes:
+            if item.topic is Topic.OTHER:
+                entries.update(filter(_OBJECT_ID.fullmatch, item.ids))
     return entries
 
 

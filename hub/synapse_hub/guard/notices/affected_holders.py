@@ -40,7 +40,7 @@ class AffectedHolders:
 
     def tell_caller(self, call: RunningCall) -> None:
         """If the person has approved the call at a prompt, tell its agent that the idle holder will hear of it."""
-        if call.was_prompted and any(stake.is_about_agent for stake in call.stakes):
+        if call.was_prompted and any(item.is_about_agent for item in call.stakes):
             self._sessions.notices.add(call.agent, _APPROVED)
 
     def tell(self, *, has_failed: bool, goes_on: bool) -> None:

@@ -12,7 +12,7 @@ from synapse_git.merging import hunks, secret_files
 from synapse_git.merging.attributes import Attributes
 from synapse_git.merging.hunks import Hunk
 from synapse_git.merging.outlines.contents import Contents, on_disk
-from synapse_git.protocol.conflict import Change, Clash
+from synapse_git.protocol.conflict import ChangeLocation, Clash
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.git_objects import GitObjects
 from synapse_hub.guard.notices import excerpts
@@ -29,7 +29,7 @@ class ConflictQuotes:
         self._lines_left = max_lines
         self._bytes_left = _MAX_BYTES
 
-    def of(self, change: Change | None, clash: Clash) -> list[str]:
+    def of(self, change: ChangeLocation | None, clash: Clash) -> list[str]:
         """Word the other side's lines in one file. Empty if they are not on this machine, or may not be shown."""
         if not self._lines_left or change is None or clash.path not in change.paths or not clash.is_certain:
             return []
@@ -57,7 +57,7 @@ class ConflictQuotes:
         self._lines_left -= len(shown)
         return shown
 
-    def _their_hunks(self, change: Change, path: str) -> list[Hunk]:
+    def _their_hunks(self, change: ChangeLocation, path: str) -> list[Hunk]:
         """Find the other side's changes that conflict with ours. Raises: CheckoutError."""
         here, their_root = self._here, from_wire(change.worktree)
         attributes = Attributes(here.common_dir)

@@ -16,12 +16,12 @@ from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.intent.call_intent import Intent
 from synapse_hub.guard.git_hooks.push_check import PUSH_HAS_RUN
 from synapse_hub.guard.notices import worktree_notices
-from synapse_hub.guard.rules.model.scene import NewScene, Scene
+from synapse_hub.guard.rules.model.scene import CheckContext, NewContext
 from synapse_hub.guard.rules.wording import phrases
 from synapse_hub.guard.sessions.registry import Sessions
 
 
-def explain(sessions: Sessions, new_scene: NewScene, run: HookRun, intent: Intent) -> None:
+def explain(sessions: Sessions, new_context: NewContext, run: HookRun, intent: Intent) -> None:
     """Leave a notice once for each commit that a call has tried to push in vain."""
     directories = {step.directory for step in intent.steps if step.name == "git push" and step.directory}
     has_landed = any(step.name == "synapse-git land" for step in intent.steps)
@@ -39,7 +39,7 @@ def explain(sessions: Sessions, new_scene: NewScene, run: HookRun, intent: Inten
             may_lag = may_lag and (has_run or not here.guarded("pre-push"))
             if not (has_checks or may_lag) or not _is_unpushed(here):
                 continue
-            drafts = _describe_drafts(new_scene(run.author, here), here) if has_checks else ""
+            drafts = _describe_drafts(new_context(run.author, here), here) if has_checks else ""
             update = worktree_notices.after_rejection(sessions, run, here) if may_lag else ""
             text = drafts or update
             if text and sessions.notices.first(run.agent, f"failed push {refs.head(here.git_dir)}"):
@@ -51,11 +51,11 @@ def _is_unpushed(here: Checkout) -> bool:
     return not commit_lists.is_empty(here.root, "HEAD", "--not", "--remotes")
 
 
-def _describe_drafts(scene: Scene, here: Checkout) -> str:
+def _describe_drafts(ctx: CheckContext, here: Checkout) -> str:
     paths_by_writer: dict[str, list[str]] = {}
-    for path in sorted(scene.files_of(here, Relation.PERSONS, *rights.LIVE)):
-        owners = scene.unfinished(here)[path].ownership.owners
-        for name in names_of(owner for owner in owners if not owner.may_be(scene.agent)):
+    for path in sorted(ctx.files_of(here, Relation.PERSONS, *rights.LIVE)):
+        owners = ctx.unfinished(here)[path].ownership.owners
+        for name in names_of(owner for owner in owners if not owner.may_be(ctx.agent)):
             paths_by_writer.setdefault("the user" if name == YOU else texts.said(name), []).append(path)
     if not paths_by_writer:
         return ""

@@ -103,7 +103,7 @@ def _own_tasks(sessions: Sessions, claims: ClaimChecks, agent: str) -> list[str]
     if (session := sessions.get(agent)) and session.holder:
         holder = sessions.actors.name_of(session.holder) or session.holder
         held += [claim for claim in claims.machine.owned(holder) if sessions.is_lent(agent, claim)]
-    typed = [claim for claim in held if claim.kind is ClaimKind.TYPED]
+    typed = [claim for claim in held if claim.kind is ClaimKind.EXPLICIT]
     lines = []
     for claim in typed[:_MAX_TASKS]:
         task = texts.shell(claim.task_id)

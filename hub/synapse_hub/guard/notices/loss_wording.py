@@ -21,7 +21,7 @@ from synapse_git.history.storage.store import Store
 from synapse_git.repo.git_objects import GitObjects
 from synapse_hub.guard.notices import stash_wording
 from synapse_hub.guard.sessions.notice_kinds import LinesLost
-from synapse_hub.guard.sessions.notices import Worded
+from synapse_hub.guard.sessions.notices import NoticeText
 from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.watch.histories import Histories
 
@@ -44,18 +44,18 @@ def rejection(files: str) -> str:
     )
 
 
-def word(sessions: Sessions, histories: Histories, reader: str, notice: LinesLost) -> Worded:
+def word(sessions: Sessions, histories: Histories, reader: str, notice: LinesLost) -> NoticeText:
     """The text of ``notice``, '' if all of the work is back. Raises: CheckoutError."""
     if not location.exists(notice.history):
-        return Worded("")
+        return NoticeText("")
     with _opened(histories, notice.history) as store:
         if notice.view == "stashed" and notice.writer.agents:
             return stash_wording.word(sessions, reader, store, notice)
         loss = _as_it_stands(store, notice)
         if not loss.entries:
-            return Worded("")
+            return NoticeText("")
         sessions.notices.cover(reader, "loss", store, loss.root, loss.paths)
-        return Worded(f"synapse-git: {_text(store, notice, loss)}")
+        return NoticeText(f"synapse-git: {_text(store, notice, loss)}")
 
 
 @contextmanager

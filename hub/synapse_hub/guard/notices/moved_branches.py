@@ -13,7 +13,7 @@ from functools import cached_property
 from typing import NamedTuple
 
 from synapse_git.agents import consent
-from synapse_git.agents.consent import Stake, Topic
+from synapse_git.agents.consent import ApprovalItem, Topic
 from synapse_git.agents.rights import Relation
 from synapse_git.agents.running_calls import RunningCall
 from synapse_git.base import texts
@@ -26,13 +26,13 @@ from synapse_git.repo.commit_lists import Commit
 from synapse_git.views import lost_commits
 from synapse_git.views.lost_commits import LostCommits
 from synapse_hub.guard.calls.intent import branch_movers
-from synapse_hub.guard.calls.intent.branch_movers import Evidence, Mover
+from synapse_hub.guard.calls.intent.branch_movers import MoveEvidence, Mover
 from synapse_hub.guard.calls.intent.call_intent import Intent
 from synapse_hub.guard.line_authors import branch_logs
 from synapse_hub.guard.notices import commit_loss_reports
 from synapse_hub.guard.rules.head import commit_owners
 from synapse_hub.guard.rules.model.owners import OWN
-from synapse_hub.guard.rules.model.scene import NewScene, Scene
+from synapse_hub.guard.rules.model.scene import CheckContext, NewContext
 from synapse_hub.guard.rules.wording import shown_ids
 from synapse_hub.guard.sessions.authors import Author
 from synapse_hub.guard.sessions.registry import Sessions
@@ -59,7 +59,7 @@ class BranchTips:
     intent: Intent
     tips: Mapping[str, str]
     stash: Sequence[str]
-    stakes: Sequence[Stake]
+    stakes: Sequence[ApprovalItem]
     began: float
     ended: float = math.inf
     published: Sequence[str] = ()
@@ -81,11 +81,11 @@ class _Move(NamedTuple):
 
 
 class MovedBranches:
-    def __init__(self, hub: Hub, sessions: Sessions, histories: Histories, new_scene: NewScene) -> None:
+    def __init__(self, hub: Hub, sessions: Sessions, histories: Histories, new_context: NewContext) -> None:
         self._hub = hub
         self._sessions = sessions
         self._histories = histories
-        self._new_scene = new_scene
+        self._new_context = new_context
         self._calls = deque[BranchTips](maxlen=_MAX_REMEMBERED_CALLS)
 
     def before(self, places: Sequence[Checkout], intent: Intent, call: RunningCall) -> list[BranchTips]:
@@ -121,14 +121,14 @@ class MovedBranches:
             if tips.get(branch) == tip:
                 continue
             try:
-                self._check(self._new_scene(author, home), before, branch, tips)
+                self._check(self._new_context(author, home), before, branch, tips)
             except CheckoutError as error:
                 log.warning("the move of %s in %s was not checked: %s", branch, home.root, error)
                 commit_loss_reports.report_unchecked(self._sessions.notices, author.name, branch, tip)
         if before.tags:
-            self._check_tags(self._new_scene(author, home), before, tips)
+            self._check_tags(self._new_context(author, home), before, tips)
 
-    def _check_tags(self, scene: Scene, before: BranchTips, tips: Mapping[str, str]) -> None:
+    def _check_tags(self, ctx: CheckContext, before: BranchTips, tips: Mapping[str, str]) -> None:
         """Report each deleted or replaced tag that was the last ref with somebody else's work."""
         home = before.home
         tags = ref_lists.tags(home.root)
@@ -138,35 +138,35 @@ class MovedBranches:
         remains = Remains(list(set(tips.values()) - set(before.tips.values())))
         for unheld in dropped_commits.listed(home.root, *left, "--not", *dropped_commits.ALL_REFS):
             if tag := left.get(unheld.id):
-                self._check_tag(scene, before, _Move(tag, unheld.id, tags.get(tag, ""), is_tag=True), remains)
+                self._check_tag(ctx, before, _Move(tag, unheld.id, tags.get(tag, ""), is_tag=True), remains)
 
-    def _check_tag(self, scene: Scene, before: BranchTips, move: _Move, remains: Remains) -> None:
+    def _check_tag(self, ctx: CheckContext, before: BranchTips, move: _Move, remains: Remains) -> None:
         home = before.home
         commits = dropped_commits.listed(home.root, move.tip, "--not", *dropped_commits.ALL_REFS)
-        owners = commit_owners.of_dropped(scene, home, "", commits, dropped_commits.ALL_REFS)
+        owners = commit_owners.of_dropped(ctx, home, "", commits, dropped_commits.ALL_REFS)
         lost = {}
         for commit in dropped_commits.with_lost_content(home.root, commits, move.target, remains):
             if others := {owner.name for owner in owners[commit.id] if owner.relation is not Relation.OWN}:
                 lost[commit] = others
         if lost:
-            loss = _loss(scene.agent, home, move, lost, approved=self._were_shown(before, lost))
+            loss = _loss(ctx.agent, home, move, lost, approved=self._were_shown(before, lost))
             commit_loss_reports.report(self._hub, self._sessions, self._histories, home, loss, since=before.began)
 
     def _moved_during_dialog(self, author: Author, before: BranchTips, tips: Mapping[str, str]) -> dict[str, str]:
         """The tips that others have committed since the question. The call has run from those."""
         home, moved = before.home, {}
-        scene, current = self._new_scene(author, home), refs.branch(home.git_dir)
+        ctx, current = self._new_context(author, home), refs.branch(home.git_dir)
         for branch, tip in before.tips.items():
             # A reset of HEAD by one commit may have brought its branch back to the old tip.
             if tips.get(branch) == tip and branch != current:
                 continue
             for commit in branch_logs.committed_since(home.root, branch, before.began):
-                if commit == tip or scene.maker(home, "commit", commit) != OWN:
+                if commit == tip or ctx.maker(home, "commit", commit) != OWN:
                     moved[branch] = commit
                     break
         return moved
 
-    def _check(self, scene: Scene, before: BranchTips, branch: str, tips: Mapping[str, str]) -> None:
+    def _check(self, ctx: CheckContext, before: BranchTips, branch: str, tips: Mapping[str, str]) -> None:
         """Report the first move of ``branch`` that has lost work. Its tip has what later moves have lost too."""
         home = before.home
         unheld = dropped_commits.unpushed(home.root, branch, before.tips[branch])
@@ -175,49 +175,49 @@ class MovedBranches:
             unheld = [commit for commit in unheld if commit in private]
         if not unheld:
             return
-        worktree = _worktree_of(scene, home, branch)
+        worktree = _worktree_of(ctx, home, branch)
         here = worktree or home
         reflog = branch_logs.reflog(here.root, branch)
-        originals = commit_owners.originals(scene, here, branch, unheld)
+        originals = commit_owners.originals(ctx, here, branch, unheld)
         from_before = set(originals).union(*originals.values())
         new_tips = list(set(tips.values()) - set(before.tips.values()))
         new_stashes = [entry for entry in refs.stash(home.common_dir) if entry not in before.stash]
         for move in _moves(reflog, _Move(branch, before.tips[branch], tips.get(branch, ""))):
             evidence = self._evidence(before, move, worktree.root if worktree else "")
-            if evidence is Evidence.NONE:
+            if evidence is MoveEvidence.NONE:
                 continue
-            is_typed = evidence in (Evidence.TYPED, Evidence.UNFORESEEN)
+            is_typed = evidence in (MoveEvidence.TYPED, MoveEvidence.UNFORESEEN)
             commits = dropped_commits.unpushed(here.root, branch, move.tip)
-            victims = _victims(scene, here, branch, commits, from_before, is_typed=is_typed)
+            victims = _victims(ctx, here, branch, commits, from_before, is_typed=is_typed)
             if not victims:
                 continue
             remains = Remains(new_tips, new_stashes, in_files=bool(move.target), by_rebase=move.by_rebase)
             gone = dropped_commits.with_lost_content(here.root, commits, move.target, remains)
             lost = {commit: victims[commit.id] for commit in gone if commit.id in victims}
             if lost:
-                loss = _loss(scene.agent, here, move, lost, approved=is_typed and self._were_shown(before, lost))
+                loss = _loss(ctx.agent, here, move, lost, approved=is_typed and self._were_shown(before, lost))
                 commit_loss_reports.report(self._hub, self._sessions, self._histories, here, loss, since=before.began)
                 return
 
     def _were_shown(self, before: BranchTips, lost: Iterable[Commit]) -> bool:
         """Has the person approved dropping each of these commits, and has no holder worked since?"""
         shown: set[str] = set()
-        for stake in before.stakes:
-            if stake.topic is Topic.BRANCH and not consent.has_worked_since(self._sessions.env, stake):
-                shown.update(map(shown_ids.commit_in, stake.ids))
+        for item in before.stakes:
+            if item.topic is Topic.BRANCH and not consent.has_worked_since(self._sessions.env, item):
+                shown.update(map(shown_ids.commit_in, item.ids))
         return shown.issuperset(commit.id for commit in lost)
 
-    def _evidence(self, before: BranchTips, move: _Move, root: str) -> Evidence:
+    def _evidence(self, before: BranchTips, move: _Move, root: str) -> MoveEvidence:
         """A call is not suspected on weak evidence of a move that a parallel call explains better."""
         evidence = branch_movers.evidence(before.movers, move.branch, root, by_rebase=move.by_rebase)
-        if evidence >= Evidence.TYPED:
+        if evidence >= MoveEvidence.TYPED:
             return evidence
         for other in self._calls.copy():
             may_be_declined = bool(other.stakes) and other.ended == math.inf
             if other.home.common_dir != before.home.common_dir or other.ended < before.began or may_be_declined:
                 continue
             if branch_movers.evidence(other.movers, move.branch, root, by_rebase=move.by_rebase) > evidence:
-                return Evidence.NONE
+                return MoveEvidence.NONE
         return evidence
 
 
@@ -228,8 +228,8 @@ def _published(here: Checkout, intent: Intent, branches: Iterable[str]) -> list[
     return list(ref_lists.tips(here.root, *patterns).values())
 
 
-def _worktree_of(scene: Scene, home: Checkout, branch: str) -> Checkout | None:
-    for there in scene.checkouts.worktrees(home, on_branch=branch):
+def _worktree_of(ctx: CheckContext, home: Checkout, branch: str) -> Checkout | None:
+    for there in ctx.checkouts.worktrees(home, on_branch=branch):
         has_files = there.root != there.git_dir and os.path.isdir(there.root)
         if has_files:
             return there
@@ -237,7 +237,7 @@ def _worktree_of(scene: Scene, home: Checkout, branch: str) -> Checkout | None:
 
 
 def _victims(
-    scene: Scene,
+    ctx: CheckContext,
     here: Checkout,
     branch: str,
     commits: Sequence[Commit],
@@ -249,15 +249,15 @@ def _victims(
 
     ``from_before``: the commits that the branch had before the call, with their originals. Only those count.
     """
-    originals = commit_owners.originals(scene, here, branch, commits)
+    originals = commit_owners.originals(ctx, here, branch, commits)
     victims: dict[str, set[str]] = {}
-    for commit, lost in commit_owners.lost_originals(scene, here, originals, dropped_commits.ALL_REFS).items():
+    for commit, lost in commit_owners.lost_originals(ctx, here, originals, dropped_commits.ALL_REFS).items():
         for original in set(lost).intersection(from_before):
-            hurt = scene.hurt_by_dropping(here, original)
+            hurt = ctx.hurt_by_dropping(here, original)
             if hurt.relation is not Relation.OWN:
                 victims.setdefault(commit, set()).add(hurt.name)
             elif not is_typed:
-                victims.setdefault(commit, set()).add(scene.agent)
+                victims.setdefault(commit, set()).add(ctx.agent)
     return victims
 
 
@@ -280,7 +280,7 @@ def _loss(agent: str, here: Checkout, move: _Move, lost: Mapping[Commit, set[str
     )
 
 
-def _moves(reflog: list[branch_logs.Entry], whole: _Move) -> list[_Move]:
+def _moves(reflog: list[branch_logs.BranchLogEntry], whole: _Move) -> list[_Move]:
     """The steps of ``whole`` without commits and amends, oldest first; itself if the reflog does not tell."""
     commits = [entry.commit.id for entry in reflog]
     if whole.tip not in commits or commits[0] != whole.target:

@@ -15,7 +15,7 @@ from synapse_git.history.lines.writers import YOU
 from synapse_git.history.storage.store import FileSet, Store
 from synapse_git.repo import refs
 from synapse_git.views import stashed_work
-from synapse_git.views.stashed_work import LeftWork, Whereabouts
+from synapse_git.views.stashed_work import LeftWork, WorkLocation
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.intent.call_intent import Intent
 from synapse_hub.guard.line_authors import prompts
@@ -40,7 +40,7 @@ def tell_of_stashed(sessions: Sessions, histories: Histories, agent: str, intent
         with suppress(CheckoutError):  # the next call there reports a broken history
             for left in _left_by_call(sessions, history, agent, began):
                 _tell_holders(sessions, history, left)
-                is_meant = left.whereabouts is Whereabouts.STASH and _only_puts_aside(intent)
+                is_meant = left.whereabouts is WorkLocation.STASH and _only_puts_aside(intent)
                 if not is_meant and (text := _for_caller(history.common_dir, left, began)):
                     sessions.notices.add(agent, text)
 
@@ -58,9 +58,9 @@ def _left_by_call(sessions: Sessions, history: RepositoryHistory, agent: str, be
         if not left.last.writer.may_be(agent):
             continue
         key = prefix + left.last.stash
-        if left.whereabouts is Whereabouts.AUTOSTASH:
+        if left.whereabouts is WorkLocation.AUTOSTASH:
             still_open.add(key)
-        is_now_listed = left.whereabouts is Whereabouts.STASH and key in were_open
+        is_now_listed = left.whereabouts is WorkLocation.STASH and key in were_open
         if left.last.at >= began or is_now_listed:
             found.append(left)
     notices.forget_key(agent, *(were_open - still_open))
@@ -106,7 +106,7 @@ def _tell_holders(sessions: Sessions, history: RepositoryHistory, left: LeftWork
 def _for_caller(repository: str, left: LeftWork, began: float) -> str:
     """Say whose work is where, and how it comes back. '' if its stash entry is gone."""
     work = " and ".join(_work_of(holder, left) for holder in left.holders)
-    if left.whereabouts is Whereabouts.CONFLICT:
+    if left.whereabouts is WorkLocation.CONFLICT:
         whose = " and ".join(map(_whose, left.holders))
         return (
             f"synapse-git: This call left {work} in a conflict. "

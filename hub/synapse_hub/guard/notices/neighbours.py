@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from synapse_git.agents import agent_names, agent_tasks, ended_holders
 from synapse_git.agents.agent_names import session_of
-from synapse_git.agents.known_actors import Activity
+from synapse_git.agents.known_actors import WorkState
 from synapse_git.base import repo_paths, texts
 from synapse_git.history.lines.writers import PERSON, Writer, names
 from synapse_git.history.recording.recorder import Recorder
@@ -122,7 +122,7 @@ class Neighbours:
         state = f"has uncommitted changes in {_few(paths)}" if paths else "has no uncommitted changes yet"
         if paths and session_of(other) != session_of(agent) and not self._sessions.is_live(session_of(other)):
             state = f"has ended, and left uncommitted changes in {_few(paths)}"
-        if known and not known.taken_by and self._sessions.actors.activity(other) is Activity.IDLE:
+        if known and not known.taken_by and self._sessions.actors.activity(other) is WorkState.IDLE:
             state += f". {ended_holders.takeover(other)}"
         return f"{texts.said(other)}{task} {state}"
 

@@ -167,7 +167,7 @@ class News:
             stale_writes.tell(work.histories.of(home).store, self._guard.sessions.notices, run.agent, home.root)
             self._guard.presence.note_home(run.agent, home)
             self.whereabouts.check(run, home)
-            pull_reports.tell_of_open_merge(self._guard.sessions.notices, self._guard.scene, run, home)
+            pull_reports.tell_of_open_merge(self._guard.sessions.notices, self._guard.context, run, home)
             commit_order.tell(self._guard.services, self._guard.sessions, self._guard.work, run.agent, home)
             self._briefing.worktrees(run, home)
             self._briefing.problems(run.agent, home)

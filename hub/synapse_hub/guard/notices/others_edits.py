@@ -9,7 +9,7 @@ from functools import cached_property
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes.plumbing import index
-from synapse_git.changes.turns.file_versions import FileVersions, Version
+from synapse_git.changes.turns.file_versions import FileVersions, VersionRef
 from synapse_git.history.lines import line_matching
 from synapse_git.history.recording.recorder import Recorder
 from synapse_git.history.storage.store import Stored
@@ -102,11 +102,11 @@ class OthersEdits:
         return state is not None and any(owner.may_be(agent) for owner in state.ownership.owners)
 
     @cached_property
-    def _present(self) -> Version:
+    def _present(self) -> VersionRef:
         if self._state:
-            return Version.of_copy(self.path, self._state.copy)
+            return VersionRef.of_copy(self.path, self._state.copy)
         tree = self._recorder.tree
-        return Version.of_git(self.path, index.file_at(tree, refs.head(tree.git_dir), self.path))
+        return VersionRef.of_git(self.path, index.file_at(tree, refs.head(tree.git_dir), self.path))
 
     def _before(self, stored: Stored) -> list[bytes]:
         return self._lines_of(self._versions.change(stored).before)
@@ -114,7 +114,7 @@ class OthersEdits:
     def _after(self, stored: Stored) -> list[bytes]:
         return self._lines_of(self._versions.change(stored).after)
 
-    def _lines_of(self, version: Version) -> list[bytes]:
+    def _lines_of(self, version: VersionRef) -> list[bytes]:
         blob = self._versions.load(version)
         if blob is None or not blob.content or b"\0" in blob.content:
             return []

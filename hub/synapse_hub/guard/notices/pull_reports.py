@@ -15,25 +15,25 @@ from synapse_hub.guard.calls.records.watched_pulls import WatchedPull
 from synapse_hub.guard.line_authors.git_operation import open_merges
 from synapse_hub.guard.rules.branches import pull_lookups
 from synapse_hub.guard.rules.model.owners import OWN
-from synapse_hub.guard.rules.model.scene import NewScene, Scene
+from synapse_hub.guard.rules.model.scene import CheckContext, NewContext
 from synapse_hub.guard.rules.wording import advice, phrases
 from synapse_hub.guard.sessions.notices import Notices
 
 
-def report(new_scene: NewScene, run: HookRun, pull: WatchedPull) -> None:
+def report(new_context: NewContext, run: HookRun, pull: WatchedPull) -> None:
     """Tell the agents concerned if the pull has changed a claimed file or a lock file, or has failed."""
     if not os.path.isdir(pull.here.git_dir) or open_merges(pull.here.git_dir):
         return
     with suppress(CheckoutError):  # the next call reports a broken history
-        scene = new_scene(run.author, pull.here)
+        ctx = new_context(run.author, pull.here)
         changed = pull_lookups.changed_files(pull.here, pull.head, "HEAD") if pull.head else frozenset()
-        _report_claimed(scene, pull, changed)
+        _report_claimed(ctx, pull, changed)
         if note := lock_files.note_after_pull(pull.here.root, changed):
-            scene.sessions.notices.add(scene.agent, f"synapse-git: {note}")
-        _report_failure(scene, pull)
+            ctx.sessions.notices.add(ctx.agent, f"synapse-git: {note}")
+        _report_failure(ctx, pull)
 
 
-def tell_of_open_merge(notices: Notices, new_scene: NewScene, run: HookRun, here: Checkout) -> None:
+def tell_of_open_merge(notices: Notices, new_context: NewContext, run: HookRun, here: Checkout) -> None:
     """Say once that an agent's merge or pick keeps other agents from committing. Raises: CheckoutError.
 
     Each hook looks afresh, so nobody hears of a merge that is over.
@@ -42,9 +42,9 @@ def tell_of_open_merge(notices: Notices, new_scene: NewScene, run: HookRun, here
         key = f"open merge {merge}"
         if notices.has_told(run.agent, key):
             continue
-        scene = new_scene(run.author, here)
-        maker = scene.maker(here, "rebase", merge)
-        others = scene.at_work(here).agents if maker == OWN else ()
+        ctx = new_context(run.author, here)
+        maker = ctx.maker(here, "rebase", merge)
+        others = ctx.at_work(here).agents if maker == OWN else ()
         if not others and not maker.is_live:
             continue
         state = "is unfinished"
@@ -63,30 +63,30 @@ def tell_of_open_merge(notices: Notices, new_scene: NewScene, run: HookRun, here
         notices.say(run.agent, f"synapse-git: {text}", [key])
 
 
-def _report_claimed(scene: Scene, pull: WatchedPull, changed: frozenset[str]) -> None:
+def _report_claimed(ctx: CheckContext, pull: WatchedPull, changed: frozenset[str]) -> None:
     """Tell the puller of claimed files that have changed. The journal tells their holders of every such move."""
     here, at_work = pull.here, pull.move.at_work
     if not at_work.has_typed_claim:
         return
-    if claimed := pull_lookups.claimed_files(scene, here, at_work, changed):
-        holders = {claim.owner for path in claimed for claim in scene.claims.lines.claims_on(here, path)}
+    if claimed := pull_lookups.claimed_files(ctx, here, at_work, changed):
+        holders = {claim.owner for path in claimed for claim in ctx.claims.lines.claims_on(here, path)}
         names = phrases.names(agent for agent in at_work.agents if agent.name in holders)
         text = f"synapse-git: The new commits have changed {phrases.paths(claimed)}, claimed by {names}, who is told."
         way = advice.earlier_version(pull.move.place, pull.head, claimed)
-        scene.sessions.notices.add(scene.agent, f"{text} {way}")
+        ctx.sessions.notices.add(ctx.agent, f"{text} {way}")
 
 
-def _report_failure(scene: Scene, pull: WatchedPull) -> None:
+def _report_failure(ctx: CheckContext, pull: WatchedPull) -> None:
     """Git tells the puller to commit or stash others' lines. Give it a way that works instead."""
-    here, notices = pull.here, scene.sessions.notices
-    unfinished = scene.unfinished(here)
+    here, notices = pull.here, ctx.sessions.notices
+    unfinished = ctx.unfinished(here)
     in_the_way = sorted(pull_lookups.incoming_files(here, pull.source).intersection(unfinished))
     if not in_the_way:
         return
     rewritten: dict[str, list[str]] = {}
     for path, written_at in pull.written_at.items():
         if path in unfinished and files.written_at(f"{here.root}/{path}") != written_at:
-            for owner in scene.owners(unfinished[path].ownership.owners, here):
+            for owner in ctx.owners(unfinished[path].ownership.owners, here):
                 if owner.is_live:
                     rewritten.setdefault(owner.name, []).append(path)
 
@@ -95,12 +95,12 @@ def _report_failure(scene: Scene, pull: WatchedPull) -> None:
         shown = phrases.paths(paths)
         text += f" It may have rewritten {shown} of {texts.said(holder)} as it gave up."
         notices.add(
-            scene.sessions.listener(holder),
-            f"synapse-git: A merge of {texts.said(scene.agent)} has failed, and Git may have reset and rewritten "
+            ctx.sessions.listener(holder),
+            f"synapse-git: A merge of {texts.said(ctx.agent)} has failed, and Git may have reset and rewritten "
             f"{shown}. Read that again before you edit. If lines are missing:  synapse-git recover",
         )
-    if landing := pull_lookups.landing_name(scene, here, pull.source):
+    if landing := pull_lookups.landing_name(ctx, here, pull.source):
         way = advice.land_beneath(pull.move.place, landing)
     else:
         way = advice.worktree(pull.move.place)
-    notices.add(scene.agent, f"{text} Do not stash. {way}")
+    notices.add(ctx.agent, f"{text} Do not stash. {way}")

@@ -5,14 +5,14 @@ from __future__ import annotations
 from synapse_git.history.storage import versions
 from synapse_git.history.storage.store import Store
 from synapse_git.views import stashed_work
-from synapse_git.views.stashed_work import LeftFile, LeftWork, Whereabouts
+from synapse_git.views.stashed_work import LeftFile, LeftWork, WorkLocation
 from synapse_hub.guard.rules.wording import phrases
 from synapse_hub.guard.sessions.notice_kinds import LinesLost
-from synapse_hub.guard.sessions.notices import Worded
+from synapse_hub.guard.sessions.notices import NoticeText
 from synapse_hub.guard.sessions.registry import Sessions
 
 
-def word(sessions: Sessions, reader: str, store: Store, notice: LinesLost) -> Worded:
+def word(sessions: Sessions, reader: str, store: Store, notice: LinesLost) -> NoticeText:
     """Say where the reader's work is now, as far as it has not heard that. Raises: CheckoutError.
 
     One call can cause several notices. They all get the same text, which is delivered once.
@@ -26,7 +26,7 @@ def word(sessions: Sessions, reader: str, store: Store, notice: LinesLost) -> Wo
             lines.append(text)
             keys += [left.key_of(file) for file in news]
             sessions.notices.cover(reader, "loss", store, left.root, left.paths)
-    return Worded("\n".join(lines), keys)
+    return NoticeText("\n".join(lines), keys)
 
 
 def _is_news(sessions: Sessions, reader: str, store: Store, work: LeftWork, file: LeftFile) -> bool:
@@ -34,7 +34,7 @@ def _is_news(sessions: Sessions, reader: str, store: Store, work: LeftWork, file
         return False
     if sessions.notices.has_told(reader, work.key_of(file)):
         return False
-    if work.whereabouts is Whereabouts.CONFLICT or not work.root:
+    if work.whereabouts is WorkLocation.CONFLICT or not work.root:
         return True
     # It may be back, although the history has not recorded that yet.
     before = versions.before(store, work.root, file.stored)
@@ -44,7 +44,7 @@ def _is_news(sessions: Sessions, reader: str, store: Store, work: LeftWork, file
 def _text(repository: str, left: LeftWork) -> str:
     """Word one place. '' if its stash entry is gone."""
     who, files = " or ".join(left.last.writer.agents), phrases.paths(left.paths)
-    if left.whereabouts is Whereabouts.CONFLICT:
+    if left.whereabouts is WorkLocation.CONFLICT:
         return (
             f"synapse-git: {who} has stashed your uncommitted work in {files}, and it came back with a conflict. "
             f"Do not redo it: it is back once the conflict is resolved. {stashed_work.copy_in_stash(left)}"

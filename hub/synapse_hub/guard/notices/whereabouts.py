@@ -25,7 +25,7 @@ from synapse_hub.guard.line_authors.git_operation import rebase_key
 from synapse_hub.guard.line_authors.work_owners import WorkOwners
 from synapse_hub.guard.rules.commands import own_commands, resolve
 from synapse_hub.guard.sessions.notice_kinds import BranchSwitched, Notice
-from synapse_hub.guard.sessions.notices import Notices, Worded
+from synapse_hub.guard.sessions.notices import Notices, NoticeText
 from synapse_hub.service.services import Services
 from synapse_hub.shell.model.effects import Effect, Lands, MovesHead, Pushes, Removes, Step
 from synapse_hub.shell.parser import TooComplex
@@ -46,7 +46,7 @@ class Whereabouts:
     """
 
     def __init__(
-        self, services: Services, notices: Notices, work: WorkOwners, word: Callable[[str, Notice], Worded]
+        self, services: Services, notices: Notices, work: WorkOwners, word: Callable[[str, Notice], NoticeText]
     ) -> None:
         self._word = word
         self._services = services

@@ -22,7 +22,7 @@ from synapse_hub.guard.line_authors.checkouts import Checkouts
 from synapse_hub.guard.line_authors.work_owners import WorkOwners
 from synapse_hub.guard.notices import commit_loss_reports, line_notices, loss_wording
 from synapse_hub.guard.sessions import notice_kinds as kinds
-from synapse_hub.guard.sessions.notices import Worded
+from synapse_hub.guard.sessions.notices import NoticeText
 from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.service.services import Services
 
@@ -32,24 +32,24 @@ _MAX_NAMED_SWAPS = 3
 
 def word(
     services: Services, checkouts: Checkouts, sessions: Sessions, work: WorkOwners, reader: str, notice: kinds.Notice
-) -> Worded:
+) -> NoticeText:
     """What ``reader`` is told now. The text is empty if the notice no longer holds. Raises: SynapseError, OSError."""
     match notice:
         case kinds.Remark():
-            return Worded(notice.text)
+            return NoticeText(notice.text)
         case kinds.LinesLost():
             return loss_wording.word(sessions, work.histories, reader, notice)
         case kinds.CommitsDropped():
-            return Worded(commit_loss_reports.word(notice))
+            return NoticeText(commit_loss_reports.word(notice))
         case _ if os.path.lexists(f"{notice.root}/.git"):
             return _in_checkout(services, sessions, work, checkouts.at(notice.root), notice)
         case _:
-            return Worded("")
+            return NoticeText("")
 
 
 def _in_checkout(
     services: Services, sessions: Sessions, work: WorkOwners, here: Checkout, notice: kinds.InCheckout
-) -> Worded:
+) -> NoticeText:
     match notice:
         case kinds.Undone():
             return _undone(work, here, notice)
@@ -69,14 +69,14 @@ def _in_checkout(
             text = _rewritten(sessions, work, here, notice)
         case _:
             assert_never(notice)
-    return Worded(text)
+    return NoticeText(text)
 
 
-def _undone(work: WorkOwners, here: Checkout, notice: kinds.Undone) -> Worded:
+def _undone(work: WorkOwners, here: Checkout, notice: kinds.Undone) -> NoticeText:
     recorder = work.checkout(here).recorder
     paths = [path for path in notice.paths if not _is_recovered(recorder, path, after=notice.entry)]
     if not paths:
-        return Worded("")
+        return NoticeText("")
     places = _shown(paths)
     if notice.changes:
         what = "only your changes"
@@ -98,7 +98,7 @@ def _undone(work: WorkOwners, here: Checkout, notice: kinds.Undone) -> Worded:
     )
     if notice.committed:
         text += " Your commits stay as they are, and the undo is not committed."
-    return Worded(text, after_undo.keys_for_next_reversal(recorder, notice.root, paths))
+    return NoticeText(text, after_undo.keys_for_next_reversal(recorder, notice.root, paths))
 
 
 def _is_recovered(recorder: Recorder, path: str, *, after: int) -> bool:
@@ -115,10 +115,10 @@ def _is_recovered(recorder: Recorder, path: str, *, after: int) -> bool:
     return bool(later)
 
 
-def _undo_reversed(sessions: Sessions, work: WorkOwners, here: Checkout, notice: kinds.UndoReversed) -> Worded:
+def _undo_reversed(sessions: Sessions, work: WorkOwners, here: Checkout, notice: kinds.UndoReversed) -> NoticeText:
     paths = _with_lines_of(sessions, work, here, notice.owner, notice.paths)
     if not paths:
-        return Worded("")
+        return NoticeText("")
     recorder = work.checkout(here).recorder
     numbers: set[int] = set()
     keys: list[str] = []
@@ -130,9 +130,11 @@ def _undo_reversed(sessions: Sessions, work: WorkOwners, here: Checkout, notice:
     files = texts.few(_shown(paths), _MAX_UNDONE_FILES)
     named = [turn for turn in turns.of(recorder.store, notice.owner) if turn.number in numbers]
     if not named:
-        return Worded(f"synapse-git: The undo was reversed: your changes in {files} are back.", keys)
+        return NoticeText(f"synapse-git: The undo was reversed: your changes in {files} are back.", keys)
     rest = reasons.all_quoted(named, notice.owner)
-    return Worded(f"synapse-git: One undo was reversed in {files}, but the undo of {rest} still stands there.", keys)
+    return NoticeText(
+        f"synapse-git: One undo was reversed in {files}, but the undo of {rest} still stands there.", keys
+    )
 
 
 def _adopted(sessions: Sessions, work: WorkOwners, here: Checkout, notice: kinds.Adopted) -> str:

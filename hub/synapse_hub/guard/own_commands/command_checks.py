@@ -10,8 +10,8 @@ from synapse_git.agents import agent_names
 from synapse_git.agents.rights import Relation
 from synapse_git.base.claim_kinds import ClaimKind
 from synapse_git.changes.undo.held_lines import Targets
-from synapse_git.changes.undo.request import Request
-from synapse_git.changes.work.adoption import Request as Adoption
+from synapse_git.changes.undo.request import UndoRequest
+from synapse_git.changes.work.adoption import AdoptRequest
 from synapse_git.changes.work.checkout_work import Work
 from synapse_git.history.lines.writers import Writer
 from synapse_git.repo.checkout import Checkout
@@ -49,7 +49,7 @@ class CommandChecks:
         """``command`` would remove the person's lines from ``files``."""
         self._enforce(agent, command, [NamedWork("undo", Place(here.root), PERSON, tuple(files))])
 
-    def check_undo(self, here: Checkout, request: Request, work: Work, targets: Targets) -> None:
+    def check_undo(self, here: Checkout, request: UndoRequest, work: Work, targets: Targets) -> None:
         """Check the planned writes of an undo, by whose lines they take."""
         if not request.actor:
             return
@@ -59,14 +59,14 @@ class CommandChecks:
             facts.append(NamedWork("undo", Place(here.root), Owner(Relation.DOUBTFUL), tuple(sorted(targets))))
         self._enforce(request.actor, "undo", facts, is_dry_run=request.dry_run)
 
-    def check_redo(self, here: Checkout, request: Request, work: Work, targets: Targets) -> None:
+    def check_redo(self, here: Checkout, request: UndoRequest, work: Work, targets: Targets) -> None:
         """The same for reversing the undo of ``request.writer``."""
         if request.actor:
             passed = passed_work.taken_by_redo(self._claims.lines, here, request, work, targets)
             facts = self._of_writers("redo", here, request, targets, passed)
             self._enforce(request.actor, "redo", facts, is_dry_run=request.dry_run)
 
-    def check_adoption(self, here: Checkout, request: Adoption, writers: dict[str, list[Writer]]) -> None:
+    def check_adoption(self, here: Checkout, request: AdoptRequest, writers: dict[str, list[Writer]]) -> None:
         """The agent corrects a writer as only the person may. ``writers``: those that would change, by file."""
         view, paths_by_holder = self._sessions.handed(request.actor), dict[Owner, list[str]]()
         for path, chosen in writers.items():
@@ -81,7 +81,7 @@ class CommandChecks:
         self,
         action: Literal["undo", "redo"],
         here: Checkout,
-        request: Request,
+        request: UndoRequest,
         targets: Targets,
         passed: passed_work.BySuccessor,
     ) -> list[NamedWork]:

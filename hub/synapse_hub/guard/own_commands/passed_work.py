@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 
 from synapse_git.changes.undo import held_lines
 from synapse_git.changes.undo.held_lines import Targets
-from synapse_git.changes.undo.request import Request
+from synapse_git.changes.undo.request import UndoRequest
 from synapse_git.changes.work.checkout_work import FileWork, Work
 from synapse_git.changes.work.relations import Viewpoint
 from synapse_git.history.lines.writers import Writer
@@ -24,7 +24,9 @@ BySuccessor = Mapping[str, Sequence[str]]
 _IsHurt = Callable[[FileWork, set[Writer]], bool]
 
 
-def taken_by_undo(claims: LineClaims, here: Checkout, request: Request, work: Work, targets: Targets) -> BySuccessor:
+def taken_by_undo(
+    claims: LineClaims, here: Checkout, request: UndoRequest, work: Work, targets: Targets
+) -> BySuccessor:
     """Look at the planned writes of an undo."""
 
     def is_hurt(file: FileWork, passed: set[Writer]) -> bool:
@@ -35,7 +37,9 @@ def taken_by_undo(claims: LineClaims, here: Checkout, request: Request, work: Wo
     return _taken(claims, here, request, map(work.file, targets), is_hurt)
 
 
-def taken_by_redo(claims: LineClaims, here: Checkout, request: Request, work: Work, targets: Targets) -> BySuccessor:
+def taken_by_redo(
+    claims: LineClaims, here: Checkout, request: UndoRequest, work: Work, targets: Targets
+) -> BySuccessor:
     """The same for reversing the undo of ``request.writer``."""
 
     def is_hurt(file: FileWork, passed: set[Writer]) -> bool:
@@ -45,7 +49,7 @@ def taken_by_redo(claims: LineClaims, here: Checkout, request: Request, work: Wo
 
 
 def _taken(
-    claims: LineClaims, here: Checkout, request: Request, files: Iterable[FileWork | None], is_hurt: _IsHurt
+    claims: LineClaims, here: Checkout, request: UndoRequest, files: Iterable[FileWork | None], is_hurt: _IsHurt
 ) -> BySuccessor:
     taken = defaultdict[str, list[str]](list)
     for file in filter(None, files):
@@ -55,7 +59,7 @@ def _taken(
     return taken
 
 
-def _passed(claims: LineClaims, here: Checkout, request: Request, file: FileWork) -> dict[str, set[Writer]]:
+def _passed(claims: LineClaims, here: Checkout, request: UndoRequest, file: FileWork) -> dict[str, set[Writer]]:
     """By successor, the undone writers whose changes it has in this file."""
     # A run, or an agent without hooks, has passed lines only while it holds the file.
     sessions, held = claims.sessions, claims.claims_on(here, file.path)

@@ -13,7 +13,7 @@ from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.remotes import RemoteBranch
 from synapse_hub.guard.rules.branches.push_refspecs import HEADS, PushSettings
 from synapse_hub.guard.rules.commands import own_commands, resolve, table
-from synapse_hub.shell.model.command import Command, TooComplex
+from synapse_hub.shell.model.command import ShellCommand, TooComplex
 from synapse_hub.shell.model.effects import Configures, Lands, Pushes, Step
 from synapse_hub.shell.parser import read
 
@@ -57,11 +57,11 @@ def _tracking_ref(base: str, here: Checkout) -> str:
     return ref_lists.full_name(here.root, base) or f"refs/remotes/{base}"
 
 
-def _is_land(command: Command) -> bool:
+def _is_land(command: ShellCommand) -> bool:
     return any(isinstance(effect, Lands) for effect in table.step_of(command).effects)
 
 
-def _is_tested_commit(command: Command, here: Checkout) -> bool:
+def _is_tested_commit(command: ShellCommand, here: Checkout) -> bool:
     step = table.step_of(command)
     return step.name == own_commands.COMMIT and "--if-tested" in command.words and _runs_in(step, here)
 
@@ -71,7 +71,7 @@ def _runs_in(step: Step, here: Checkout) -> bool:
     return not step.directory or checkout.root_around(os.path.realpath(step.directory)) == os.path.realpath(here.root)
 
 
-def _pushed(commands: Iterable[Command], here: Checkout) -> Iterator[RemoteBranch]:
+def _pushed(commands: Iterable[ShellCommand], here: Checkout) -> Iterator[RemoteBranch]:
     """Yield the branches to which ``commands`` push from ``here``."""
     for step in map(table.step_of, commands):
         push = next((effect for effect in step.effects if isinstance(effect, Pushes)), None)

@@ -12,7 +12,7 @@ from synapse_git.repo import git, operations, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules.model import pathspecs
 from synapse_hub.guard.rules.model.facts import Correction
-from synapse_hub.guard.rules.model.scene import Scene, listed_paths
+from synapse_hub.guard.rules.model.scene import CheckContext, listed_paths
 from synapse_hub.shell.model.effects import (
     Commits,
     Configures,
@@ -39,11 +39,11 @@ _OTHERS = tuple(relation for relation in Relation if relation not in (Relation.O
 _BESIDE_THE_POINT = (MovesBranch, ForcePushes, Pushes, PrunesWorktrees, Signals, Keeps, Configures, Requires)
 
 
-def correction(scene: Scene, step: Step) -> Correction | None:
+def correction(ctx: CheckContext, step: Step) -> Correction | None:
     """What the step has to add so that Git runs it; None unless Git is certain to refuse. Raises: CheckoutError."""
-    if _fails_requirement(scene, step):
+    if _fails_requirement(ctx, step):
         option = "--autostash" if Requires("clean checkout") in step.effects else "--force"
-    elif move := _move_over_agents_file(scene, step):
+    elif move := _move_over_agents_file(ctx, step):
         option = "--autostash" if move.how == "pull" else "--merge"
     else:
         return None
@@ -53,36 +53,36 @@ def correction(scene: Scene, step: Step) -> Correction | None:
     return Correction(option, (*words, option))
 
 
-def _fails_requirement(scene: Scene, step: Step) -> bool:
+def _fails_requirement(ctx: CheckContext, step: Step) -> bool:
     """Does the state that the step `Requires` not hold, also after the earlier steps of the command line?"""
     required = next((effect for effect in step.effects if isinstance(effect, Requires)), None)
     if not required or any(isinstance(one, Discards) and one.source == "stash" for one in step.effects):
         return False
     removed = [path for effect in step.effects if isinstance(effect, Removes) for path in effect.paths]
     directory = next(iter(removed), "") if required.state == "clean worktree" else step.directory
-    here = scene.checkout(directory) if directory else None
-    if not here or not all(map(_is_foreseeable, scene.earlier)):
+    here = ctx.checkout(directory) if directory else None
+    if not here or not all(map(_is_foreseeable, ctx.earlier)):
         return False
     if required.state == "operation":
         operation = operations.unfinished(here.git_dir)
         return operation is None or operation.command == "bisect"
-    if not scene.files_of(here, *_OTHERS):
+    if not ctx.files_of(here, *_OTHERS):
         return False  # saves a `git status`
     obstacles = _obstacles(here, required)
     paths = pathspecs.matching(here, directory, required.pathspecs, obstacles)
-    return bool({*paths} - _cleared(scene, here, obstacles))
+    return bool({*paths} - _cleared(ctx, here, obstacles))
 
 
-def _move_over_agents_file(scene: Scene, step: Step) -> MovesHead | None:
+def _move_over_agents_file(ctx: CheckContext, step: Step) -> MovesHead | None:
     """The switch, pull or merge of this step, if it would overwrite a file that another agent has changed."""
     move = _head_move(step)
     if not move or not step.words or any(isinstance(effect, Discards) for effect in step.effects):
         return None
     is_plain_switch = move.how in ("switch", "new branch") and move.checks_files and not move.merges
-    here = scene.checkout(step.directory) if step.directory else None
-    if not here or not (is_plain_switch or move.how == "pull") or not all(map(_is_foreseeable, scene.earlier)):
+    here = ctx.checkout(step.directory) if step.directory else None
+    if not here or not (is_plain_switch or move.how == "pull") or not all(map(_is_foreseeable, ctx.earlier)):
         return None
-    changed = scene.files_of(here, *rights.LIVE)
+    changed = ctx.files_of(here, *rights.LIVE)
     target = git.commit_id(here.root, move.target) if changed and move.target else ""
     if not target or not refs.head(here.git_dir):
         return None
@@ -92,7 +92,7 @@ def _move_over_agents_file(scene: Scene, step: Step) -> MovesHead | None:
     )
     obstacles = _obstacles(here, Requires("clean checkout"))
     in_the_way = {path for path in changed if obstacles.get(path) == " M"}.intersection(brought.split("\0"))
-    return move if in_the_way - _cleared(scene, here, obstacles) else None
+    return move if in_the_way - _cleared(ctx, here, obstacles) else None
 
 
 def _head_move(step: Step) -> MovesHead | None:
@@ -131,16 +131,16 @@ def _obstacles(here: Checkout, required: Requires) -> dict[str, str]:
     return found
 
 
-def _cleared(scene: Scene, here: Checkout, obstacles: dict[str, str]) -> set[str]:
+def _cleared(ctx: CheckContext, here: Checkout, obstacles: dict[str, str]) -> set[str]:
     """Those of ``obstacles`` that earlier steps may commit, stash, remove or overwrite."""
     found = set[str]()
-    for step, effect in scene.earlier_effects(here):
+    for step, effect in ctx.earlier_effects(here):
         match effect:
             case Stages(specs) | Unstages(specs) | Discards(specs):
                 found.update(pathspecs.matching(here, step.directory, specs, obstacles))
             case Commits(only=False):
                 found.update(path for path, letters in obstacles.items() if letters[0] not in " ?")
-    for effect in (effect for step in scene.earlier for effect in step.effects):
+    for effect in (effect for step in ctx.earlier for effect in step.effects):
         match effect:
             case Writes(path):
                 found.update(_touched(here, [path], obstacles))

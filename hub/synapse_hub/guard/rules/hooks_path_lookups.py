@@ -7,36 +7,36 @@ import os
 from collections.abc import Iterator
 from dataclasses import replace
 
-from synapse_git.agents.consent import Stake
+from synapse_git.agents.consent import ApprovalItem
 from synapse_git.base import layout, repo_paths, texts
 from synapse_git.repo import project_hooks
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules.model.facts import Fact, Question, Setting
-from synapse_hub.guard.rules.model.scene import Scene
+from synapse_hub.guard.rules.model.scene import CheckContext
 from synapse_hub.shell.model.effects import Configures
 
 _SCOPES = ("system", "global", "local", "worktree")
 
 
-def changed(scene: Scene, here: Checkout, effect: Configures) -> Iterator[Fact]:
+def changed(ctx: CheckContext, here: Checkout, effect: Configures) -> Iterator[Fact]:
     """Look up a `git config` that sets or unsets the key. A `Setting` is refused, and a `Question` asks."""
     values = {entry.scope: entry.value for entry in project_hooks.settings(here)}
     is_known = effect.file in _SCOPES and (effect.unsets or effect.value is not None)
     if is_known and values.get(effect.file) == effect.value:
         # pre-commit advises this while any value is set. The guard's may have outlasted the project's.
         if effect.unsets and project_hooks.has_only_guards_setting(here):
-            scene.checkouts.with_new_hooks_path.append(here)
+            ctx.checkouts.with_new_hooks_path.append(here)
         return
     if effect.file == "local" and project_hooks.is_guards_value(here, effect.value or ""):
         # This overwrites the project's value, which `DisplacedHooks` puts back. Until then it is as if unset.
-        if not any(step.effects for step in scene.later_steps()):
-            scene.checkouts.with_new_hooks_path.append(here)
+        if not any(step.effects for step in ctx.later_steps()):
+            ctx.checkouts.with_new_hooks_path.append(here)
             return
         effect = replace(effect, value=None, unsets=True)
-    if not is_known or not _keeps_guard(scene, here, effect):
+    if not is_known or not _keeps_guard(ctx, here, effect):
         yield Setting(effect)
         return
-    scene.checkouts.with_new_hooks_path.append(here)
+    ctx.checkouts.with_new_hooks_path.append(here)
     values.pop(effect.file, None)
     if effect.value is not None:
         values[effect.file] = effect.value
@@ -44,33 +44,33 @@ def changed(scene: Scene, here: Checkout, effect: Configures) -> Iterator[Fact]:
     if stopped := _stopped_hooks(here, project_hooks.directory(here, strongest)):
         shown = ", ".join(texts.said(path.removeprefix(f"{here.root}/")) for path in stopped)
         question = f"git config would change core.hooksPath, so these hooks of the project would stop running: {shown}."
-        yield Question(Stake(question, root=here.root, ids=tuple(f"hook {path}" for path in stopped)))
+        yield Question(ApprovalItem(question, root=here.root, ids=tuple(f"hook {path}" for path in stopped)))
 
 
-def removes_guards_include(scene: Scene, here: Checkout, effect: Configures) -> bool:
+def removes_guards_include(ctx: CheckContext, here: Checkout, effect: Configures) -> bool:
     """Does a `git config` remove all includes, while one of them leads Git to the guard's hooks?"""
     if effect.key not in ("include", "include.path") or not effect.unsets or effect.file != "local":
         return False
-    selects_by_value = any(str(word).startswith("--value") for word in scene.current.words)
-    if selects_by_value or not scene.current.words or str(scene.current.words[-1]).lower() != effect.key:
+    selects_by_value = any(str(word).startswith("--value") for word in ctx.current.words)
+    if selects_by_value or not ctx.current.words or str(ctx.current.words[-1]).lower() != effect.key:
         return False
-    return layout.includes_stand_ins(here.common_dir) or here in scene.checkouts.with_new_hooks_path
+    return layout.includes_stand_ins(here.common_dir) or here in ctx.checkouts.with_new_hooks_path
 
 
-def _keeps_guard(scene: Scene, here: Checkout, effect: Configures) -> bool:
+def _keeps_guard(ctx: CheckContext, here: Checkout, effect: Configures) -> bool:
     """Does the change name a directory of hooks, in front of which `DisplacedHooks` can keep the guard?"""
     if effect.file not in ("local", "worktree"):  # it would displace the guard in other repositories
         return False
     if effect.value is None:
         return True
     # A worktree's own value overrides the guard's until the call has ended.
-    if effect.file == "worktree" and scene.current is not scene.steps[-1]:
+    if effect.file == "worktree" and ctx.current is not ctx.steps[-1]:
         return False
     folder = project_hooks.directory(here, effect.value)
     if project_hooks.in_directory(folder) or folder == project_hooks.directory(here, None):
         return bool(effect.value)
     root = os.path.realpath(here.root)
-    may_be_made_first = bool(scene.earlier) and not os.path.lexists(folder)
+    may_be_made_first = bool(ctx.earlier) and not os.path.lexists(folder)
     is_in_project = folder != root and repo_paths.covers(root, folder)
     return is_in_project and (os.path.isdir(folder) or may_be_made_first)
 

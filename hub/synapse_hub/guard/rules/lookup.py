@@ -38,7 +38,7 @@ from synapse_hub.guard.rules.model.facts import (
     Setting,
     Stash,
 )
-from synapse_hub.guard.rules.model.scene import Scene
+from synapse_hub.guard.rules.model.scene import CheckContext
 from synapse_hub.guard.rules.stash import stash_lookups, stash_states
 from synapse_hub.shell.model.effects import (
     Administers,
@@ -75,130 +75,130 @@ from synapse_hub.shell.model.effects import (
 )
 
 
-def findings(scene: Scene, step: Step) -> list[Finding]:
+def findings(ctx: CheckContext, step: Step) -> list[Finding]:
     """``step`` is settled by `resolve`. Raises: CheckoutError."""
-    correction = git_refusals.correction(scene, step)
+    correction = git_refusals.correction(ctx, step)
     futile = correction is not None
-    scene.git_refuses |= futile
+    ctx.git_refuses |= futile
     if futile and Requires("operation") in step.effects:
         return []  # there is nothing to abort
-    scene.current = step
-    found = [Finding(step.name, fact, correction) for effect in step.effects for fact in _facts(scene, step, effect)]
-    found += [Finding(step.name, loss, correction) for loss in replaced_ignored.by(scene, step, _stash_entries)]
+    ctx.current = step
+    found = [Finding(step.name, fact, correction) for effect in step.effects for fact in _facts(ctx, step, effect)]
+    found += [Finding(step.name, loss, correction) for loss in replaced_ignored.by(ctx, step, _stash_entries)]
     if not futile:
-        scene.earlier.append(step)
+        ctx.earlier.append(step)
     return found
 
 
-def _stash_entries(scene: Scene, here: Checkout, effect: TakesStash) -> set[stash_states.Entry]:
+def _stash_entries(ctx: CheckContext, here: Checkout, effect: TakesStash) -> set[stash_states.Entry]:
     """The entries that the current step may take, however the earlier steps turn out."""
     entries = set[stash_states.Entry]()
-    for state in stash_states.possible(scene, here):
-        entries.update(stash_states.candidates(here, scene.current, effect, state))
+    for state in stash_states.possible(ctx, here):
+        entries.update(stash_states.candidates(here, ctx.current, effect, state))
     return entries
 
 
-def _facts(scene: Scene, step: Step, effect: Effect) -> Iterator[Fact]:
+def _facts(ctx: CheckContext, step: Step, effect: Effect) -> Iterator[Fact]:
     """Look up one effect. One without a case here is an error for mypy and at run time."""
     if isinstance(effect, Unsettled):
         raise AssertionError(f"{effect} was not settled")
     if isinstance(effect, InCheckout):
-        if step.directory and (here := scene.checkout(step.directory)):
-            for fact in _in_checkout(scene, here, step.directory, effect):
-                yield _with_place(scene, here, fact)
-            yield from landing_lookups.merged_by_hand(scene, here, effect)
+        if step.directory and (here := ctx.checkout(step.directory)):
+            for fact in _in_checkout(ctx, here, step.directory, effect):
+                yield _with_place(ctx, here, fact)
+            yield from landing_lookups.merged_by_hand(ctx, here, effect)
         return
     match effect:
         # `ForeseenCommits` judges a commit. `Requires` only changes the verdict on other effects.
         case Unknown() | Commits() | Requires():
             pass
         case Writes(path):
-            yield from git_dir_lookups.changed(scene, [path], removes=False)
-            yield from file_lookups.written(scene, effect)
+            yield from git_dir_lookups.changed(ctx, [path], removes=False)
+            yield from file_lookups.written(ctx, effect)
         case Removes(paths):
-            yield from git_dir_lookups.changed(scene, paths, removes=True)
-            yield from file_lookups.removed(scene, effect)
-            yield from other_repositories.removed(scene, effect)
+            yield from git_dir_lookups.changed(ctx, paths, removes=True)
+            yield from file_lookups.removed(ctx, effect)
+            yield from other_repositories.removed(ctx, effect)
         case Lands():
-            if here := scene.checkout(step.directory) if step.directory else scene.home:
-                yield from landing_lookups.landed(scene, here, step.directory, effect)
+            if here := ctx.checkout(step.directory) if step.directory else ctx.home:
+                yield from landing_lookups.landed(ctx, here, step.directory, effect)
         case Administers():
             yield Privileged(effect)
         case Signals():
-            yield from process_lookups.signalled(scene, step.directory, effect)
+            yield from process_lookups.signalled(ctx, step.directory, effect)
         case _:
             assert_never(effect)
 
 
-def _with_place(scene: Scene, here: Checkout, fact: Fact) -> Fact:
+def _with_place(ctx: CheckContext, here: Checkout, fact: Fact) -> Fact:
     """Name the checkout for advice that has no paths, and so needs ``-C`` only from outside."""
-    is_at_home = scene.home is not None and scene.home.root == here.root
+    is_at_home = ctx.home is not None and ctx.home.root == here.root
     if isinstance(fact, Stash | DroppedCommits | Operation | Setting | Rewind):
-        return replace(fact, place=Place(here.root, is_at_home, scene.agent))
+        return replace(fact, place=Place(here.root, is_at_home, ctx.agent))
     return fact
 
 
 def _in_checkout(  # noqa: C901 - one case for each effect
-    scene: Scene, here: Checkout, directory: str, effect: InCheckout
+    ctx: CheckContext, here: Checkout, directory: str, effect: InCheckout
 ) -> Iterator[Fact]:
     match effect:
         case Discards():
-            yield from file_lookups.discarded(scene, here, directory, effect)
+            yield from file_lookups.discarded(ctx, here, directory, effect)
         case Cleans():
-            yield from file_lookups.cleaned(scene, here, directory, effect)
+            yield from file_lookups.cleaned(ctx, here, directory, effect)
         case Stages() | Unstages():
-            yield from commit_lookups.restaged(scene, here, directory, effect)
+            yield from commit_lookups.restaged(ctx, here, directory, effect)
         case ForgetsMerge():
-            yield from git_dir_lookups.open_merge(scene, here)
+            yield from git_dir_lookups.open_merge(ctx, here)
         case GivesUp():
-            yield from _given_up(scene, here, effect)
+            yield from _given_up(ctx, here, effect)
         case MovesHead():
-            yield from ref_lookups.head_moved(scene, here, effect)
+            yield from ref_lookups.head_moved(ctx, here, effect)
         case Merges():
-            yield from ref_lookups.merged(scene, here, effect)
+            yield from ref_lookups.merged(ctx, here, effect)
         case Rewinds():
-            yield from ref_lookups.rewound(scene, here, effect)
-            yield from pushed_amends.find(scene, here)
+            yield from ref_lookups.rewound(ctx, here, effect)
+            yield from pushed_amends.find(ctx, here)
         case CutsOut():
-            yield from branch_drops.by_cut(scene, here, effect)
+            yield from branch_drops.by_cut(ctx, here, effect)
         case Rewrites():
-            yield from ref_lookups.rewritten(scene, here, effect)
+            yield from ref_lookups.rewritten(ctx, here, effect)
         case Replays():
-            yield from ref_lookups.replayed(scene, here, effect)
+            yield from ref_lookups.replayed(ctx, here, effect)
         case MovesBranch():
-            yield from ref_lookups.branch_moved(scene, here, effect)
+            yield from ref_lookups.branch_moved(ctx, here, effect)
         case Keeps():
-            yield from branch_drops.by_tag(scene, here, effect)
+            yield from branch_drops.by_tag(ctx, here, effect)
         case ForcePushes():
-            yield from forced_pushes.pushed(scene, here, effect)
+            yield from forced_pushes.pushed(ctx, here, effect)
         case TakesStash():
-            yield from stash_lookups.taken(scene, here, effect)
+            yield from stash_lookups.taken(ctx, here, effect)
         case Configures():
-            yield from _configured(scene, here, effect)
+            yield from _configured(ctx, here, effect)
         case Pushes():
-            yield from push_lookups.foreseen(scene, here, effect)
+            yield from push_lookups.foreseen(ctx, here, effect)
         case PrunesWorktrees():
-            yield from git_dir_lookups.pruned(scene, here, effect)
+            yield from git_dir_lookups.pruned(ctx, here, effect)
         case _:
             assert_never(effect)
 
 
-def _given_up(scene: Scene, here: Checkout, effect: GivesUp) -> Iterator[Fact]:
-    yield from git_dir_lookups.operation(scene, here, gives_up=True)
-    yield from file_lookups.given_up(scene, here, effect)
+def _given_up(ctx: CheckContext, here: Checkout, effect: GivesUp) -> Iterator[Fact]:
+    yield from git_dir_lookups.operation(ctx, here, gives_up=True)
+    yield from file_lookups.given_up(ctx, here, effect)
     if effect.rewinds and rebase_key(here.git_dir):
-        yield from unbranched_commits.aborted(scene, here)
+        yield from unbranched_commits.aborted(ctx, here)
     elif effect.resets == "tracked":
-        yield from branch_drops.by_skip(scene, here)
+        yield from branch_drops.by_skip(ctx, here)
 
 
-def _configured(scene: Scene, here: Checkout, effect: Configures) -> Iterator[Fact]:
+def _configured(ctx: CheckContext, here: Checkout, effect: Configures) -> Iterator[Fact]:
     if effect.scope == "command":
         if effect.key == "core.hookspath":
-            yield Setting(effect, others=any(scene.at_work(here)))
+            yield Setting(effect, others=any(ctx.at_work(here)))
     elif effect.key == "core.hookspath":
-        yield from hooks_path_lookups.changed(scene, here, effect)
-    elif hooks_path_lookups.removes_guards_include(scene, here, effect):
+        yield from hooks_path_lookups.changed(ctx, here, effect)
+    elif hooks_path_lookups.removes_guards_include(ctx, here, effect):
         yield Setting(replace(effect, key="core.hookspath"))  # that include sets it
     elif effect.value is None or effect.value != resolve.setting(here.root, effect.key):
         yield Setting(effect, linked=not os.path.samefile(here.git_dir, here.common_dir))

@@ -14,17 +14,17 @@ from synapse_git.agents.programs import program_of
 from synapse_git.base import processes
 from synapse_git.client.hook_protocol import AGENT_HOOK
 from synapse_hub.guard.rules.model.facts import ForeignProcess, SignalledProcesses
-from synapse_hub.guard.rules.model.scene import Scene
+from synapse_hub.guard.rules.model.scene import CheckContext
 from synapse_hub.shell.model.effects import Signals
 from synapse_hub.shell.processes import process_search
 
 
-def signalled(scene: Scene, directory: str, effect: Signals) -> Iterator[SignalledProcesses]:
+def signalled(ctx: CheckContext, directory: str, effect: Signals) -> Iterator[SignalledProcesses]:
     """Sort the signal's targets by owner. A process that may be the caller's, or is no agent's, is left out."""
-    caller = session_of(scene.agent)
-    if not scene.home and not scene.sessions.places_of(caller):
+    caller = session_of(ctx.agent)
+    if not ctx.home and not ctx.sessions.places_of(caller):
         return  # the session has never worked in a guarded checkout
-    live = [session for session in scene.sessions.known() if not session.is_over()]
+    live = [session for session in ctx.sessions.known() if not session.is_over()]
     programs = {session.pid for session in live}
     foreign, own = [], []
     for process in process_search.targets(effect, directory):
@@ -34,9 +34,9 @@ def signalled(scene: Scene, directory: str, effect: Signals) -> Iterator[Signall
             elif process.status() != psutil.STATUS_ZOMBIE:
                 owners = _owners(process, live, caller)
                 if owners and caller not in owners:
-                    holder = max(map(scene.holder, owners))
+                    holder = max(map(ctx.holder, owners))
                     foreign.append(ForeignProcess(process.pid, process.name(), holder, process.pid in programs))
-                elif owners == {caller} and process.pid != scene.sessions.pid_of(scene.agent) and not _is_hook(process):
+                elif owners == {caller} and process.pid != ctx.sessions.pid_of(ctx.agent) and not _is_hook(process):
                     own.append(process.pid)
     yield SignalledProcesses(tuple(foreign), tuple(own))
 
@@ -65,7 +65,7 @@ def _started_by(process: psutil.Process, live: Sequence[Actor]) -> set[str]:
     """The sessions that the process's environment names. A server keeps that after its shell has exited."""
     try:
         env = process.environ()
-    except (psutil.Error, OSError, SystemError):  # for SystemError, see `process_table.Entry`
+    except (psutil.Error, OSError, SystemError):  # for SystemError, see `process_table.SafeProcess`
         return set()
     names = set()
     for session in live:

@@ -16,7 +16,7 @@ import msgspec
 from synapse_git.agents import agent_names
 from synapse_git.base import files, hub_process, versioned_files
 from synapse_git.base.errors import HubUnreachable
-from synapse_git.base.versioned_files import Format, NewerFormat
+from synapse_git.base.versioned_files import Format, NewerFile
 from synapse_hub.guard.sessions.notice_kinds import Notice
 
 FORMAT = Format(version=1, max_bytes=4 << 20)
@@ -70,7 +70,7 @@ class NoticeFiles:
         """The agent's record. It is empty if the file is missing, damaged or of a newer format."""
         try:
             return msgspec.convert(FORMAT.read(self._path(agent)), Record)
-        except (NewerFormat, msgspec.ValidationError, UnicodeError) as error:
+        except (NewerFile, msgspec.ValidationError, UnicodeError) as error:
             log.warning("the stored notices for %s cannot be read: %s", agent, error)
             return Record()
 
@@ -88,7 +88,7 @@ class NoticeFiles:
             with open(path + files.DRAFT, "wb", opener=files.private) as draft:
                 draft.write(content)
             os.rename(path + files.DRAFT, path)
-        except (NewerFormat, OSError) as error:
+        except (NewerFile, OSError) as error:
             log.warning("the notices for %s cannot be stored: %s", agent, error)
 
     def remove(self, session: str) -> None:
@@ -127,5 +127,5 @@ def _digest(name: str) -> str:
 
 
 def _remove(path: str) -> None:
-    with suppress(NewerFormat, OSError):
+    with suppress(NewerFile, OSError):
         FORMAT.remove(path)

@@ -39,7 +39,7 @@ Topic = Literal["change", "loss"]
 log = logging.getLogger("synapse_hub")
 
 
-class Worded(NamedTuple):
+class NoticeText(NamedTuple):
     """A text, '' if there is nothing to say, and the keys that count as told once it is delivered."""
 
     text: str
@@ -54,7 +54,7 @@ class Notices:
         self._lock = threading.RLock()
         self._records: dict[str, Record] = {}
         self._last_answers: dict[str, Receipt] = {}
-        self._said: WeakKeyDictionary[Receipt, dict[str, list[Worded]]] = WeakKeyDictionary()
+        self._said: WeakKeyDictionary[Receipt, dict[str, list[NoticeText]]] = WeakKeyDictionary()
 
     # ---- notices that wait ----
 
@@ -118,9 +118,9 @@ class Notices:
         If it does not fit or is not delivered, it is dropped, and the caller says it again at a later hook.
         """
         with self._lock:
-            self._said_now(agent).append(Worded(text, tuple(keys)))
+            self._said_now(agent).append(NoticeText(text, tuple(keys)))
 
-    def fitting(self, agent: str, room: int, word: Callable[[Notice], Worded]) -> list[str]:
+    def fitting(self, agent: str, room: int, word: Callable[[Notice], NoticeText]) -> list[str]:
         """The texts for this hook's answer, oldest first, as many as fit into ``room`` tokens."""
         shown: list[str] = []
         notices: list[Notice] = []
@@ -138,7 +138,7 @@ class Notices:
             receipts.current().on_delivery(partial(self._delivered, agent, notices, keys))
         return shown
 
-    def _due(self, agent: str, word: Callable[[Notice], Worded]) -> Iterator[tuple[Notice | None, Worded]]:
+    def _due(self, agent: str, word: Callable[[Notice], NoticeText]) -> Iterator[tuple[Notice | None, NoticeText]]:
         """The waiting notices that still hold, then what this hook has said. Outdated notices are withdrawn."""
         for notice in self.waiting(agent):
             try:
@@ -148,7 +148,7 @@ class Notices:
                 continue
             except Exception:  # it is stored, so it would fail every later hook too
                 log.exception("a notice for %s is damaged, and is dropped", agent)
-                worded = Worded("")
+                worded = NoticeText("")
             if worded.text:
                 yield notice, worded
             else:
@@ -165,7 +165,7 @@ class Notices:
             self.remember(agent, keys)
             self.withdraw(agent, notices)
 
-    def _said_now(self, agent: str) -> list[Worded]:
+    def _said_now(self, agent: str) -> list[NoticeText]:
         return self._said.setdefault(receipts.current(), {}).setdefault(agent, [])
 
     # ---- what an agent has heard ----

@@ -14,7 +14,7 @@ import msgspec
 
 from synapse_git.agents.agent_names import session_of
 from synapse_git.base import hub_process, texts, versioned_files
-from synapse_git.base.versioned_files import Format, NewerFormat
+from synapse_git.base.versioned_files import Format, NewerFile
 
 FORMAT = Format(version=1, max_bytes=4 << 20)
 _MAX_COMMANDS = 2000
@@ -66,7 +66,7 @@ class SessionMemory:
         self._lock = threading.RLock()
         self._files: dict[str, _SessionFile] = {}
         for path in versioned_files.in_folder(self._folder):
-            with suppress(NewerFormat, msgspec.ValidationError):
+            with suppress(NewerFile, msgspec.ValidationError):
                 stored = msgspec.convert(FORMAT.read(path), _SessionFile)
                 self._files[stored.session] = stored
 
@@ -119,7 +119,7 @@ class SessionMemory:
 
     def forget(self, session: str) -> None:
         """Delete all about a session, before another gets its name."""
-        with self._lock, suppress(OSError, NewerFormat):
+        with self._lock, suppress(OSError, NewerFile):
             self._files.pop(session, None)
             FORMAT.remove(self._path(session))
 
@@ -133,7 +133,7 @@ class SessionMemory:
             stored = self._file_of(agent)
             yield stored
             self._files[stored.session] = stored
-            with suppress(OSError, NewerFormat):  # the running hub still knows it
+            with suppress(OSError, NewerFile):  # the running hub still knows it
                 os.makedirs(self._folder, mode=0o700, exist_ok=True)
                 # A power cut ends the sessions too, so no hook need wait for the disk.
                 FORMAT.write(self._path(stored.session), msgspec.to_builtins(stored), sync=False)

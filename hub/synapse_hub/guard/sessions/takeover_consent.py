@@ -6,7 +6,7 @@ import time
 
 from synapse_git.agents import agent_tasks, pending_calls
 from synapse_git.agents.agent_names import session_of
-from synapse_git.agents.consent import Stake, Topic
+from synapse_git.agents.consent import ApprovalItem, Topic
 from synapse_git.agents.programs import program_of
 from synapse_git.base import texts
 from synapse_hub import asking_call
@@ -23,7 +23,7 @@ class TakeoverConsent:
     def __init__(self, sessions: Sessions) -> None:
         self._sessions = sessions
 
-    def question(self, actor: str, name: str) -> Stake | None:
+    def question(self, actor: str, name: str) -> ApprovalItem | None:
         """What to ask before ``actor`` takes over from the session ``name``; None if nobody need be asked.
 
         Raises:
@@ -48,7 +48,7 @@ class TakeoverConsent:
             f"{texts.said(actor)} would take over the task of {shown}: it gets the uncommitted work and the claims, "
             f"and reads the user's prompts to {shown}. {_WILL_BE_TOLD}"
         )
-        return Stake(question, Topic.TASK, name, as_of=time.time(), ids=(f"take over for {actor}",))
+        return ApprovalItem(question, Topic.TASK, name, as_of=time.time(), ids=(f"take over for {actor}",))
 
     def check_takeover(self, actor: str, name: str) -> None:
         """Refuse a takeover that is not possible, or that lacks its yes. Raises: Rejected."""
@@ -63,7 +63,7 @@ class TakeoverConsent:
         if sessions.has_hooks(holder) and self._is_open(session_of(holder)):
             taken = f"task {texts.said(claim.task_id)} away from {texts.said(holder)}"
             question = f"{texts.said(actor)} would take {taken}, which is still open. {_WILL_BE_TOLD}"
-            self._require_yes(actor, Stake(question, Topic.TASK, ids=(f"release {claim.key} of {holder}",)))
+            self._require_yes(actor, ApprovalItem(question, Topic.TASK, ids=(f"release {claim.key} of {holder}",)))
 
     def _is_open(self, name: str) -> bool:
         session = self._sessions.get(name)
@@ -71,8 +71,8 @@ class TakeoverConsent:
             return not session.is_over()
         return self._sessions.is_live(name)
 
-    def _require_yes(self, actor: str, stake: Stake) -> None:
+    def _require_yes(self, actor: str, item: ApprovalItem) -> None:
         env = self._sessions.env
         call = asking_call.of(env, actor)
-        if not pending_calls.has_yes(env, call, stake):
-            raise Rejected("NOT_OWNER", stake.question, pending_calls.refuse_running(env, call, [stake]))
+        if not pending_calls.has_yes(env, call, item):
+            raise Rejected("NOT_OWNER", item.question, pending_calls.refuse_running(env, call, [item]))

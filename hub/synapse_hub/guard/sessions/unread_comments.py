@@ -8,11 +8,11 @@ from functools import partial
 
 from synapse_git.agents import comments, waiting_hooks
 from synapse_git.agents.comments import Comment, Unread
-from synapse_git.base.versioned_files import NewerFormat
+from synapse_git.base.versioned_files import NewerFile
 from synapse_hub.guard.sessions import tokens
 from synapse_hub.guard.transport import receipts
 
-_FAILURES = (OSError, NewerFormat)
+_FAILURES = (OSError, NewerFile)
 
 log = logging.getLogger("synapse_hub")
 

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from synapse_git.base import package_managers
-from synapse_hub.shell.model.command import Command
+from synapse_hub.shell.model.command import ShellCommand
 from synapse_hub.shell.model.options import arguments
 
 _VALUED = "C F w prefix filter workspace cwd dir directory project"
 
 
-def is_install(command: Command) -> bool:
+def is_install(command: ShellCommand) -> bool:
     program, words = command.program, command.words[1:]
     if program.startswith("python") and words[:2] == ["-m", "pip"]:
         program, words = "pip", words[2:]

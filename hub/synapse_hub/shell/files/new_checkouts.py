@@ -6,7 +6,7 @@ import os
 
 from synapse_hub.shell.files.programs import GIT_VALUED
 from synapse_hub.shell.git import forge_commands
-from synapse_hub.shell.model.command import Command, Word, joined
+from synapse_hub.shell.model.command import ShellCommand, Word, joined
 from synapse_hub.shell.model.options import arguments
 
 _VALUED = (
@@ -15,7 +15,7 @@ _VALUED = (
 )
 
 
-def made_checkout(command: Command) -> str:
+def made_checkout(command: ShellCommand) -> str:
     """The top of the checkout that ``git init``, ``clone``, ``worktree add`` or ``gh`` makes, '' if there is none."""
     if command.program != "git":
         return forge_commands.new_worktree(command)

@@ -14,7 +14,7 @@ from synapse_hub.shell.files import file_changes
 from synapse_hub.shell.git.forge_commands import forge_step
 from synapse_hub.shell.launchers import private_copies
 from synapse_hub.shell.launchers.wrappers import SHELLS, script_of
-from synapse_hub.shell.model.command import Command, Word, joined
+from synapse_hub.shell.model.command import ShellCommand, Word, joined
 from synapse_hub.shell.model.options import arguments
 
 Writes = Literal["nothing", "untracked", "anything"]
@@ -102,8 +102,8 @@ _PROFILE = re.compile(r"activate|\.?env(\.\w+)?|nvm\.sh|\.(bashrc|zshrc|profile|
 _SYSTEM_DIRECTORIES = ("", "/bin", "/usr/bin", "/usr/local/bin", "/opt/homebrew/bin")
 
 
-def writes_besides(command: Command) -> Writes:
-    """What it may write besides its `Command.changes`."""
+def writes_besides(command: ShellCommand) -> Writes:
+    """What it may write besides its `ShellCommand.changes`."""
     if any(not change.path for change in command.changes):
         return "anything"
     if not command.words or _writes_only_changes(command) or private_copies.stays_inside(command):
@@ -111,7 +111,7 @@ def writes_besides(command: Command) -> Writes:
     return "untracked" if _only_checks(command.words) or git_verb(command) == "push" else "anything"
 
 
-def formatted_files(command: Command) -> list[str]:
+def formatted_files(command: ShellCommand) -> list[str]:
     """The absolute paths that a formatter is given. Empty for another program, or if it may write other files too."""
     if command.program not in _FILE_FORMATTERS or None in command.words:
         return []
@@ -119,12 +119,12 @@ def formatted_files(command: Command) -> list[str]:
     return paths if all(os.path.isabs(path) and os.path.isfile(path) for path in paths) else []
 
 
-def is_fixing_checker(command: Command) -> bool:
+def is_fixing_checker(command: ShellCommand) -> bool:
     """Is it a linter or a test runner with an option that makes it write, such as ``rubocop -a`` or ``jest -u``?"""
     return command.program in _CHECKERS and any(_FIXING.fullmatch(word or "") for word in command.words)
 
 
-def runs_tests(command: Command) -> bool:
+def runs_tests(command: ShellCommand) -> bool:
     """Does it run tests, with or without an option that updates their snapshots?"""
     words = [word for word in command.words if not _FIXING.fullmatch(word or "")]
     if words[:2] == ["cargo", "insta"]:
@@ -140,18 +140,18 @@ def runs_tests(command: Command) -> bool:
     return not any(word in _LINTERS or _STATIC_CHECK.fullmatch((word or "")[:200]) for word in words[:3])
 
 
-def only_reads(command: Command) -> bool:
+def only_reads(command: ShellCommand) -> bool:
     """Does it change no file in a checkout?"""
     return not command.changes and writes_besides(command) == "nothing"
 
 
-def git_verb(command: Command) -> str:
+def git_verb(command: ShellCommand) -> str:
     """'' for another program, or if it is unknown."""
     operands = arguments(command.words[1:], GIT_VALUED, leading=True).operands if command.program == "git" else []
     return (operands[0] or "") if operands else ""
 
 
-def only_starts_branch(command: Command) -> bool:
+def only_starts_branch(command: ShellCommand) -> bool:
     """Is it a ``git checkout -b`` or ``git switch -c`` at HEAD? That writes no file."""
     if git_verb(command) not in ("checkout", "switch"):
         return False
@@ -159,12 +159,12 @@ def only_starts_branch(command: Command) -> bool:
     return given.has("b", "c") and given.options <= {"b", "c", "q", "quiet"} and not given.operands
 
 
-def after_git_verb(command: Command) -> list[Word]:
+def after_git_verb(command: ShellCommand) -> list[Word]:
     return arguments(command.words[1:], GIT_VALUED, leading=True).operands[1:]
 
 
-def _writes_only_changes(command: Command) -> bool:
-    """Is it known to write no file besides its `Command.changes`?"""
+def _writes_only_changes(command: ShellCommand) -> bool:
+    """Is it known to write no file besides its `ShellCommand.changes`?"""
     program = command.program
     words = command.words[1:]
     if words in (["--version"], ["--help"]) and program:
@@ -201,7 +201,7 @@ def _has_reading_verb(program: str, words: list[Word]) -> bool:
     return not has_output_file
 
 
-def _may_have_writing_verb(command: Command) -> bool:
+def _may_have_writing_verb(command: ShellCommand) -> bool:
     if forge_step(command):  # it switches or deletes a local branch
         return True
     words = command.words[1:]

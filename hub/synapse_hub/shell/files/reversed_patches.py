@@ -9,7 +9,7 @@ from typing import NamedTuple
 from synapse_git.base import layout
 from synapse_hub.shell.files.programs import after_git_verb, git_verb
 from synapse_hub.shell.git.git_words import invocation
-from synapse_hub.shell.model.command import Command, Word, joined
+from synapse_hub.shell.model.command import ShellCommand, Word, joined
 from synapse_hub.shell.model.effects import UNKNOWN_PATHSPEC, Discards, Effect, Writes
 from synapse_hub.shell.model.options import all_values, arguments
 
@@ -34,7 +34,7 @@ class Application(NamedTuple):
     excluded: tuple[str, ...] = ()
 
 
-def application(command: Command) -> Application | None:
+def application(command: ShellCommand) -> Application | None:
     """Read a ``git apply`` or a ``patch``. None for another program, or if it changes no file."""
     if command.program in ("patch", "gpatch"):
         return _of_patch(command)
@@ -43,7 +43,7 @@ def application(command: Command) -> Application | None:
     return None
 
 
-def _of_git_apply(command: Command) -> Application | None:
+def _of_git_apply(command: ShellCommand) -> Application | None:
     words, directory = after_git_verb(command), invocation(command).directory
     given = arguments(words, "p C include exclude directory whitespace")
     only_reports = not _SUMMARIES.isdisjoint(given.options) and not given.has("apply")
@@ -59,7 +59,7 @@ def _of_git_apply(command: Command) -> Application | None:
     )
 
 
-def _of_patch(command: Command) -> Application | None:
+def _of_patch(command: ShellCommand) -> Application | None:
     given = arguments(command.words[1:], "p i d o r F B D V Y z strip input directory output")
     start = given.value("d", "directory")
     if given.has("dry-run", "C", "o", "output") or start is None or not command.directory:
@@ -80,13 +80,13 @@ def _number(word: Word, *, default: int) -> int:
     return int(word[:3]) if word and word.isdecimal() else default
 
 
-def _patch_files(command: Command, directory: str, named: Sequence[Word]) -> tuple[str, ...]:
+def _patch_files(command: ShellCommand, directory: str, named: Sequence[Word]) -> tuple[str, ...]:
     if files := [joined(directory, word) for word in named if word and word not in _STREAMS]:
         return tuple(files)
     return tuple(joined(command.directory, text) for text in command.input if "\n" not in text)
 
 
-def source_of(command: Command, earlier: Sequence[Command]) -> Command | None:
+def source_of(command: ShellCommand, earlier: Sequence[ShellCommand]) -> ShellCommand | None:
     """Find the command of the line whose diff ``command`` applies, through a pipe, a file or a variable."""
     applied = application(command)
     if applied is None or any("\n" in text for text in command.input):
@@ -102,7 +102,7 @@ def source_of(command: Command, earlier: Sequence[Command]) -> Command | None:
     return diff
 
 
-def _last_diff(commands: Sequence[Command], typed: Sequence[str]) -> Command | None:
+def _last_diff(commands: Sequence[ShellCommand], typed: Sequence[str]) -> ShellCommand | None:
     """``typed``: the input of the command that reads it. If that is known, it has the words of the diff."""
     is_known = bool({*typed} - {*_STREAMS, "%s", "%s\\n"})
     for command in reversed(commands):
@@ -111,7 +111,7 @@ def _last_diff(commands: Sequence[Command], typed: Sequence[str]) -> Command | N
     return None
 
 
-def shown_stash(command: Command) -> str:
+def shown_stash(command: ShellCommand) -> str:
     """The revision of the entry that a ``git stash show`` prints; '' for another command or an unknown entry."""
     if git_verb(command) != "stash":
         return ""
@@ -123,7 +123,7 @@ def shown_stash(command: Command) -> str:
     return ""
 
 
-def _prints_diff(command: Command) -> bool:
+def _prints_diff(command: ShellCommand) -> bool:
     is_ours = command.program == "synapse-git" and command.words[1:2] == ["diff"]
     if not (is_ours or command.program == "diff" or git_verb(command) in _GIT_DIFFS or shown_stash(command)):
         return False
@@ -131,7 +131,7 @@ def _prints_diff(command: Command) -> bool:
     return _SUMMARIES.isdisjoint(given.options) or "p" in given.options
 
 
-def effects(command: Command) -> Iterator[Effect]:
+def effects(command: ShellCommand) -> Iterator[Effect]:
     """What a command discards by reversing the output of an earlier ``git diff`` or ``diff``."""
     diff, applied = command.applies, application(command)
     if diff is None or applied is None:
@@ -146,7 +146,7 @@ def effects(command: Command) -> Iterator[Effect]:
                 yield Writes(joined(applied.directory, target), source=source)
 
 
-def _of_git_diff(diff: Command, applied: Application) -> Iterator[Discards]:
+def _of_git_diff(diff: ShellCommand, applied: Application) -> Iterator[Discards]:
     directory, words = invocation(diff).directory, after_git_verb(diff)
     given = arguments(words, _DIFF_VALUED)
     if ("R" in given.options) == applied.is_reverse or "no-index" in given.options:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Sequence
 
-from synapse_hub.shell.model.command import Command, Word, joined
+from synapse_hub.shell.model.command import ShellCommand, Word, joined
 from synapse_hub.shell.model.effects import (
     UNKNOWN_REVISION,
     Effect,
@@ -25,7 +25,7 @@ _VALUED_BY_NOUN: dict[Word, str] = {"issue": "R repo b base n name branch-repo w
 _FALSE = ("0", "f", "false")
 
 
-def forge_step(command: Command) -> Step | None:
+def forge_step(command: ShellCommand) -> Step | None:
     """None for a command that does not switch, reset or delete a local branch."""
     if command.program not in ("gh", "glab"):
         return None
@@ -54,21 +54,21 @@ def forge_step(command: Command) -> Step | None:
     return Step(name, command.directory, effects)
 
 
-def new_worktree(command: Command) -> str:
+def new_worktree(command: ShellCommand) -> str:
     """The path at which ``gh --worktree PATH`` would add a worktree; '' if it is unknown, or has one already."""
     path = _arguments(command).value("worktree") if command.program == "gh" else ""
     root = joined(command.directory, path) if path else ""
     return root if os.path.isabs(root) and not os.path.lexists(f"{root}/.git") else ""
 
 
-def with_selector(command: Command, selector: str) -> list[Word]:
+def with_selector(command: ShellCommand, selector: str) -> list[Word]:
     """The words of a ``gh pr VERB NUMBER``, with ``selector`` in the place of the number."""
     words = list(command.words)
     words[words.index(_arguments(command).operands[2])] = selector
     return words
 
 
-def _checkout(name: str, command: Command, given: Arguments, selectors: Sequence[Word]) -> Step:
+def _checkout(name: str, command: ShellCommand, given: Arguments, selectors: Sequence[Word]) -> Step:
     """Describe a switch in the current checkout, or in the one that ``--worktree`` names."""
     is_forced = _has(given, "f", "force")
     path = given.value("worktree")
@@ -84,7 +84,7 @@ def _checkout(name: str, command: Command, given: Arguments, selectors: Sequence
     return Step(f"{name} --force", directory, (ResetsToRemote(branch, checks_out=True), switch))
 
 
-def _arguments(command: Command) -> Arguments:
+def _arguments(command: ShellCommand) -> Arguments:
     words = _without_disabled_flags(command.words[1:])
     noun = words[0] if words else ""
     return arguments(words, _VALUED_BY_NOUN.get(noun, _VALUED))

@@ -7,8 +7,8 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 
 from synapse_hub.shell.git import commit_options
-from synapse_hub.shell.git.git_words import GitWords, Invocation, invocation
-from synapse_hub.shell.model.command import Command, joined
+from synapse_hub.shell.git.git_words import GitCommand, GitWords, invocation
+from synapse_hub.shell.model.command import ShellCommand, joined
 from synapse_hub.shell.model.effects import (
     EVERYTHING,
     UNKNOWN_REVISION,
@@ -60,7 +60,7 @@ _HERE = ("HEAD", "@")
 _STRATEGIES = ("s", "X", "strategy", "strategy-option")
 
 
-def git_step(command: Command) -> Step:
+def git_step(command: ShellCommand) -> Step:
     called = invocation(command)
     if called.verb == "" or called.verb in HARMLESS_VERBS:
         return Step(f"git {called.verb}", called.directory, ())
@@ -90,7 +90,7 @@ def _wholesale(effect: Effect) -> Effect:
             return effect
 
 
-def _settings(called: Invocation) -> Effects:
+def _settings(called: GitCommand) -> Effects:
     for key, value in called.settings.items():
         yield Configures(key, value, "command")
 

@@ -7,7 +7,7 @@ from collections import deque
 from collections.abc import Collection, Sequence
 from typing import Literal, NamedTuple
 
-from synapse_hub.shell.model.command import Command, joined
+from synapse_hub.shell.model.command import ShellCommand, joined
 from synapse_hub.shell.model.effects import UNKNOWN_PATHSPEC, UNKNOWN_REVISION
 from synapse_hub.shell.model.limits import MAX_PATH_CHARACTERS
 
@@ -62,7 +62,7 @@ _REF_SELECTORS = ("not", "all", "branches", "tags", "remotes", "glob", "exclude"
 _WITH_SUBCOMMANDS = ("stash", "submodule", "worktree", "bisect", "config", "history", "refs", "sparse-checkout")
 
 
-class Invocation(NamedTuple):
+class GitCommand(NamedTuple):
     """``git OPTIONS VERB ARGUMENTS``. ``verb`` is '' if there is none, and None if only the shell knows it.
 
     ``settings``: those of ``-c``; ``elsewhere``: it uses a git dir that is not the checkout's.
@@ -76,7 +76,7 @@ class Invocation(NamedTuple):
     elsewhere: bool
 
 
-def invocation(command: Command) -> Invocation:
+def invocation(command: ShellCommand) -> GitCommand:
     rest = deque(command.words[1:])
     directory = command.directory
     options: list[str | None] = []
@@ -109,7 +109,7 @@ def invocation(command: Command) -> Invocation:
     elsewhere = bool(places) and git_dir != f"{files}/.git"
     files = files if command.existing(files) else ""
     verb = rest.popleft() if rest else ""
-    return Invocation(files, options, verb, [*rest], settings, elsewhere)
+    return GitCommand(files, options, verb, [*rest], settings, elsewhere)
 
 
 def _within(directory: str, path: str | None) -> str:
@@ -125,7 +125,7 @@ class GitWords:
     ``given``: the options in their order, each with its value.
     """
 
-    def __init__(self, called: Invocation, patterns: Collection[str]) -> None:
+    def __init__(self, called: GitCommand, patterns: Collection[str]) -> None:
         self.verb = called.verb or ""
         self.directory = called.directory
         self.arguments = called.arguments

@@ -17,7 +17,7 @@ _PARAMETERS = "@"
 
 
 @dataclass
-class Scope:
+class ShellScope:
     """``directory``: '' if unknown. ``variables``: the elements of those that are known; a plain one has one.
 
     ``on_exit``: the script of an EXIT trap. ``dotglob``: wildcards match hidden files.
@@ -31,19 +31,19 @@ class Scope:
     on_exit: Word = ""
     dotglob: bool = False
 
-    def copy(self) -> Scope:
+    def copy(self) -> ShellScope:
         return replace(self, variables=dict(self.variables))
 
     def check_size(self) -> None:
         """Each subshell copies the scope. Raises: TooComplex."""
         Limit.NAMES.check(max(len(self.variables), len(self.exported)) + len(self.functions))
 
-    def child(self, directory: str, env: Mapping[str, Word], parameters: Sequence[Word]) -> Scope:
+    def child(self, directory: str, env: Mapping[str, Word], parameters: Sequence[Word]) -> ShellScope:
         """The scope of a new shell process."""
         variables = {"HOME": self.variables.get("HOME", (None,)), **{name: (text,) for name, text in env.items()}}
-        return Scope(directory, {**variables, _PARAMETERS: tuple(parameters)}, frozenset(env), self.functions)
+        return ShellScope(directory, {**variables, _PARAMETERS: tuple(parameters)}, frozenset(env), self.functions)
 
-    def merge(self, other: Scope) -> None:
+    def merge(self, other: ShellScope) -> None:
         """Either this scope or ``other`` holds from here on, so forget what they disagree about."""
         if self.directory != other.directory:
             self.directory = ""

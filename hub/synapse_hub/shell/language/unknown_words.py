@@ -11,7 +11,7 @@ import glob
 import re
 from itertools import count, product
 
-from synapse_hub.shell.language.scope import Scope
+from synapse_hub.shell.language.scope import ShellScope
 
 _PART = re.compile(r"\$(?P<name>[A-Za-z_]\w*|\$)|\$\{(?P<braced>[A-Za-z_]\w*)(?P<default>:-[\w/.]*)?\}|\$\([^()]*\)")
 _PLACEHOLDER = re.compile(r"\0[^\0]*\0")
@@ -27,7 +27,7 @@ class Outlines:
         self._numbers = count()
         self._variables: dict[str, str] = {}
 
-    def of(self, source: str, scope: Scope) -> str:
+    def of(self, source: str, scope: ShellScope) -> str:
         """Outline the word that is typed as ``source``."""
         if len(source) > _MAX_CHARACTERS:
             return self._unique()
@@ -49,7 +49,7 @@ class Outlines:
             outline = self._variables[name] + _OR + outline
         self._variables[name] = outline if 0 < len(outline) <= _MAX_CHARACTERS else self._unique()
 
-    def _of_part(self, part: re.Match[str], scope: Scope) -> str:
+    def _of_part(self, part: re.Match[str], scope: ShellScope) -> str:
         name = part["name"] or part["braced"]
         if not name or name in _CHANGING:
             return self._unique()

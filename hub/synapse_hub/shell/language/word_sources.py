@@ -8,7 +8,7 @@ from collections.abc import Iterable, Sequence
 from tree_sitter import Node
 
 from synapse_hub.shell.language.syntax import text_of
-from synapse_hub.shell.model.command import Command
+from synapse_hub.shell.model.command import ShellCommand
 
 _VARIABLE = re.compile(r"\$\{?(\w+)")
 
@@ -19,7 +19,7 @@ class WordSources:
     def __init__(self) -> None:
         self._variables: dict[str, int] = {}
 
-    def of(self, commands: Sequence[Command], words: Iterable[Node] = ()) -> int:
+    def of(self, commands: Sequence[ShellCommand], words: Iterable[Node] = ()) -> int:
         """Collect ``commands``, their own sources, and those of the variables in ``words``."""
         sources = 0
         for command in commands:

@@ -11,7 +11,7 @@ from typing import NamedTuple
 from synapse_git.base import layout, repo_paths
 from synapse_git.isolation.split import location
 from synapse_git.repo import checkout
-from synapse_hub.shell.model.command import Command, Word, joined
+from synapse_hub.shell.model.command import ShellCommand, Word, joined
 from synapse_hub.shell.model.disk import Disk
 from synapse_hub.shell.model.effects import (
     UNKNOWN_REVISION,
@@ -74,7 +74,7 @@ def made_from(directory: str, disk: Disk) -> str:
     return disk.originals.get(repo_paths.innermost(disk.originals, directory), "")
 
 
-def with_origin(command: Command, disk: Disk) -> Command:
+def with_origin(command: ShellCommand, disk: Disk) -> ShellCommand:
     """Add where its worktree comes from, if the line makes that."""
     if top := repo_paths.innermost(disk.originals, command.directory):
         return command._replace(made_from=disk.originals[top], head=disk.starts[top])
@@ -92,7 +92,7 @@ def of_branch(root: str, branch: str) -> str:
     return ""
 
 
-def seen_from_original(step: Step, command: Command) -> Step:
+def seen_from_original(step: Step, command: ShellCommand) -> Step:
     """Move a step that changes what all worktrees share to a checkout in which that can be looked up."""
     effects = tuple(_shared(effect, command) for effect in step.effects)
     if all(isinstance(effect, Unknown) for effect in effects):
@@ -100,14 +100,14 @@ def seen_from_original(step: Step, command: Command) -> Step:
     return Step(step.name, command.made_from, effects)
 
 
-def _in_original(revision: str, command: Command) -> str:
+def _in_original(revision: str, command: ShellCommand) -> str:
     """Spell a revision such as ``HEAD~2`` for the original checkout, whose HEAD may be another commit."""
     if relative := re.fullmatch(r"(?:HEAD|@)([~^].*|)", revision):
         return command.head + relative[1]
     return revision
 
 
-def _shared(effect: Effect, command: Command) -> Effect:
+def _shared(effect: Effect, command: ShellCommand) -> Effect:
     """`Unknown` replaces what concerns only the new worktree's own files or branch."""
     match effect:
         case MovesBranch(to=to):

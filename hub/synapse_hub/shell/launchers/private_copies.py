@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from synapse_git.base import layout, repo_paths
-from synapse_hub.shell.model.command import Command
+from synapse_hub.shell.model.command import ShellCommand
 from synapse_hub.shell.model.disk import Disk
 
 # The original's absolute path follows it.
@@ -19,7 +19,7 @@ def enter(directory: str, disk: Disk) -> str:
     return copy
 
 
-def stays_inside(command: Command) -> bool:
+def stays_inside(command: ShellCommand) -> bool:
     """Does it run in a copy, with nothing in its words, variables or input that leads back?"""
     if not repo_paths.covers(_TOP, command.directory):
         return False

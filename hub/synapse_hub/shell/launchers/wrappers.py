@@ -69,7 +69,7 @@ _OUR_STARTERS = frozenset(("alone", "new", "run", "with", "session"))
 _OUR_VALUED = "C agent of from at slots wait t task ttl note"
 
 
-class Move(Enum):
+class DirectoryChange(Enum):
     """A change of directory that no word names."""
 
     INTO_PRIVATE_COPY = auto()
@@ -79,7 +79,7 @@ class Unwrapped(NamedTuple):
     """``words``: from the real program on; ``moves``: the directories that wrappers change to, in order."""
 
     words: list[Word]
-    moves: list[Word | Move | IntoWorktree]
+    moves: list[Word | DirectoryChange | IntoWorktree]
     env: dict[str, Word]
 
 
@@ -92,7 +92,7 @@ class Script(NamedTuple):
 
 
 def unwrapped(words: list[Word]) -> Unwrapped:
-    moves: list[Word | Move | IntoWorktree] = []
+    moves: list[Word | DirectoryChange | IntoWorktree] = []
     env: dict[str, Word] = {}
     depth = 0
     while (ours := _started_by_us(words)) or (name := _wrapper_name(words)):
@@ -128,7 +128,7 @@ def _started_by_us(words: list[Word]) -> Unwrapped | None:
     if _OUR_STARTERS.isdisjoint(words):
         return None
     program, rest = program_of(words), words[1:]
-    moves: list[Word | Move | IntoWorktree] = []
+    moves: list[Word | DirectoryChange | IntoWorktree] = []
     if program == "git":
         of_git = arguments(rest, "C c", leading=True)
         if of_git.operands[:1] != ["synapse"]:
@@ -142,7 +142,7 @@ def _started_by_us(words: list[Word]) -> Unwrapped | None:
     directory = given.values.get("C", ".")
     match given.operands:
         case ["alone", *command] if command:
-            return Unwrapped(command, [*moves, directory, Move.INTO_PRIVATE_COPY], {})
+            return Unwrapped(command, [*moves, directory, DirectoryChange.INTO_PRIVATE_COPY], {})
         case ["new", branch, *command] if command:
             worktree = IntoWorktree(
                 branch, given.value("at"), "reuse" in given.options, given.values.get("from", "HEAD")

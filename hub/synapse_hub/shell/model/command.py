@@ -50,7 +50,7 @@ class Order(NamedTuple):
         return bool(self.succeeded >> earlier.number & 1)
 
 
-class Command(NamedTuple):
+class ShellCommand(NamedTuple):
     """One program that a line runs, without its wrappers. Redirections are a command of their own, without words.
 
     ``directory``: where it runs, '' if unknown; it need not exist yet. ``changes``: what it does to files, except by
@@ -78,7 +78,7 @@ class Command(NamedTuple):
     made_from: str = ""
     head: str = "HEAD"
     outlines: tuple[str, ...] = ()
-    applies: Command | None = None
+    applies: ShellCommand | None = None
     sources: int = 0
     launchers: tuple[Word, ...] = ()
 
@@ -86,7 +86,7 @@ class Command(NamedTuple):
     def program(self) -> str:
         return program_of(self.words)
 
-    def is_fed_by(self, earlier: Command) -> bool:
+    def is_fed_by(self, earlier: ShellCommand) -> bool:
         return bool(self.sources >> earlier.order.number & 1)
 
     def existing(self, directory: str) -> str:

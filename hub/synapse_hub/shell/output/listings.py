@@ -16,7 +16,7 @@ from synapse_git.repo import ancestry, git, git_config, project_hooks, ref_lists
 from synapse_git.repo.ref_lists import ShownBranch
 from synapse_hub.shell.files.programs import git_verb, only_reads
 from synapse_hub.shell.git.git_words import GitWords, invocation
-from synapse_hub.shell.model.command import Command, Word, joined
+from synapse_hub.shell.model.command import ShellCommand, Word, joined
 from synapse_hub.shell.model.limits import Limit
 from synapse_hub.shell.output import checkout_state, worktree_listing
 from synapse_hub.shell.output.checkout_state import FileStatus, Untracked
@@ -32,7 +32,7 @@ _ATOM = re.compile(r"%\(([^()]*)\)")
 _Listing = Callable[[GitWords, str], list[str] | None]
 
 
-def output_of(command: Command, earlier: Sequence[Command]) -> Word:
+def output_of(command: ShellCommand, earlier: Sequence[ShellCommand]) -> Word:
     """None if it is unknown. ``earlier``: the commands of the line before this one.
 
     Raises: CheckoutError, TooComplex.
@@ -58,7 +58,7 @@ def output_of(command: Command, earlier: Sequence[Command]) -> Word:
     return text
 
 
-def _is_understood(command: Command, words: GitWords) -> bool:
+def _is_understood(command: ShellCommand, words: GitWords) -> bool:
     """Is it one of `_LISTINGS`, with no option that we do not know?"""
     if words.verb not in _LISTINGS or len(command.words) > _MAX_WORDS or None in command.words:
         return False
@@ -75,7 +75,7 @@ def _guarded_root(directory: str) -> str:
     return root if root and layout.guarded_root(root) else ""
 
 
-def _is_changed_by(words: GitWords, earlier: Sequence[Command]) -> bool:
+def _is_changed_by(words: GitWords, earlier: Sequence[ShellCommand]) -> bool:
     """May the earlier commands of the line have changed the answer by the time it is given?"""
     if _shows_tracking(words) and any(git_verb(before) in _CHANGE_TRACKING for before in earlier):
         return True  # which upstreams are gone is known only after the fetch
@@ -84,7 +84,7 @@ def _is_changed_by(words: GitWords, earlier: Sequence[Command]) -> bool:
     return any(map(_writes, earlier)) and not lists_plain_branches
 
 
-def _writes(command: Command) -> bool:
+def _writes(command: ShellCommand) -> bool:
     return bool(git_verb(command)) and not only_reads(command)
 
 
@@ -113,7 +113,7 @@ def _asks_current_branch(words: GitWords) -> bool:
     return words.has(option) and words.operands == ["HEAD"]
 
 
-def _current_branch(words: GitWords, root: str, earlier: Sequence[Command]) -> Word:
+def _current_branch(words: GitWords, root: str, earlier: Sequence[ShellCommand]) -> Word:
     """The name is unknown once the line may have changed it, unless it has just made that branch."""
     for command in filter(git_verb, reversed(earlier)):
         before = GitWords(invocation(command), ())

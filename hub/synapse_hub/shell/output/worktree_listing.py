@@ -10,12 +10,12 @@ from synapse_git.repo import git
 from synapse_hub.shell.files.new_checkouts import made_checkout
 from synapse_hub.shell.files.programs import git_verb
 from synapse_hub.shell.git.git_words import GitWords, invocation
-from synapse_hub.shell.model.command import Command, Word, joined
+from synapse_hub.shell.model.command import ShellCommand, Word, joined
 
 _NO_COMMIT = "0" * 40
 
 
-def output_of(command: Command, earlier: Sequence[Command]) -> Word:
+def output_of(command: ShellCommand, earlier: Sequence[ShellCommand]) -> Word:
     """Foresee the listing in a guarded checkout. None if it is unknown. Raises: CheckoutError."""
     called = invocation(command)
     words = GitWords(called, ())
@@ -47,7 +47,7 @@ def _present(root: str, *, is_porcelain: bool) -> dict[str, list[str]] | None:
     return dict(zip(paths, entries, strict=True)) if len(paths) == len(entries) else None
 
 
-def _apply(command: Command, entries: dict[str, list[str]], *, is_porcelain: bool) -> bool:
+def _apply(command: ShellCommand, entries: dict[str, list[str]], *, is_porcelain: bool) -> bool:
     """Update ``entries`` for an earlier ``git worktree``. Returns False if its result is unknown."""
     words = GitWords(invocation(command), ())
     if words.subcommand == "add" and (made := made_checkout(command)):

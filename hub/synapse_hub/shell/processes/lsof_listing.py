@@ -13,7 +13,7 @@ from typing import NamedTuple
 import psutil
 
 from synapse_git.base import process_table
-from synapse_git.base.process_table import Entry
+from synapse_git.base.process_table import SafeProcess
 from synapse_hub.shell.model.command import Word, joined
 from synapse_hub.shell.model.regex import Unsupported
 from synapse_hub.shell.processes import process_search
@@ -108,7 +108,7 @@ def _sockets(value: Word) -> _Sockets:
     return _Sockets(kind, address["host"] or "", ports or [_ALL_PORTS])
 
 
-def _selected_files(process: Entry, request: _Request) -> Iterator[str]:
+def _selected_files(process: SafeProcess, request: _Request) -> Iterator[str]:
     """The columns of each from FD on. A connection is selected by either of its ends."""
     for sockets in request.sockets:
         for connection in process.net_connections(sockets.kind):

@@ -13,9 +13,9 @@ from contextlib import suppress
 import psutil
 
 from synapse_git.base import files, process_table
-from synapse_git.base.process_table import Entry
+from synapse_git.base.process_table import SafeProcess
 from synapse_hub.shell.files import programs
-from synapse_hub.shell.model.command import Command, Word, joined
+from synapse_hub.shell.model.command import ShellCommand, Word, joined
 from synapse_hub.shell.model.regex import Unsupported
 from synapse_hub.shell.processes import lsof_listing, process_search
 from synapse_hub.shell.processes.process_search import known_arguments
@@ -32,7 +32,7 @@ _PS_COLUMNS = {
 }
 
 
-def output_of(command: Command, earlier: Sequence[Command]) -> Word:
+def output_of(command: ShellCommand, earlier: Sequence[ShellCommand]) -> Word:
     """What ``command`` prints after the ``earlier`` ones of its line; None if that is unknown.
 
     An empty listing is unknown too, since the line may start the process first.
@@ -44,7 +44,7 @@ def output_of(command: Command, earlier: Sequence[Command]) -> Word:
     return "".join(f"{row}\n" for row in rows) or None
 
 
-def _rows(command: Command, earlier: Sequence[Command]) -> list[str]:
+def _rows(command: ShellCommand, earlier: Sequence[ShellCommand]) -> list[str]:
     match command.program, command.words[1:]:
         case "pgrep", words:
             return _pgrep(words)
@@ -66,7 +66,7 @@ def _rows(command: Command, earlier: Sequence[Command]) -> list[str]:
     return []
 
 
-def _table(listed: Iterable[Entry], columns: str) -> list[str]:
+def _table(listed: Iterable[SafeProcess], columns: str) -> list[str]:
     rows = []
     for process in listed:
         with suppress(psutil.Error, OSError):
@@ -75,7 +75,7 @@ def _table(listed: Iterable[Entry], columns: str) -> list[str]:
     return rows
 
 
-def _cell(process: Entry, column: str) -> str:
+def _cell(process: SafeProcess, column: str) -> str:
     match column:
         case "pid":
             return str(process.pid)

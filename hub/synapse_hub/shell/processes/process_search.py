@@ -12,7 +12,7 @@ from contextlib import suppress
 import psutil
 
 from synapse_git.base import process_table, processes
-from synapse_git.base.process_table import Entry
+from synapse_git.base.process_table import SafeProcess
 from synapse_hub.shell.model.command import Word, joined
 from synapse_hub.shell.model.effects import Signals
 from synapse_hub.shell.model.options import Arguments, arguments
@@ -24,7 +24,7 @@ _SIGNAL_OPTIONS = {"kill": ("--signal", "-s", "-n"), "killall": ("--signal", "-s
 _HARMLESS_SIGNALS = ("0", "CONT", "WINCH")
 
 
-def targets(effect: Signals, directory: str) -> list[Entry]:
+def targets(effect: Signals, directory: str) -> list[SafeProcess]:
     """The processes that would get a harmful signal. Empty if the command cannot be read with certainty."""
     name, words = _split_signal(effect)
     if name is None or name.upper().removeprefix("SIG") in _HARMLESS_SIGNALS:
@@ -73,7 +73,7 @@ def pgrep_arguments(words: Sequence[Word], more_flags: str) -> Arguments:
     return known_arguments(words, flags, "u U euid uid P parent g pgroup")
 
 
-def select(is_wanted: Callable[[Entry], object]) -> list[Entry]:
+def select(is_wanted: Callable[[SafeProcess], object]) -> list[SafeProcess]:
     """The wanted processes, by PID. One that exits meanwhile, or that we may not inspect, is left out."""
     selected = []
     for process in process_table.entries():
@@ -83,7 +83,7 @@ def select(is_wanted: Callable[[Entry], object]) -> list[Entry]:
     return selected
 
 
-def _by_number(words: Sequence[Word]) -> list[Entry]:
+def _by_number(words: Sequence[Word]) -> list[SafeProcess]:
     numbers = set()
     for word in filter(None, words):
         if re.fullmatch(r"-?\d{1,9}", word):
@@ -96,11 +96,11 @@ def _by_number(words: Sequence[Word]) -> list[Entry]:
     selected = []
     for pid in numbers:
         with suppress(psutil.Error, OSError):
-            selected.append(Entry(pid))
+            selected.append(SafeProcess(pid))
     return selected
 
 
-def by_pattern(given: Arguments) -> list[Entry]:
+def by_pattern(given: Arguments) -> list[SafeProcess]:
     """Select as ``pgrep`` does. Raises: Unsupported."""
     parents, groups = given.value("P", "parent"), given.value("g", "pgroup")
     users = given.value("u", "U", "euid", "uid")
@@ -113,7 +113,7 @@ def by_pattern(given: Arguments) -> list[Entry]:
         pattern = f"^({pattern})$"
     matches = _matcher(pattern, ignore_case=given.has("i", "ignore-case"))
 
-    def is_wanted(process: Entry) -> bool:
+    def is_wanted(process: SafeProcess) -> bool:
         if parents and str(process.ppid()) not in parents.split(","):
             return False
         if groups and str(os.getpgid(process.pid)) not in groups.split(","):
@@ -133,7 +133,7 @@ def by_pattern(given: Arguments) -> list[Entry]:
     return selected
 
 
-def by_name(given: Arguments) -> list[Entry]:
+def by_name(given: Arguments) -> list[SafeProcess]:
     """Select as ``killall`` and ``pidof`` do. Raises: Unsupported."""
     names, users = list(map(str, given.operands)), given.value("u", "user")
     if not names and not users:
@@ -144,7 +144,7 @@ def by_name(given: Arguments) -> list[Entry]:
     return select(lambda process: _belongs_to(process, users) and (process.name() in names or process.exe() in names))
 
 
-def by_use(given: Arguments, directory: str) -> list[Entry]:
+def by_use(given: Arguments, directory: str) -> list[SafeProcess]:
     """Select as ``fuser`` does: by local port, or by file."""
     space = given.value("n", "namespace")
     ports, paths = [], set()
@@ -154,7 +154,7 @@ def by_use(given: Arguments, directory: str) -> list[Entry]:
         elif os.path.isabs(path := joined(directory, operand)):
             paths.add(os.path.realpath(path))
 
-    def is_wanted(process: Entry) -> bool:
+    def is_wanted(process: SafeProcess) -> bool:
         if any(_has_port(process, protocol, number) for number, protocol in ports):
             return True
         return bool(paths) and not paths.isdisjoint(used_files(process))
@@ -162,21 +162,21 @@ def by_use(given: Arguments, directory: str) -> list[Entry]:
     return select(is_wanted)
 
 
-def used_files(process: Entry) -> list[str]:
+def used_files(process: SafeProcess) -> list[str]:
     """Its directory, its program, and the files that it has open."""
     return [process.cwd(), process.exe(), *(file.path for file in process.open_files())]
 
 
-def _has_port(process: Entry, protocol: str, port: int) -> bool:
+def _has_port(process: SafeProcess, protocol: str, port: int) -> bool:
     return any(one.laddr and one.laddr.port == port for one in process.net_connections(protocol))
 
 
-def _belongs_to(process: Entry, users: Word) -> bool:
+def _belongs_to(process: SafeProcess, users: Word) -> bool:
     """Is it of one of ``users``? A name that only the shell knows is nearly always ``$USER``, and so counts as ours."""
     return not users or not {process.username(), str(process.uids().real)}.isdisjoint(users.split(","))
 
 
-def _started_at(process: Entry) -> float:
+def _started_at(process: SafeProcess) -> float:
     try:
         return process.create_time()
     except (psutil.Error, OSError):

@@ -26,7 +26,7 @@ from synapse_hub.service.checkout_memory import CheckoutMemory
 from synapse_hub.service.scratch_worktrees import is_scratch
 from synapse_hub.service.waiters import Waiters
 from synapse_hub.threads import in_own_thread
-from synapse_hub.work_services.overview.refreshed import Refreshed, Source
+from synapse_hub.work_services.overview.refreshed import Refreshed, StampedReader
 from synapse_hub.writer import Hub
 
 _PATIENCE_S = 2.0
@@ -131,7 +131,7 @@ class Attention:
         found = chain(messages, wait_items.stuck(os.environ, self._actors(), waits, places, reader), *backlogs.values())
         return needs_you.find(os.environ, worktrees, found, conflicts, reader, waits)
 
-    def _source(self, repository: str, reader: Reader) -> Source[list[Item]]:
+    def _source(self, repository: str, reader: Reader) -> StampedReader[list[Item]]:
         """The hub starts Git only in guarded repositories."""
 
         def stamp() -> object:
@@ -141,7 +141,7 @@ class Attention:
             branches = partial(self._branches_of, repository)
             return backlog.read(os.environ, repository, reader, branches) if layout.has_guard(repository) else []
 
-        return Source(stamp, read)
+        return StampedReader(stamp, read)
 
     def _branches_of(self, repository: str) -> Mapping[str, BranchState]:
         stamp = branch_states.stamp(repository)

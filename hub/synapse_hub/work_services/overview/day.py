@@ -64,7 +64,7 @@ _TOLD: tuple[type[Event], ...] = (
 _KINDS = frozenset(map(kind_of, _TOLD))
 
 
-class Day:
+class DayTimeline:
     """``person``: the name under which the person claims."""
 
     def __init__(self, person: str = "") -> None:

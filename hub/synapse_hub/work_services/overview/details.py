@@ -22,14 +22,14 @@ from synapse_git.history.lines.writers import YOU
 from synapse_git.history.recovery import losses
 from synapse_git.history.storage import location
 from synapse_git.history.storage.store import Store
-from synapse_git.protocol.overview import Loss
+from synapse_git.protocol.overview import LossRow
 from synapse_git.views import branch_states, happenings, lost_commits
 from synapse_git.views.branch_states import BranchState
 from synapse_git.views.happenings import Happening
 from synapse_git.views.reader import Reader
 from synapse_hub.core.events import WorktreeRegistered
 from synapse_hub.service.shown_paths import shown_paths
-from synapse_hub.work_services.overview.refreshed import Refreshed, Source
+from synapse_hub.work_services.overview.refreshed import Refreshed, StampedReader
 
 _MAX_LOSSES = 20
 _MAX_HAPPENINGS = 200
@@ -50,7 +50,7 @@ class CheckoutDetails:
     """
 
     work: Mapping[str, Summary] = field(default_factory=dict)
-    losses: tuple[Loss, ...] = ()
+    losses: tuple[LossRow, ...] = ()
     asking: tuple[PendingCall, ...] = ()
     problem: str = ""
     gone: bool = False
@@ -119,23 +119,23 @@ class DetailReader:
         }
         return Details(details, locations, happened, agent_states.read(self._env, self._actors()), person)
 
-    def _checkout(self, place: Location) -> Source[CheckoutDetails]:
+    def _checkout(self, place: Location) -> StampedReader[CheckoutDetails]:
         def stamp() -> object:
             return os.path.lexists(f"{place.root}/.git"), location.stamp(location.folder(self._env, place.repository))
 
-        return Source(stamp, partial(_from_history, self._env, place))
+        return StampedReader(stamp, partial(_from_history, self._env, place))
 
-    def _happened(self, repository: str, reader: Reader) -> Source[list[Happening]]:
+    def _happened(self, repository: str, reader: Reader) -> StampedReader[list[Happening]]:
         def read() -> list[Happening]:
             is_guarded = layout.has_guard(repository)
             return happenings.read(self._env, repository, reader)[-_MAX_HAPPENINGS:] if is_guarded else []
 
-        return Source(partial(happenings.stamp, self._env, repository), read)
+        return StampedReader(partial(happenings.stamp, self._env, repository), read)
 
 
-def _branches(repository: str) -> Source[dict[str, BranchState]]:
+def _branches(repository: str) -> StampedReader[dict[str, BranchState]]:
     """The hub starts Git only in guarded repositories."""
-    return Source(
+    return StampedReader(
         lambda: layout.has_guard(repository) and branch_states.stamp(repository),
         lambda: branch_states.read(repository) if layout.has_guard(repository) else {},
     )
@@ -157,8 +157,8 @@ def _from_history(env: Mapping[str, str], place: Location) -> CheckoutDetails:
         return CheckoutDetails(problem=str(error))
 
 
-def _lost_commits(loss: lost_commits.LostCommits) -> Loss:
-    return Loss(
+def _lost_commits(loss: lost_commits.LostCommits) -> LossRow:
+    return LossRow(
         at=int(loss.at),
         by=loss.agent,
         of=[name or YOU for name in loss.owners],
@@ -168,8 +168,8 @@ def _lost_commits(loss: lost_commits.LostCommits) -> Loss:
     )
 
 
-def _loss(loss: losses.Loss) -> Loss:
-    return Loss(
+def _loss(loss: losses.Loss) -> LossRow:
+    return LossRow(
         at=int(loss.at),
         by=loss.writer.name,
         of=[name or YOU for name in loss.victims],

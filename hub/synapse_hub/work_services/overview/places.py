@@ -18,7 +18,7 @@ from synapse_git.history.lines.writers import YOU
 from synapse_git.merging import wording
 from synapse_git.protocol.conflict import Conflict
 from synapse_git.protocol.items import Item, Kind
-from synapse_git.protocol.overview import Agent, Ask, ChangedFile, Place, PlaceConflict, Task, Work
+from synapse_git.protocol.overview import Agent, Ask, ChangedFile, ClaimRow, OverviewRow, PlaceConflict, Work
 from synapse_git.protocol.rows import Wait
 from synapse_git.protocol.worktrees import RunningWait
 from synapse_git.views import conflict_items, needs_you, other_sides, worktree_rows
@@ -27,7 +27,7 @@ from synapse_hub.core.claim import Claim, TreeKey
 from synapse_hub.service.checkout_memory import CheckoutMemory
 from synapse_hub.service.shown_paths import SHOWN_PATHS
 from synapse_hub.team.lease_cache import LeaseCache
-from synapse_hub.work_services.overview.day import Day
+from synapse_hub.work_services.overview.day import DayTimeline
 from synapse_hub.work_services.overview.details import CheckoutDetails, Details
 from synapse_hub.writer import Hub
 
@@ -47,7 +47,7 @@ class Places:
         hub: Hub,
         leases: LeaseCache,
         checkouts: CheckoutMemory,
-        day: Day,
+        day: DayTimeline,
         details: Details,
         items: Sequence[Item],
         waits: Sequence[RunningWait],
@@ -68,7 +68,7 @@ class Places:
             if wait.task or details.agents.of(wait.agent).state != "ended"  # a waiting claim can outlast its session
         ]
 
-    def listed(self, only: str = "") -> list[Place]:
+    def listed(self, only: str = "") -> list[OverviewRow]:
         """List the worktrees, the most urgent first. ``only``: the id of one worktree."""
         places: defaultdict[TreeKey, dict[str, list[Claim]]] = defaultdict(dict)
         for claim in self._claims(only):
@@ -124,7 +124,7 @@ class Places:
             if item.root in ids and item.kind in (Kind.QUESTION, Kind.ERROR):
                 yield ids[item.root], item.agent
 
-    def _worktree(self, tree: TreeKey, held: dict[str, list[Claim]], names: Mapping[str, str]) -> Place:
+    def _worktree(self, tree: TreeKey, held: dict[str, list[Claim]], names: Mapping[str, str]) -> OverviewRow:
         namespace, worktree = tree
         entry = self._state.worktrees.get(worktree)
         details = self._details.of(worktree)
@@ -137,7 +137,7 @@ class Places:
         agents = []
         for name, claims in held.items():
             agents.append(self._with_claims(self._agent(name, tree, details), claims, edits.get(name, ())))
-        place = Place(
+        place = OverviewRow(
             worktree=worktree,
             root=to_wire(root),
             repository=repository,
@@ -174,9 +174,9 @@ class Places:
             tasks=[self._task(claim) for claim in claims],
         )
 
-    def _task(self, claim: Claim) -> Task:
+    def _task(self, claim: Claim) -> ClaimRow:
         paths = [show(from_wire(path)) for path in islice(claim.paths, SHOWN_PATHS)]
-        return Task(claim.task_id, texts.said(claim.note), claim.owner, self._title(claim), paths, len(claim.paths))
+        return ClaimRow(claim.task_id, texts.said(claim.note), claim.owner, self._title(claim), paths, len(claim.paths))
 
     def _title(self, claim: Claim) -> str:
         """``login (review), until 14:30:00``."""

@@ -22,7 +22,7 @@ _MAX_PAUSE_S = 10.0
 
 
 @dataclass(frozen=True)
-class Source(Generic[Value]):
+class StampedReader(Generic[Value]):
     """``stamp`` is cheap, and changes whenever ``read`` may give something else."""
 
     stamp: Callable[[], object]
@@ -36,7 +36,7 @@ class _Slot(Generic[Value]):
     due_at: float = 0.0
     running: Future[None] | None = None
 
-    def refresh(self, source: Source[Value]) -> None:
+    def refresh(self, source: StampedReader[Value]) -> None:
         began = time.monotonic()
         try:
             if (stamp := source.stamp()) != self.stamp:
@@ -52,7 +52,7 @@ class Refreshed(Generic[Key, Value]):
     def __init__(self) -> None:
         self._slots: dict[Key, _Slot[Value]] = {}
 
-    def get(self, sources: Mapping[Key, Source[Value]], *, at_once: bool) -> dict[Key, Value]:
+    def get(self, sources: Mapping[Key, StampedReader[Value]], *, at_once: bool) -> dict[Key, Value]:
         """A slow source keeps its earlier value, and is left out if it has none. ``at_once``: skip the pauses."""
         self._slots = {key: self._slots.get(key) or _Slot() for key in sources}
         started = []

@@ -8,7 +8,7 @@ from collections.abc import Mapping
 
 from msgspec.structs import replace
 
-from synapse_git.protocol.overview import Place, Snapshot
+from synapse_git.protocol.overview import OverviewData, OverviewRow
 from synapse_git.repo.spelling import Spelling
 
 _PATIENCE_S = 2.0
@@ -19,9 +19,9 @@ class ViewSpelling:
 
     def __init__(self) -> None:
         self._by_root: dict[str, Spelling] = {}
-        self._running: asyncio.Future[Snapshot] | None = None
+        self._running: asyncio.Future[OverviewData] | None = None
 
-    async def restore(self, view: Snapshot, roots: Mapping[str, str]) -> Snapshot:
+    async def restore(self, view: OverviewData, roots: Mapping[str, str]) -> OverviewData:
         """A copy of ``view`` with real spellings, or ``view`` if that takes too long. ``roots``: by worktree id."""
         if self._running and not self._running.done():
             return view
@@ -32,7 +32,7 @@ class ViewSpelling:
         done, _ = await asyncio.wait([self._running], timeout=_PATIENCE_S)
         return done.pop().result() if done else view
 
-    def _may_fold(self, view: Snapshot, roots: Mapping[str, str]) -> bool:
+    def _may_fold(self, view: OverviewData, roots: Mapping[str, str]) -> bool:
         """Does the view show a checkout that folds its paths, or that was not read yet?"""
         shown = {place.worktree for place in view.worktrees}
         shown.update(span.worktree for span in view.spans)
@@ -43,7 +43,7 @@ class ViewSpelling:
                 return True
         return False
 
-    def _restore(self, view: Snapshot, roots: Mapping[str, str]) -> Snapshot:
+    def _restore(self, view: OverviewData, roots: Mapping[str, str]) -> OverviewData:
         def spelling(worktree: str) -> Spelling:
             return self._spelling(roots.get(worktree, ""))
 
@@ -66,7 +66,7 @@ class ViewSpelling:
         return self._by_root[root]
 
 
-def _restored(place: Place, spelling: Spelling) -> Place:
+def _restored(place: OverviewRow, spelling: Spelling) -> OverviewRow:
     if not spelling.folds:
         return place
     agents = []

@@ -16,7 +16,7 @@ from synapse_git.base.repo_paths import from_wire
 from synapse_git.protocol.items import Item, ListedItem
 from synapse_git.protocol.machines import RemoteMachine
 from synapse_git.protocol.outline import Machine
-from synapse_git.protocol.overview import Activity, Snapshot, Span, Unfinished
+from synapse_git.protocol.overview import ActivityRow, ClaimPeriod, OverviewData, Unfinished
 from synapse_git.views import conflict_items, team_work
 from synapse_git.views.reader import Reader
 from synapse_hub.core.events import WorktreeRegistered
@@ -26,7 +26,7 @@ from synapse_hub.service.shown_paths import SHOWN_PATHS
 from synapse_hub.threads import in_own_thread
 from synapse_hub.work_services.overview import waits
 from synapse_hub.work_services.overview.attention import Attention
-from synapse_hub.work_services.overview.day import MOST_SPANS, Day
+from synapse_hub.work_services.overview.day import MOST_SPANS, DayTimeline
 from synapse_hub.work_services.overview.details import DetailReader, Details, Location
 from synapse_hub.work_services.overview.places import Places, clock_ahead
 from synapse_hub.work_services.overview.spelling import ViewSpelling
@@ -55,7 +55,7 @@ class Overview:
         self._checkouts = services.checkouts
         self._changes = services.changes
         self._journal_path = services.journal_path
-        self._day = Day(agent_names.person(os.environ))
+        self._day = DayTimeline(agent_names.person(os.environ))
         self.attention = Attention(services.hub, services.checkouts, services.waiters, services.actors)
         self._spelling = ViewSpelling()
         self._turn = asyncio.Lock()
@@ -66,22 +66,22 @@ class Overview:
         self._reading: asyncio.Future[tuple[Details, float]] | None = None
         self._read_after = 0.0
 
-    async def snapshot(self) -> Snapshot:
+    async def snapshot(self) -> OverviewData:
         """Build the whole overview as it is now."""
         async with self._turn:
             await self._catch_up()
             items, _ = await asyncio.gather(self.attention.items(at_once=True), self._read_details(at_once=True))
             return await self._spelled(self._whole(items))
 
-    async def of_worktree(self, worktree: str) -> Snapshot:
+    async def of_worktree(self, worktree: str) -> OverviewData:
         """Only who works there, and what needs the person. Status lines ask this at every prompt."""
         async with self._turn:
             await self._catch_up()
             items = await self.attention.items(at_once=True, patience_s=_STATUS_LINE_PATIENCE_S)
             places = self._places(Details(), items).listed(worktree)
-            return await self._spelled(Snapshot(needs_you=self._listed(items), worktrees=places))
+            return await self._spelled(OverviewData(needs_you=self._listed(items), worktrees=places))
 
-    async def _spelled(self, view: Snapshot) -> Snapshot:
+    async def _spelled(self, view: OverviewData) -> OverviewData:
         roots = {tree: from_wire(entry.root) for tree, entry in self._hub.state.worktrees.items()}
         return await self._spelling.restore(view, roots)
 
@@ -90,10 +90,10 @@ class Overview:
         ids = {location.root: worktree for worktree, location in self._details.locations.items()} | ids
         return [item.listed(ids.get(item.root, "")) for item in items]
 
-    def _whole(self, items: Sequence[Item]) -> Snapshot:
+    def _whole(self, items: Sequence[Item]) -> OverviewData:
         ahead, since = clock_ahead(self._hub), self._hub.now() - _DAY_S
         news = [event for event in self._day.news if event.at > since]
-        return Snapshot(
+        return OverviewData(
             needs_you=self._listed(items),
             worktrees=self._places(self._details, items).listed(),
             spans=self._spans(since, ahead),
@@ -117,7 +117,7 @@ class Overview:
             machines += self._outlines.machines(namespace)
         return team_work.summarise(machines, self._checkouts.predicted, SHOWN_PATHS)
 
-    def _spans(self, since: float, ahead: int) -> list[Span]:
+    def _spans(self, since: float, ahead: int) -> list[ClaimPeriod]:
         reader = Reader(self._details.person)
         holdings = chain(self._day.over, self._day.held.values())
         recent = [held for held in holdings if held.ended is None or held.ended > since]
@@ -125,16 +125,16 @@ class Overview:
         for held in recent[-MOST_SPANS:]:
             begun = int(held.begun + ahead)
             ended = None if held.ended is None else int(held.ended + ahead)
-            spans.append(Span(reader.name(held.agent), held.worktree, held.paths, held.total, begun, ended))
+            spans.append(ClaimPeriod(reader.name(held.agent), held.worktree, held.paths, held.total, begun, ended))
         return spans
 
-    def _activity(self) -> list[Activity]:
+    def _activity(self) -> list[ActivityRow]:
         since = time.time() - _DAY_S
         activity = []
         for repository, happenings in sorted(self._details.happenings.items()):
             for at, kind, subject, text, prompt in happenings:
                 if at > since:
-                    activity.append(Activity(int(at), kind, subject, text, prompt, repository))
+                    activity.append(ActivityRow(int(at), kind, subject, text, prompt, repository))
         return activity
 
     async def stream(self) -> AsyncIterator[bytes]:

@@ -11,14 +11,16 @@ from synapse_git.protocol.worktrees import RunningWait
 from synapse_hub.service.checkout_memory import CheckoutMemory
 from synapse_hub.service.waiters import Waiters
 from synapse_hub.team.lease_cache import LeaseCache
-from synapse_hub.work_services.overview.day import Day, Wait
+from synapse_hub.work_services.overview.day import DayTimeline, Wait
 from synapse_hub.work_services.overview.places import clock_ahead
 from synapse_hub.writer import Hub
 
 _AFTER_REFUSAL_S = 600.0
 
 
-def current(hub: Hub, leases: LeaseCache, checkouts: CheckoutMemory, day: Day, waiters: Waiters) -> list[RunningWait]:
+def current(
+    hub: Hub, leases: LeaseCache, checkouts: CheckoutMemory, day: DayTimeline, waiters: Waiters
+) -> list[RunningWait]:
     """List the running waits and the recent refusals. Drops the refusals that no longer count from ``day``."""
     now = hub.now()
     found = waiters.current()

@@ -7,10 +7,10 @@ import os
 from typing import NamedTuple
 
 from synapse_git.base import repo_paths, texts
-from synapse_git.changes.undo.request import LineRange, Offer, Request
+from synapse_git.changes.undo.request import LineRange, Offer, UndoRequest
 from synapse_git.protocol.review import ShownFile, ShownHunk
 from synapse_git.views import hunk_states, shown_changes
-from synapse_git.views.shown_changes import Shown
+from synapse_git.views.shown_changes import ShownChanges
 from synapse_hub.core.refusals import Rejected
 
 
@@ -24,7 +24,7 @@ class Click(NamedTuple):
     ``yes``: see `ActionReply`.
     """
 
-    shown: Shown
+    shown: ShownChanges
     version: str
     path: str | None
     hunk: int | None
@@ -41,7 +41,7 @@ class UndoTarget(NamedTuple):
     """``root``: the checkout to change. ``other_roots``: the turn has changed those too."""
 
     root: str
-    request: Request
+    request: UndoRequest
     file: ShownFile | None = None
     hunk: ShownHunk | None = None
     other_roots: tuple[str, ...] = ()
@@ -63,7 +63,7 @@ class UndoTarget(NamedTuple):
 def find(click: Click) -> UndoTarget:
     """Raises: Stale, Rejected, SynapseError."""
     shown = click.shown
-    request = Request(shown.writer, turn=shown.turn)
+    request = UndoRequest(shown.writer, turn=shown.turn)
     if click.path is None:
         versions = shown_changes.versions(os.environ, shown)
         if click.version != versions.whole:
@@ -93,6 +93,6 @@ def _shown_file(click: Click) -> ShownFile:
     raise Stale
 
 
-def _existing(root: str, shown: Shown) -> str:
+def _existing(root: str, shown: ShownChanges) -> str:
     """The changes of a removed worktree may have landed in the one that is shown."""
     return root if os.path.lexists(f"{root}/.git") else shown.root

@@ -11,10 +11,10 @@ from msgspec.structs import replace
 
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.turns import review as turn_review
-from synapse_git.changes.undo.request import Outcome
+from synapse_git.changes.undo.request import UndoResult
 from synapse_git.changes.undo_key import absence, next_turn, reasons, ways_on
-from synapse_git.changes.undo_key.turn_states import State, TurnStates
-from synapse_git.changes.undo_key.ways_on import Attempt, Way
+from synapse_git.changes.undo_key.turn_states import TurnState, TurnStates
+from synapse_git.changes.undo_key.ways_on import Attempt, UndoOption
 from synapse_git.changes.work.checkout_work import Work
 from synapse_git.history.lines.writers import YOU
 from synapse_git.history.storage.turns import Turn
@@ -65,26 +65,30 @@ def _run(undoing: Undoing, click: Click, target: UndoTarget) -> ActionReply:
         return wording.result(work, target, way.request, outcome)
 
 
-def _would_work(plan: Outcome) -> bool:
+def _would_work(plan: UndoResult) -> bool:
     return ways_on.is_complete(plan) and bool(ways_on.changed_paths(plan))
 
 
-def _needs_no_question(target: UndoTarget, plan: Outcome) -> bool:
+def _needs_no_question(target: UndoTarget, plan: UndoResult) -> bool:
     takes_persons_files = target.request.writer == YOU and target.hunk is None
     takes_other_hunks = any(map(target.is_exceeded_by, plan.changes))
     may_take_a_save = bool(ways_on.guessed_paths(plan)) and target.hunk is None
     return _would_work(plan) and not (takes_persons_files or takes_other_hunks or may_take_a_save)
 
 
-def _hindrance(work: Work, target: UndoTarget, plan: Outcome, attempt: Attempt) -> tuple[ActionReply, list[Way]]:
+def _hindrance(
+    work: Work, target: UndoTarget, plan: UndoResult, attempt: Attempt
+) -> tuple[ActionReply, list[UndoOption]]:
     """Why the click was not enough, and the undos to offer. A plain yes means the first."""
     request = target.request
     if _would_work(plan) and target.hunk:
-        return wording.tied_changes(plan), [Way(request, "Undo them together?", "", plan)]
+        return wording.tied_changes(plan), [UndoOption(request, "Undo them together?", "", plan)]
     if _would_work(plan) and request.writer == YOU:
-        return ActionReply("refused", "No agent made these changes"), [Way(request, "Undo your own changes?", "", plan)]
+        return ActionReply("refused", "No agent made these changes"), [
+            UndoOption(request, "Undo your own changes?", "", plan)
+        ]
     if _would_work(plan):
-        return ActionReply("refused", "Some of this may be yours"), [Way(request, "Undo all of it?", "", plan)]
+        return ActionReply("refused", "Some of this may be yours"), [UndoOption(request, "Undo all of it?", "", plan)]
     if plan.left or not request.turn:
         found = ways_on.find(work, request, plan, attempt)
         ways = [way for way in (wording.way_to_ask(found), found.alone) if way]
@@ -97,7 +101,7 @@ def _hindrance(work: Work, target: UndoTarget, plan: Outcome, attempt: Attempt) 
     return reply, []
 
 
-def _with_guesses(reply: ActionReply, ways: list[Way], attempt: Attempt) -> tuple[ActionReply, list[Way]]:
+def _with_guesses(reply: ActionReply, ways: list[UndoOption], attempt: Attempt) -> tuple[ActionReply, list[UndoOption]]:
     """If a yes would take files that the person may have saved, say so, and offer to keep them."""
     first, *others = ways
     guessed = ways_on.guessed_paths(first.plan)
@@ -109,10 +113,10 @@ def _with_guesses(reply: ActionReply, ways: list[Way], attempt: Attempt) -> tupl
     return reply, ways
 
 
-def _turn_before(work: Work, target: UndoTarget, turn: Turn, attempt: Attempt) -> Way | None:
+def _turn_before(work: Work, target: UndoTarget, turn: Turn, attempt: Attempt) -> UndoOption | None:
     """If ``turn`` only answered, the person may mean the last one that changed something."""
     with closing(TurnStates(work)) as states:
-        if states.of(turn) is not State.NO_CHANGES:
+        if states.of(turn) is not TurnState.NO_CHANGES:
             return None
         earlier = next(next_turn.before(work.store, states, turn), None)
     if earlier is None:
@@ -121,25 +125,25 @@ def _turn_before(work: Work, target: UndoTarget, turn: Turn, attempt: Attempt) -
     plan = attempt(request._replace(dry_run=True))
     name = reasons.quoted(earlier, request.writer)
     if _would_work(plan):
-        return Way(request, f"Undo {name} instead?", "", plan)
+        return UndoOption(request, f"Undo {name} instead?", "", plan)
     if way := wording.way_to_ask(ways_on.find(work, request, plan, attempt)):
         return way._replace(question=f"The one before is {name}. {way.question}")
     return None
 
 
-def _patch(way: Way) -> bytes:
+def _patch(way: UndoOption) -> bytes:
     return way.plan.preview.patch if way.plan.preview else b""
 
 
-def _token(way: Way) -> str:
+def _token(way: UndoOption) -> str:
     return hashlib.sha256(ascii((way.question, ways_on.changed_paths(way.plan))).encode() + _patch(way)).hexdigest()
 
 
-def _preview(way: Way, root: str) -> Diff:
+def _preview(way: UndoOption, root: str) -> Diff:
     return shown_changes.with_files(review.Patches({root: _patch(way)}).as_diff(), root)
 
 
-def _as_question(reply: ActionReply, ways: list[Way], root: str) -> ActionReply:
+def _as_question(reply: ActionReply, ways: list[UndoOption], root: str) -> ActionReply:
     first, *others = ways
     return replace(
         reply,

@@ -6,9 +6,9 @@ from collections.abc import Sequence
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.changes.turns import review as turn_review
-from synapse_git.changes.undo.request import Outcome, Request
+from synapse_git.changes.undo.request import UndoRequest, UndoResult
 from synapse_git.changes.undo_key import reasons, ways_on
-from synapse_git.changes.undo_key.ways_on import Way, WaysOn
+from synapse_git.changes.undo_key.ways_on import UndoOption, UndoOptions
 from synapse_git.changes.work.checkout_work import Work
 from synapse_git.history.lines.writers import YOU
 from synapse_git.protocol.actions import ActionReply
@@ -18,7 +18,7 @@ _MAX_REASONS = 6
 _MAX_STAKES = 12
 
 
-def result(work: Work, target: UndoTarget, request: Request, outcome: Outcome) -> ActionReply:
+def result(work: Work, target: UndoTarget, request: UndoRequest, outcome: UndoResult) -> ActionReply:
     """Describe what an undo did. ``request``: the one that ran, which after a question is not that of ``target``."""
     if not outcome.done:
         return ActionReply("refused", "Nothing was undone", _reasons(request, outcome))
@@ -37,7 +37,7 @@ def result(work: Work, target: UndoTarget, request: Request, outcome: Outcome) -
     return ActionReply("done", text, [*details, *_remarks(target, request, outcome)], redo=outcome.id)
 
 
-def refusal(work: Work, target: UndoTarget, plan: Outcome, found: WaysOn) -> ActionReply:
+def refusal(work: Work, target: UndoTarget, plan: UndoResult, found: UndoOptions) -> ActionReply:
     """Explain what is in the way of an undo, for a refusal or above a question."""
     request = target.request
     what = _changes(work, request, plan)
@@ -65,7 +65,7 @@ def refusal(work: Work, target: UndoTarget, plan: Outcome, found: WaysOn) -> Act
     return ActionReply("refused", f"Cannot undo {what}", details, stakes=stakes, commands=commands)
 
 
-def way_to_ask(found: WaysOn) -> Way | None:
+def way_to_ask(found: UndoOptions) -> UndoOption | None:
     """Choose the undo that a yes runs.
 
     A first step would undo another agent's changes, and not those that were clicked.
@@ -73,7 +73,7 @@ def way_to_ask(found: WaysOn) -> Way | None:
     return next((way for way in found.ways if not way.is_first_step), None)
 
 
-def tied_changes(plan: Outcome) -> ActionReply:
+def tied_changes(plan: UndoResult) -> ActionReply:
     """Explain that a hunk can only be undone together with others."""
     return ActionReply("refused", "This change is tied to another", [f"The undo would change {_places(plan)}."])
 
@@ -83,7 +83,7 @@ def files(paths: Sequence[str]) -> str:
     return texts.few([*map(repo_paths.show, paths)])
 
 
-def _changes(work: Work, request: Request, outcome: Outcome) -> str:
+def _changes(work: Work, request: UndoRequest, outcome: UndoResult) -> str:
     if outcome.turns:
         turns = [turn_review.find(work.store, request.writer, number) for number in outcome.turns]
         return reasons.all_quoted(turns, request.writer)
@@ -92,7 +92,7 @@ def _changes(work: Work, request: Request, outcome: Outcome) -> str:
     return f"the uncommitted changes of {texts.said(request.writer)}"
 
 
-def _remarks(target: UndoTarget, request: Request, outcome: Outcome) -> list[str]:
+def _remarks(target: UndoTarget, request: UndoRequest, outcome: UndoResult) -> list[str]:
     """All that the person might not expect of an undo that has worked."""
     remarks = [f"Not undone: {reason}" for reason in _reasons(request, outcome)]
     # After the undo of one hunk, this command would take the file's other hunks too.
@@ -117,7 +117,7 @@ def _remarks(target: UndoTarget, request: Request, outcome: Outcome) -> list[str
     return remarks
 
 
-def _reasons(request: Request, outcome: Outcome) -> list[str]:
+def _reasons(request: UndoRequest, outcome: UndoResult) -> list[str]:
     """One row for each reason, with its places."""
     places_by_reason: dict[str, list[str]] = {}
     dependents = set()
@@ -138,7 +138,7 @@ def _place(path: str, line: int) -> str:
     return f"{repo_paths.show(path)}:{line}" if line else repo_paths.show(path)
 
 
-def _places(outcome: Outcome) -> str:
+def _places(outcome: UndoResult) -> str:
     return texts.few([change.place for change in outcome.changes])
 
 

@@ -12,7 +12,7 @@ from synapse_git.changes.undo.choose.trails import Trail
 from synapse_git.changes.undo.model.drafts import Draft
 from synapse_git.changes.undo.model.steps import present_version
 from synapse_git.changes.undo.request import (
-    Left,
+    KeptChange,
 )
 from synapse_git.changes.work import hidden_content
 from synapse_git.changes.work.checkout_work import Work
@@ -28,45 +28,47 @@ _HAS_LOG = "this database has changes in its log. Stop the program that uses it,
 _HIDES = "it has content that its clean filter keeps out of Git. To discard that too, add --force"
 
 
-def unconverted(work: Work, draft: Draft) -> Iterator[Left]:
+def unconverted(work: Work, draft: Draft) -> Iterator[KeptChange]:
     for path in filters.unconverted(work.tree.root, draft.steps):
         detail = _FAILING_FILTER if git_confinement.runs_filters(work.tree.root) else _UNCONVERTED
-        yield Left(path, "filtered", detail=detail)
+        yield KeptChange(path, "filtered", detail=detail)
 
 
-def with_hidden_content(work: Work, draft: Draft) -> Iterator[Left]:
+def with_hidden_content(work: Work, draft: Draft) -> Iterator[KeptChange]:
     """A file that Git takes for unchanged has no copy in the history, so nobody knows whose its hidden content is."""
     from_git = {part.path for part in draft.parts if part.is_from_git and part.path in draft.steps}
     for path in hidden_content.among(work.tree, sorted(from_git)):
-        yield Left(path, "filtered", detail=_HIDES)
+        yield KeptChange(path, "filtered", detail=_HIDES)
 
 
-def open_databases(work: Work, draft: Draft) -> Iterator[Left]:
+def open_databases(work: Work, draft: Draft) -> Iterator[KeptChange]:
     """A SQLite database is corrupt if it goes back to an earlier version while its log stays."""
     for path in draft.steps:
         full = work.tree.full(path)
         staying = [suffix for suffix in databases.standing_logs(full) if path + suffix not in draft.steps]
         if staying and sqlite_files.is_database(full):
-            yield Left(path, "failed", detail=_HAS_LOG)
+            yield KeptChange(path, "failed", detail=_HAS_LOG)
 
 
-def older_than_the_changes(trails: Mapping[str, Trail], draft: Draft) -> Iterator[Left]:
+def older_than_the_changes(trails: Mapping[str, Trail], draft: Draft) -> Iterator[KeptChange]:
     """A file that existed before the undone changes may go only if somebody else has taken it away since."""
     refused = {obstacle.path for obstacle in draft.obstacles}
     for path, step in draft.steps.items():
         trail = trails.get(path)
         if trail and trail.must_exist and step.deletes and path not in refused:
-            yield Left(path, "existed_before", detail=_EXISTED)
+            yield KeptChange(path, "existed_before", detail=_EXISTED)
 
 
-def blocked(work: Work, draft: Draft) -> Iterator[Left]:
+def blocked(work: Work, draft: Draft) -> Iterator[KeptChange]:
     """A file cannot come back below another file that stays, or in place of a directory with such a file."""
     deleted = {path for path, step in draft.steps.items() if step.deletes}
     written = draft.steps.keys() - deleted
     for path in sorted(written):
         for other in _files_in_the_way(work, path, written):
             if other not in deleted:
-                yield Left(path, "failed", detail=f"{repo_paths.show(other)} is in the way. Move it, and try again")
+                yield KeptChange(
+                    path, "failed", detail=f"{repo_paths.show(other)} is in the way. Move it, and try again"
+                )
                 break
 
 
@@ -100,12 +102,12 @@ def with_returning_markers(work: Work, draft: Draft) -> set[str]:
     return paths
 
 
-def resolved(work: Work, with_markers: Collection[str]) -> Iterator[Left]:
+def resolved(work: Work, with_markers: Collection[str]) -> Iterator[KeptChange]:
     """Those whose conflict is over. A file that Git still lists as unmerged stops the undo before it writes."""
     staged = index.Index(work.tree, f"{work.tree.git_dir}/index").entries(with_markers)
     for path in sorted(with_markers):
         if path not in staged or staged[path].mode:
-            yield Left(path, "conflict_markers", detail=_MARKERS)
+            yield KeptChange(path, "conflict_markers", detail=_MARKERS)
 
 
 def _count_conflicts(content: bytes | None) -> int:

@@ -10,8 +10,8 @@ from collections.abc import Iterator, Sequence
 from functools import cache
 
 from synapse_git.changes.undo.model.drafts import Draft
-from synapse_git.changes.undo.model.steps import Step
-from synapse_git.changes.undo.request import Left, Request
+from synapse_git.changes.undo.model.steps import UndoStep
+from synapse_git.changes.undo.request import KeptChange, UndoRequest
 from synapse_git.changes.work.checkout_work import FileWork, Work, names_of
 from synapse_git.history.lines import import_owners, line_matching
 from synapse_git.history.lines.line_matching import fingerprint, is_significant
@@ -19,7 +19,7 @@ from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import YOU, Writers
 
 
-def lost(work: Work, request: Request, draft: Draft) -> Iterator[Left]:
+def lost(work: Work, request: UndoRequest, draft: Draft) -> Iterator[KeptChange]:
     """An obstacle for each file that would lose such a line. One that goes back to another file is not lost."""
     remaining = cache(lambda: _remaining_lines(draft))
     taken_along = {part.path: set(map(bytes.rstrip, part.taken_along)) for part in draft.parts}
@@ -38,11 +38,11 @@ def lost(work: Work, request: Request, draft: Draft) -> Iterator[Left]:
             if line.text.rstrip() in taken_along.get(path, ()):
                 continue
             if _is_others(line, request) and fingerprint(line.text) not in remaining():
-                yield Left(path, "shared", names_of(line.added_by), number)
+                yield KeptChange(path, "shared", names_of(line.added_by), number)
                 break
 
 
-def _is_all_chosen(file: FileWork, step: Step, request: Request) -> bool:
+def _is_all_chosen(file: FileWork, step: UndoStep, request: UndoRequest) -> bool:
     """Has nobody else a line in the file? This spares most files the search, and a call of Git."""
     if step.is_committed and file.renamed_from:
         return False
@@ -57,7 +57,7 @@ def _remaining_lines(draft: Draft) -> set[bytes]:
     return remaining
 
 
-def persons_at_stake(work: Work, request: Request, steps: Sequence[Step]) -> list[str]:
+def persons_at_stake(work: Work, request: UndoRequest, steps: Sequence[UndoStep]) -> list[str]:
     """The paths from which ``steps`` would remove lines that are, or may be, the person's. Raises: CheckoutError."""
     missing = Counter[bytes]()
     persons: dict[str, set[bytes]] = {}
@@ -93,7 +93,7 @@ def _may_be_persons(owners: Writers) -> bool:
     return any(YOU in owner.candidates and owner.how != "git" for owner in owners)
 
 
-def _is_others(line: Line, request: Request) -> bool:
+def _is_others(line: Line, request: UndoRequest) -> bool:
     """A line that the agent has touched up goes back to another text, and so is not looked for."""
     if not line.added_by or line.touch_up or not is_significant(line.text):
         return False

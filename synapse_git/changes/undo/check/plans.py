@@ -8,15 +8,15 @@ from typing import NamedTuple
 from synapse_git.changes.dividing.cuts import Cut
 from synapse_git.changes.dividing.divide import breaks_syntax
 from synapse_git.changes.undo.check import files, others_lines
-from synapse_git.changes.undo.check.ties import Ties
+from synapse_git.changes.undo.check.ties import DependencyFinder
 from synapse_git.changes.undo.choose import doubts, trails
 from synapse_git.changes.undo.choose.choice import Choice
 from synapse_git.changes.undo.choose.trails import Trail
 from synapse_git.changes.undo.model import steps as undo_steps
 from synapse_git.changes.undo.model.drafts import Draft
-from synapse_git.changes.undo.model.steps import Step
+from synapse_git.changes.undo.model.steps import UndoStep
 from synapse_git.changes.undo.request import (
-    Left,
+    KeptChange,
     LineRange,
     Offer,
     Updated,
@@ -27,15 +27,15 @@ from synapse_git.changes.work.checkout_work import Work
 class Plan(NamedTuple):
     """If there are ``obstacles``, no step may be taken unless the undo is forced. ``left``: these stay in any case.
 
-    ``cuts``: what was checked for ties. ``guessed``: see `_guessed_paths`.
+    ``cuts``: what was checked for dependencies. ``guessed``: see `_guessed_paths`.
     ``with_markers``: those that get conflict markers. ``trails``: of the paths whose index entries may go back too.
-    The other fields are as in `Outcome`.
+    The other fields are as in `UndoResult`.
     """
 
     choice: Choice
-    steps: Sequence[Step]
-    obstacles: Sequence[Left]
-    left: Sequence[Left]
+    steps: Sequence[UndoStep]
+    obstacles: Sequence[KeptChange]
+    left: Sequence[KeptChange]
     cuts: Sequence[Cut]
     guessed: set[str]
     with_markers: set[str]
@@ -43,7 +43,7 @@ class Plan(NamedTuple):
     ignored: Sequence[Updated]
     changes: Sequence[Offer]
     corrections: Sequence[LineRange]
-    forced: Sequence[Left]
+    forced: Sequence[KeptChange]
     unparsable: Sequence[str]
 
     @property
@@ -70,9 +70,9 @@ def check(work: Work, choice: Choice, draft: Draft) -> Plan:
         else:
             left += resolved
 
-    ties = Ties(work, choice, draft)
-    cuts = [] if request.lists_changes else ties.cuts()
-    conflicts = ties.conflicts(cuts)
+    dependencies = DependencyFinder(work, choice, draft)
+    cuts = [] if request.lists_changes else dependencies.cuts()
+    conflicts = dependencies.conflicts(cuts)
     forced, unparsable = [], []
     if request.force:
         obstacles = [obstacle for obstacle in obstacles if obstacle.why != "unverified"]
@@ -105,7 +105,8 @@ def check(work: Work, choice: Choice, draft: Draft) -> Plan:
 def _guessed_paths(draft: Draft) -> set[str]:
     """List the paths with changes that are only probably the writer's, if one may hold a save of the person's.
 
-    Then the reset and deleted files are listed too: `Request.only_sure` leaves them, and one may be half of a rename.
+    Then the reset and deleted files are listed too: `UndoRequest.only_sure` leaves them, and one may be half of a
+    rename.
     """
     guessed: set[str] = set()
     if any(part.may_hold_a_save for part in draft.parts):
@@ -115,7 +116,7 @@ def _guessed_paths(draft: Draft) -> set[str]:
     return guessed
 
 
-def _losses(work: Work, choice: Choice, draft: Draft) -> list[Left]:
+def _losses(work: Work, choice: Choice, draft: Draft) -> list[KeptChange]:
     """Where the undo would remove more than the chosen changes."""
     named = choice.named_trails(draft.steps)
     if choice.turns is None:
@@ -150,7 +151,7 @@ def _trails_to_unstage(choice: Choice, draft: Draft) -> dict[str, Trail]:
     return {path: trail for path, trail in named.items() if path in whole}
 
 
-def _with_places(step: Step, draft: Draft) -> Step:
+def _with_places(step: UndoStep, draft: Draft) -> UndoStep:
     cut = draft.cuts.get(step.path)
     if cut and step.target and cut.is_divided and cut.paths.result == step.path and cut.content == step.target.content:
         return step._replace(places=undo_steps.places_of(cut))

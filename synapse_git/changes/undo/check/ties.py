@@ -10,18 +10,18 @@ import msgspec
 
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes.dividing import file_cuts, names, needed_files
-from synapse_git.changes.dividing.cuts import DOUBTS, Cut, Paths, Tie
+from synapse_git.changes.dividing.cuts import DOUBTS, Cut, Dependency, Paths
 from synapse_git.changes.dividing.divide import divide
-from synapse_git.changes.turns.file_versions import MISSING, FileVersions, Version
+from synapse_git.changes.turns.file_versions import MISSING, FileVersions, VersionRef
 from synapse_git.changes.undo.choose.choice import Choice
 from synapse_git.changes.undo.choose.turn_choice import LATER, ChosenTurns
 from synapse_git.changes.undo.follow.changed_files import ChangedFiles
 from synapse_git.changes.undo.model import hunks
 from synapse_git.changes.undo.model.drafts import Draft
-from synapse_git.changes.undo.request import Left
+from synapse_git.changes.undo.request import KeptChange
 from synapse_git.changes.work import separation
 from synapse_git.changes.work.checkout_work import FileWork, Work, names_of
-from synapse_git.changes.work.separation import Selection
+from synapse_git.changes.work.separation import KeptLines
 from synapse_git.history.lines import line_owners
 from synapse_git.history.lines.writers import NOBODY, Writers
 from synapse_git.history.storage.records import EntryKind
@@ -30,7 +30,7 @@ from synapse_git.languages import parsers
 _SHOWN_LINES = 6
 
 
-class Ties:
+class DependencyFinder:
     """Finds the changes that depend on one draft of an undo. Methods may raise `CheckoutError`."""
 
     def __init__(self, work: Work, choice: Choice, draft: Draft) -> None:
@@ -57,16 +57,20 @@ class Ties:
             return cuts + names.related(cuts, list(self._bystanders_by_diff()))
         return [*cuts, *self._bystanders_by_owners()]
 
-    def conflicts(self, cuts: Sequence[Cut]) -> list[Left]:
+    def conflicts(self, cuts: Sequence[Cut]) -> list[KeptChange]:
         """List each dependent change, with the writers or turns that made it."""
         by_path = {cut.path: cut for cut in cuts}
         conflicts = []
-        ties = divide(self._work, cuts)
-        tied = {tie.path for tie in ties}
-        ties += [tie for tie in needed_files.ties(self._work, cuts, self._removed_files) if tie.path not in tied]
-        for tie in ties:
-            if tie.reason not in DOUBTS or not self._choice.request.ignores_names:
-                conflicts.append(self._conflict(tie, by_path[tie.path]))
+        dependencies = divide(self._work, cuts)
+        tied = {dependency.path for dependency in dependencies}
+        dependencies += [
+            dependency
+            for dependency in needed_files.ties(self._work, cuts, self._removed_files)
+            if dependency.path not in tied
+        ]
+        for dependency in dependencies:
+            if dependency.reason not in DOUBTS or not self._choice.request.ignores_names:
+                conflicts.append(self._conflict(dependency, by_path[dependency.path]))
         return conflicts
 
     @cached_property
@@ -113,7 +117,7 @@ class Ties:
             has_spared = self._draft.is_narrowed and strip(file.owners) != file.owners
             if has_spared:
                 lines = hunks.only_at([], lines, strip)
-            selection = Selection(lines, [not line.removed_by for line in lines])
+            selection = KeptLines(lines, [not line.removed_by for line in lines])
             yield Cut(
                 file_cuts.paths_of(file),
                 selection,
@@ -135,25 +139,25 @@ class Ties:
             lines = hunks.by_diff(self._content(old), content, frozenset({LATER}))
             present = new.path if new.mode else ""
             paths = Paths(old.path if old.mode else "", present, present)
-            selection = Selection(lines, [not line.removed_by for line in lines])
+            selection = KeptLines(lines, [not line.removed_by for line in lines])
             yield Cut(paths, selection, content, lambda _: True, is_earlier=True)
 
-    def _conflict(self, tie: Tie, cut: Cut) -> Left:
-        if tie.reason == "unverified":
-            return Left(tie.path, "unverified", detail=tie.detail)
-        builders = frozenset(map(hunks.real_writer, tie.kept))
-        if tie.line == 1 and not cut.paths.base:
-            tie = tie._replace(line=_first_line_by(cut, tie.kept))
-        texts = _texts_at(cut, tie.line)
+    def _conflict(self, dependency: Dependency, cut: Cut) -> KeptChange:
+        if dependency.reason == "unverified":
+            return KeptChange(dependency.path, "unverified", detail=dependency.detail)
+        builders = frozenset(map(hunks.real_writer, dependency.kept))
+        if dependency.line == 1 and not cut.paths.base:
+            dependency = dependency._replace(line=_first_line_by(cut, dependency.kept))
+        texts = _texts_at(cut, dependency.line)
         if turns := self._choice.turns:
-            is_replayed = tie.path in self._draft.cuts and LATER not in builders
+            is_replayed = dependency.path in self._draft.cuts and LATER not in builders
             if texts and not is_replayed:
-                builders |= self._writer_of(turns, tie.path, texts[0])
-            conflict = turns.built_on(tie.path, builders, tie.line, tie.detail)
+                builders |= self._writer_of(turns, dependency.path, texts[0])
+            conflict = turns.built_on(dependency.path, builders, dependency.line, dependency.detail)
         else:
-            conflict = Left(tie.path, "built_on", names_of(builders), tie.line, tie.detail)
+            conflict = KeptChange(dependency.path, "built_on", names_of(builders), dependency.line, dependency.detail)
         lines = [text.decode(errors="replace") for text in texts]
-        return msgspec.structs.replace(conflict, lines=lines, neighbour=tie.reason == "unparsed")
+        return msgspec.structs.replace(conflict, lines=lines, neighbour=dependency.reason == "unparsed")
 
     def _writer_of(self, turns: ChosenTurns, path: str, text: bytes) -> Writers:
         """The other turn or writer that has last added this line. Nobody if that is not on record."""
@@ -168,7 +172,7 @@ class Ties:
                 return turns.strip(frozenset({turns.writer_of(stored)}))
         return NOBODY
 
-    def _content(self, version: Version) -> bytes:
+    def _content(self, version: VersionRef) -> bytes:
         blob = self._versions.load(version) or MISSING
         return (blob.content or b"").replace(b"\r\n", b"\n")
 
@@ -183,7 +187,7 @@ def _first_change(draft: Draft) -> float:
 
 
 def _first_line_by(cut: Cut, builders: Writers) -> int:
-    """All of a new file is one change, so a tie begins at its top. The builders' edit says more."""
+    """All of a new file is one change, so a dependency begins at its top. The builders' edit says more."""
     for number, index in enumerate(cut.whole.indexes, 1):
         if cut.lines[index].added_by & builders:
             return number

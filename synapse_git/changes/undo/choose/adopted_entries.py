@@ -14,7 +14,7 @@ class AdoptedEntries:
     def __init__(self, work: Work, agent: str) -> None:
         self._work = work
         self._agent = agent
-        adoptions = [one for one in activity.read(work.store) if one.action is activity.Action.ADOPTION]
+        adoptions = [one for one in activity.read(work.store) if one.action is activity.ActivityKind.ADOPTION]
         self._adoptions = [adoption for adoption in adoptions if adoption.writer == agent]
         self._of_doubtful = [adoption for adoption in adoptions if adoption.writer == f"{agent} or {YOU}"]
 

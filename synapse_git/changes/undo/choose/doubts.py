@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from synapse_git.changes.undo.choose.turn_choice import ChosenTurns
-from synapse_git.changes.undo.request import Left, Request
+from synapse_git.changes.undo.request import KeptChange, UndoRequest
 from synapse_git.changes.work.checkout_work import Work, matches, names_of
 from synapse_git.history.lines.writers import YOU, explain_doubt
 
 
-def left(work: Work, request: Request, turns: ChosenTurns | None) -> Iterator[Left]:
+def left(work: Work, request: UndoRequest, turns: ChosenTurns | None) -> Iterator[KeptChange]:
     """One for each file that still has such a change. Raises: CheckoutError."""
     if request.is_move:  # `split` names them itself
         return
@@ -21,16 +21,16 @@ def left(work: Work, request: Request, turns: ChosenTurns | None) -> Iterator[Le
     if turns and request.committed and not request.with_doubtful:
         for path, doubt in in_turns.items():  # committed lines have no owners
             if matches(path, request.pathspecs):
-                yield Left(path, "doubtful", [f"{turns.agent} or {YOU}"], detail=explain_doubt(doubt, person))
+                yield KeptChange(path, "doubtful", [f"{turns.agent} or {YOU}"], detail=explain_doubt(doubt, person))
         return
     for file in work.files(request.pathspecs):
         owners = [owner for owner in file.owners if request.may_mean(owner) and not request.selects(owner)]
         if owners and (not turns or file.path in in_turns):
             doubt = in_turns.get(file.path) or min(owners).doubt
-            yield Left(file.path, "doubtful", names_of(owners), detail=explain_doubt(doubt, person))
+            yield KeptChange(file.path, "doubtful", names_of(owners), detail=explain_doubt(doubt, person))
 
 
-def in_the_way(obstacles: Sequence[Left], staying: Sequence[Left]) -> list[Left]:
+def in_the_way(obstacles: Sequence[KeptChange], staying: Sequence[KeptChange]) -> list[KeptChange]:
     """All that ``--with-doubtful`` would take, if one of those changes stops the undo. The refusal lists them."""
     doubtful = [place for place in staying if place.why == "doubtful"]
     builders: set[str] = set()

@@ -7,16 +7,16 @@ from collections.abc import Iterator, Mapping
 
 from synapse_git.base import repo_paths
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
-from synapse_git.changes.turns.file_versions import Change, FileVersions, Version
+from synapse_git.changes.turns.file_versions import FileStep, FileVersions, VersionRef
 from synapse_git.changes.undo.choose import trails
 from synapse_git.changes.undo.choose.choice import Choice
 from synapse_git.changes.undo.choose.turn_choice import ChosenTurns
 from synapse_git.changes.undo.model.steps import present_version
-from synapse_git.changes.undo.request import MAX_CHANGED_LINES, Left, Request
+from synapse_git.changes.undo.request import MAX_CHANGED_LINES, KeptChange, UndoRequest
 from synapse_git.changes.work.checkout_work import Work, matches
 
 
-def obstacles(work: Work, choice: Choice) -> list[Left]:
+def obstacles(work: Work, choice: Choice) -> list[KeptChange]:
     """If the undo is over the limit, list the folders and files to undo instead. Raises: CheckoutError."""
     request = choice.request
     if request.force or request.is_move:  # `split` has already copied the changes, and must go on
@@ -33,26 +33,26 @@ def obstacles(work: Work, choice: Choice) -> list[Left]:
         is_undone = _reader(work).is_same(changes[path].before, present_version(work, path))
         if not is_undone:
             parts[part] += sizes[path]
-    return [Left(part, "too_large", detail=f"{lines:,} changed lines") for part, lines in parts.items()]
+    return [KeptChange(part, "too_large", detail=f"{lines:,} changed lines") for part, lines in parts.items()]
 
 
-def _changes_of_turns(work: Work, turns: ChosenTurns) -> dict[str, Change]:
+def _changes_of_turns(work: Work, turns: ChosenTurns) -> dict[str, FileStep]:
     versions = _reader(work)
-    changes: dict[str, Change] = {}
+    changes: dict[str, FileStep] = {}
     for stored in turns.entries:
         if turns.includes(stored) and trails.is_visible(work, stored):
             change = versions.change(stored)
             first = changes.get(stored.path, change)
-            changes[stored.path] = Change(first.before, change.after)
+            changes[stored.path] = FileStep(first.before, change.after)
     return changes
 
 
-def _changes_of_writer(work: Work, request: Request) -> dict[str, Change]:
+def _changes_of_writer(work: Work, request: UndoRequest) -> dict[str, FileStep]:
     changes = {}
     for file in work.files():
         if any(map(request.selects, file.owners)):
-            in_head = Version.of_git(file.path, file.base)
-            changes[file.path] = Change(in_head, Version.of_copy(file.path, file.state.copy))
+            in_head = VersionRef.of_git(file.path, file.base)
+            changes[file.path] = FileStep(in_head, VersionRef.of_copy(file.path, file.state.copy))
     return changes
 
 
@@ -61,13 +61,13 @@ def _reader(work: Work) -> FileVersions:
     return FileVersions(work.store, work.tree, HISTORY_MAX_FILE_BYTES)
 
 
-def _count_changed_lines(work: Work, change: Change) -> int:
+def _count_changed_lines(work: Work, change: FileStep) -> int:
     """Count the added and the removed lines. A diff would also count moved ones, but takes much longer."""
     before, after = _lines(work, change.before), _lines(work, change.after)
     return (after - before).total() + (before - after).total()
 
 
-def _lines(work: Work, version: Version) -> Counter[bytes]:
+def _lines(work: Work, version: VersionRef) -> Counter[bytes]:
     """The lines of a text. A binary or very large file is undone as one piece, and has none."""
     blob = _reader(work).load(version)
     if blob is None or blob.content is None or b"\0" in blob.content:

@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from synapse_git.changes.undo.choose.turn_choice import ChosenTurns
 from synapse_git.changes.work.checkout_work import Work
-from synapse_git.changes.work.separation import Strip
+from synapse_git.changes.work.separation import OwnerFilter
 from synapse_git.history.storage import activity
 from synapse_git.history.storage.records import Entry, EntryKind
 from synapse_git.history.storage.store import Stored
@@ -52,7 +52,7 @@ def of_turns(work: Work, chosen: ChosenTurns) -> dict[str, Trail]:
     return _by_path(work, [*filter(chosen.includes, chosen.entries)])
 
 
-def of_writer(work: Work, agent: str, strip: Strip) -> dict[str, Trail]:
+def of_writer(work: Work, agent: str, strip: OwnerFilter) -> dict[str, Trail]:
     """By path, for an agent's changes since HEAD last moved. Raises: CheckoutError."""
     since = max((move.at for move in refs.head_log(work.tree.git_dir, 1)), default=0)
     own = []
@@ -72,7 +72,7 @@ def in_persons_files(work: Work, trails: Mapping[str, Trail]) -> dict[str, Trail
     """Those that begin at a version without any agent's work, unless `adopt` may have changed the owners since."""
     adopted_at = 0.0
     for event in activity.read(work.store):
-        if event.action is activity.Action.ADOPTION:
+        if event.action is activity.ActivityKind.ADOPTION:
             adopted_at = max(adopted_at, event.at)
     found = {}
     for path, trail in trails.items():

@@ -13,7 +13,7 @@ from synapse_git.changes.turns import review as turn_review
 from synapse_git.changes.turns.chosen_turns import TurnWork
 from synapse_git.changes.turns.file_versions import FileVersions
 from synapse_git.changes.undo.choose.adopted_entries import AdoptedEntries
-from synapse_git.changes.undo.request import Left, Request
+from synapse_git.changes.undo.request import KeptChange, UndoRequest
 from synapse_git.changes.work.checkout_work import Work, names_of
 from synapse_git.history.lines.writers import NOBODY, PERSON, YOU, Writer, Writers
 from synapse_git.history.storage import turns
@@ -35,7 +35,7 @@ class ChosenTurns:
     ``entries``: all that name the agent during those turns, in any checkout, oldest first.
     """
 
-    def __init__(self, work: Work, request: Request) -> None:
+    def __init__(self, work: Work, request: UndoRequest) -> None:
         self._work = work
         self._request = request
         self._every = turns.of(work.store, request.writer)
@@ -112,11 +112,11 @@ class ChosenTurns:
     def strip(self, owners: Writers) -> Writers:
         return owners - self.writers
 
-    def built_on(self, path: str, builders: Writers, line: int = 0, detail: str = "") -> Left:
+    def built_on(self, path: str, builders: Writers, line: int = 0, detail: str = "") -> KeptChange:
         numbers = (turn.number for writer, turn in self._by_writer.items() if writer in builders)
         later = sorted(number for number in numbers if number > self.turns[0].number)
         names = self.names_of(builders - {LATER, PUT_ASIDE})
-        return Left(path, "built_on", names, line, detail, later, correction=names == [YOU])
+        return KeptChange(path, "built_on", names, line, detail, later, correction=names == [YOU])
 
     def names_of(self, writers: Writers) -> list[str]:
         return names_of(Writer((self.agent,)) if writer in self._by_writer else writer for writer in writers)

@@ -5,31 +5,31 @@ from __future__ import annotations
 from synapse_git.changes.undo.choose.choice import Choice
 from synapse_git.changes.undo.model.parts import FilePart
 from synapse_git.changes.undo.model.steps import ONE_PIECE
-from synapse_git.changes.undo.request import Left
+from synapse_git.changes.undo.request import KeptChange
 from synapse_git.changes.work.checkout_work import names_of
 from synapse_git.history.lines import line_owners
 from synapse_git.history.lines.writers import Writers
 
 
-def renamed_again(choice: Choice, part: FilePart) -> Left:
+def renamed_again(choice: Choice, part: FilePart) -> KeptChange:
     return _built_on(choice, part, part.later_renamers, "the file was renamed again")
 
 
-def in_one_piece(choice: Choice, part: FilePart) -> Left:
+def in_one_piece(choice: Choice, part: FilePart) -> KeptChange:
     if not part.now.mode:
         return _built_on(choice, part, part.others, "the file was deleted since")
     conflict = _built_on(choice, part, part.others, "the file was changed since")
     if part.is_filtered and not part.may_be_committed:
-        return Left(part.path, "filtered", conflict.writers, detail=ONE_PIECE)
+        return KeptChange(part.path, "filtered", conflict.writers, detail=ONE_PIECE)
     return conflict
 
 
-def in_new_file(choice: Choice, part: FilePart) -> Left:
+def in_new_file(choice: Choice, part: FilePart) -> KeptChange:
     builders = choice.strip(line_owners.owners(part.lines or ())) or part.others
     return _built_on(choice, part, builders, "the file was changed since")
 
 
-def _built_on(choice: Choice, part: FilePart, builders: Writers, detail: str) -> Left:
+def _built_on(choice: Choice, part: FilePart, builders: Writers, detail: str) -> KeptChange:
     if choice.turns:
         return choice.turns.built_on(part.path, builders, detail=detail)
-    return Left(part.path, "built_on", names_of(builders))  # line owners do not tell who came first
+    return KeptChange(part.path, "built_on", names_of(builders))  # line owners do not tell who came first

@@ -15,12 +15,12 @@ from synapse_git.changes.undo.choose.choice import Choice
 from synapse_git.changes.undo.choose.turn_choice import LATER
 from synapse_git.changes.undo.decide import by_merge, conflicts
 from synapse_git.changes.undo.model import hunks
-from synapse_git.changes.undo.model.parts import Earlier, FilePart
-from synapse_git.changes.undo.model.steps import Span, Step
-from synapse_git.changes.undo.request import Left
+from synapse_git.changes.undo.model.parts import EarlierVersion, FilePart
+from synapse_git.changes.undo.model.steps import TimeSpan, UndoStep
+from synapse_git.changes.undo.request import KeptChange
 from synapse_git.changes.work import separation, shared_imports
 from synapse_git.changes.work.checkout_work import Blob, Work
-from synapse_git.changes.work.separation import Remainder, Strip
+from synapse_git.changes.work.separation import OwnerFilter, Remainder
 from synapse_git.history.lines import line_matching, line_owners
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.storage.file_owners import Owned
@@ -34,11 +34,11 @@ class Decision(NamedTuple):
     """
 
     part: FilePart
-    step: Step | None = None
+    step: UndoStep | None = None
     cut: Cut | None = None
-    span: Span | None = None
-    conflicts: Sequence[Left] = ()
-    shared: Left | None = None
+    span: TimeSpan | None = None
+    conflicts: Sequence[KeptChange] = ()
+    shared: KeptChange | None = None
 
 
 def decide(work: Work, choice: Choice, part: FilePart) -> Decision:
@@ -76,7 +76,7 @@ def decide(work: Work, choice: Choice, part: FilePart) -> Decision:
 def _leaves_a_fragment(work: Work, choice: Choice, part: FilePart, lines: Sequence[Line]) -> bool:
     """For a file that the turns created: do the later changes need the rest of it?"""
     if _picks_single_lines(choice, part):
-        return False  # the rest stays, and is checked for ties
+        return False  # the rest stays, and is checked for dependencies
     if part.may_be_committed:
         return bool(hunks.remainder(lines, choice.strip).content)
     file = work.file(part.path)
@@ -96,7 +96,7 @@ def _picks_single_lines(choice: Choice, part: FilePart) -> bool:
     return all(lines.first > 1 or lines.last < count for lines in ranges)
 
 
-def _go_back(work: Work, part: FilePart, earlier: Earlier, strip: Strip) -> Decision:
+def _go_back(work: Work, part: FilePart, earlier: EarlierVersion, strip: OwnerFilter) -> Decision:
     step = _step(work, part, earlier.target, part.lines, earlier.owned, raw=earlier.raw)
     if step.target is None and step.state is None:
         return _stay(part)  # it is as in HEAD already
@@ -106,7 +106,7 @@ def _go_back(work: Work, part: FilePart, earlier: Earlier, strip: Strip) -> Deci
     return Decision(part, step, cut, earlier.span)
 
 
-def _take_out_but_imports(work: Work, part: FilePart, lines: Sequence[Line], strip: Strip) -> Decision:
+def _take_out_but_imports(work: Work, part: FilePart, lines: Sequence[Line], strip: OwnerFilter) -> Decision:
     """An import stays if other changes need it, or if it has gone along with another writer's commit."""
     head = part.in_head.content if part.in_head else None
     if head and not (part.may_be_committed or part.recorded):
@@ -119,7 +119,7 @@ def _take_out_but_imports(work: Work, part: FilePart, lines: Sequence[Line], str
     return _take_out(work, part, lines, strip) if shared.taken else decision
 
 
-def _take_out(work: Work, part: FilePart, lines: Sequence[Line], strip: Strip) -> Decision:
+def _take_out(work: Work, part: FilePart, lines: Sequence[Line], strip: OwnerFilter) -> Decision:
     by_lines = hunks.remainder(lines, strip)
     # HEAD's version can stand alone, unless it is itself built on the changes.
     sound_head = None if part.may_be_committed else part.in_head
@@ -166,9 +166,9 @@ def _by_outdated_version(work: Work, part: FilePart, by_lines: Remainder) -> Rem
     if part.recorded and line_owners.owners(rest.lines) != line_owners.owners(by_lines.lines):
         return None
     paths = Paths(part.paths.base, part.paths.result, part.paths.result)
-    ties = divide(work, [Cut(paths, rest.selection, rest.content, lambda owners: bool(owners - undone))])
+    dependencies = divide(work, [Cut(paths, rest.selection, rest.content, lambda owners: bool(owners - undone))])
     # The earlier undo has already parted these changes, so the lack of a parser is no reason to refuse now.
-    if any(tie.reason != "unparsed" for tie in ties):
+    if any(dependency.reason != "unparsed" for dependency in dependencies):
         return None
     return rest
 
@@ -182,15 +182,15 @@ def _as_recorded(part: FilePart, owned: Owned) -> Owned:
 
 def _step(
     work: Work, part: FilePart, target: Blob | None, lines: Sequence[Line] | None, owned: Owned | None, *, raw: bool
-) -> Step:
+) -> UndoStep:
     path = part.path if target == MISSING else part.paths.result
     if part.recorded:
         lines = part.recorded.lines  # a deleted file has none on record
     state = work.store.file(work.worktree, path)
-    return Step(path, state, target, raw=raw, lines=lines, owned=owned, is_committed=part.may_be_committed)
+    return UndoStep(path, state, target, raw=raw, lines=lines, owned=owned, is_committed=part.may_be_committed)
 
 
-def _cut(part: FilePart, step: Step, rest: Remainder, strip: Strip) -> Cut:
+def _cut(part: FilePart, step: UndoStep, rest: Remainder, strip: OwnerFilter) -> Cut:
     paths = part.paths._replace(result="") if step.deletes else part.paths
     return Cut(paths, rest.selection, rest.content, lambda owners: bool(strip(owners)))
 

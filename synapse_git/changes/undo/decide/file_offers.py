@@ -13,17 +13,17 @@ from synapse_git.changes.dividing.cuts import Cut, Paths
 from synapse_git.changes.turns.file_versions import MISSING, FileVersions
 from synapse_git.changes.undo.model import hunks, steps
 from synapse_git.changes.undo.model.drafts import Draft
-from synapse_git.changes.undo.model.steps import Step
+from synapse_git.changes.undo.model.steps import UndoStep
 from synapse_git.changes.undo.request import CONTEXT_LINES, Offer
 from synapse_git.changes.work.checkout_work import Blob, Work
-from synapse_git.changes.work.separation import Strip
+from synapse_git.changes.work.separation import OwnerFilter
 from synapse_git.history.lines import line_matching, line_owners
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import Writers
 from synapse_git.history.storage.records import Place
 
 
-def of(work: Work, draft: Draft, strip: Strip, writers: Writers) -> Iterator[FileOffers]:
+def of(work: Work, draft: Draft, strip: OwnerFilter, writers: Writers) -> Iterator[FileOffers]:
     """One for each file of ``draft``. ``writers``: some that ``strip`` takes. Raises: CheckoutError."""
     versions = FileVersions(work.store, work.tree)
     present = {path: steps.present_version(work, path) for path in sorted(draft.steps)}
@@ -45,7 +45,7 @@ def with_renames_linked(work: Work, draft: Draft) -> Draft:
             old = file.renamed_from.file
             if old.path not in old_names and old.owners == file.owners:
                 old_names.add(old.path)
-                linked.setdefault(old.path, Step(old.path, old.state, None))
+                linked.setdefault(old.path, UndoStep(old.path, old.state, None))
                 linked[file.path] = step._replace(moves_to=old.path)
     return replace(draft, steps=linked)
 
@@ -62,8 +62,8 @@ class FileOffers:
         work: Work,
         versions: FileVersions,
         draft: Draft,
-        step: Step,
-        strip: Strip,
+        step: UndoStep,
+        strip: OwnerFilter,
         writers: Writers,
         state: str,
     ) -> None:
@@ -119,7 +119,7 @@ class FileOffers:
             yield offer, earlier[start + shift : start + shift + count], self._texts[start:end]
             shift += count - (end - start)
 
-    def only(self, chosen: Sequence[Offer]) -> tuple[Step, Cut]:
+    def only(self, chosen: Sequence[Offer]) -> tuple[UndoStep, Cut]:
         """The step that undoes these hunks, or parts of hunks. The file keeps its name and mode."""
         places, added = [], []
         for offer in chosen:
@@ -198,7 +198,7 @@ def _digest(value: object) -> str:
     return hashlib.sha256(ascii(value).encode()).hexdigest()[:16]
 
 
-def _target(work: Work, step: Step) -> Blob:
+def _target(work: Work, step: UndoStep) -> Blob:
     if step.target:
         return step.target
     file = work.file(step.path)

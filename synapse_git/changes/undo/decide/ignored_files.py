@@ -9,8 +9,8 @@ from dataclasses import replace
 from synapse_git.changes.turns import changed_databases
 from synapse_git.changes.undo.choose.turn_choice import ChosenTurns
 from synapse_git.changes.undo.model.drafts import Draft
-from synapse_git.changes.undo.model.steps import Span, Step, load
-from synapse_git.changes.undo.request import Left, Updated
+from synapse_git.changes.undo.model.steps import TimeSpan, UndoStep, load
+from synapse_git.changes.undo.request import KeptChange, Updated
 from synapse_git.changes.work.checkout_work import Work, matches
 from synapse_git.history.recovery import databases
 from synapse_git.history.storage import versions
@@ -74,11 +74,11 @@ def added_to(work: Work, chosen: ChosenTurns, pathspecs: Collection[str], draft:
             is_kept = work.store.blobs.is_intact(earlier.blob)
             updated.append(Updated(path, max(earlier.at, logged_at) if is_kept else 0.0))
         elif target := load(work, earlier):
-            steps[path] = Step(path, state, target, raw=True)
-            spans[path] = Span(0.0, entries[0].at)
+            steps[path] = UndoStep(path, state, target, raw=True)
+            spans[path] = TimeSpan(0.0, entries[0].at)
         else:
             detail = "the turn destroyed this ignored file, and the history has no copy of its last content"
-            left.append(Left(path, "failed", detail=detail))
+            left.append(KeptChange(path, "failed", detail=detail))
     handled = {*steps, *(place.path for place in left)}
     updated = _with_databases(work, chosen, pathspecs, updated, handled)
     return replace(draft, steps=steps, earlier=spans, left=left, ignored=updated)

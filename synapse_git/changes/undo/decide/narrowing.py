@@ -11,7 +11,7 @@ from synapse_git.base.errors import UsageError
 from synapse_git.changes.undo.decide.file_offers import FileOffers
 from synapse_git.changes.undo.decide.move_halves import MoveHalves
 from synapse_git.changes.undo.model.drafts import Draft
-from synapse_git.changes.undo.request import Left, LineRange, Offer, Request
+from synapse_git.changes.undo.request import KeptChange, LineRange, Offer, UndoRequest
 from synapse_git.changes.work.checkout_work import matches
 
 _LINKED = "it exchanges names with another file. Choose both files"
@@ -22,14 +22,14 @@ _Chosen = Mapping[str, Sequence[Offer]]
 """By path, the changes to undo."""
 
 
-def other_ends(files: Sequence[FileOffers], request: Request) -> set[str]:
+def other_ends(files: Sequence[FileOffers], request: UndoRequest) -> set[str]:
     """The paths that ``request`` does not name, but that have the other half of a move which it does name."""
     named = [file for file in files if matches(file.path, request.pathspecs)]
     halves = MoveHalves(files).complete(_in_ranges(named, request.lines))
     return {offer.path for offer in halves} - {file.path for file in named}
 
 
-def narrowed(files: Sequence[FileOffers], request: Request, draft: Draft, unnamed: Collection[str]) -> Draft:
+def narrowed(files: Sequence[FileOffers], request: UndoRequest, draft: Draft, unnamed: Collection[str]) -> Draft:
     """A draft with only the chosen changes. ``unnamed``: the `other_ends`.
 
     Raises: UsageError, for an outdated choice.
@@ -83,11 +83,11 @@ def _with_chosen_steps(files: Sequence[FileOffers], chosen: _Chosen, partial: Co
         if offers and file.path in partial:
             steps[file.path], cuts[file.path] = file.only(offers)
         elif offers and file.path not in steps:
-            obstacles.append(Left(file.path, "name_taken", detail=_LINKED))
+            obstacles.append(KeptChange(file.path, "name_taken", detail=_LINKED))
     return replace(draft, steps=steps, cuts=cuts, obstacles=obstacles)
 
 
-def _is_all(file: FileOffers, chosen: Sequence[Offer], request: Request, unnamed: Collection[str]) -> bool:
+def _is_all(file: FileOffers, chosen: Sequence[Offer], request: UndoRequest, unnamed: Collection[str]) -> bool:
     """Does the file's whole undo stand? It can be tied at a place that has no hunk, and so was not chosen."""
     is_by_hunk = request.changes or file.path in unnamed or any(lines.path == file.path for lines in request.lines)
     if is_by_hunk and file.has_overwritten_lines:
@@ -151,7 +151,7 @@ def _with_missed_ranges(files: Sequence[FileOffers], ranges: Sequence[LineRange]
             continue
         reasons = [place for place in draft.left if place.path == lines.path]
         if offers or not reasons:
-            reasons.append(Left(lines.path, "no_change", line=lines.first, detail=_explain_miss(offers)))
+            reasons.append(KeptChange(lines.path, "no_change", line=lines.first, detail=_explain_miss(offers)))
         obstacles += reasons
     # What stays elsewhere in these files was not asked for.
     paths = {lines.path for lines in ranges}

@@ -7,11 +7,11 @@ from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 from synapse_git.base import repo_paths
-from synapse_git.changes.turns.file_versions import MISSING, FileVersions, Version
+from synapse_git.changes.turns.file_versions import MISSING, FileVersions, VersionRef
 from synapse_git.changes.undo.decide.decision import Decision
 from synapse_git.changes.undo.model.drafts import Draft
-from synapse_git.changes.undo.model.steps import Span, Step, present_version
-from synapse_git.changes.undo.request import Left
+from synapse_git.changes.undo.model.steps import TimeSpan, UndoStep, present_version
+from synapse_git.changes.undo.request import KeptChange
 from synapse_git.changes.work.checkout_work import Work
 
 
@@ -20,14 +20,14 @@ class _Route(NamedTuple):
 
     source: str
     destination: str
-    step: Step
-    span: Span | None
+    step: UndoStep
+    span: TimeSpan | None
 
 
 def draft(work: Work, versions: FileVersions, decisions: Sequence[Decision]) -> Draft:
     """A file whose earlier name is taken is an obstacle. Raises: CheckoutError."""
-    obstacles: list[Left] = []
-    left: list[Left] = []
+    obstacles: list[KeptChange] = []
+    left: list[KeptChange] = []
     routes, cuts, steps = [], {}, {}
     for part, step, cut, span, conflicts, shared in decisions:
         obstacles += conflicts
@@ -60,11 +60,11 @@ def draft(work: Work, versions: FileVersions, decisions: Sequence[Decision]) -> 
     return Draft([decision.part for decision in decisions], steps, cuts, earlier, obstacles, left)
 
 
-def _step_at(work: Work, path: str, route: _Route, leaving: _Route | None) -> Step:
+def _step_at(work: Work, path: str, route: _Route, leaving: _Route | None) -> UndoStep:
     """``route``: of the file that gets ``path``, or else of the one that has it now. ``leaving``: of the latter."""
     step = route.step
     if step.path != path:
-        step = Step(path, work.store.file(work.worktree, path), MISSING, raw=True, is_committed=step.is_committed)
+        step = UndoStep(path, work.store.file(work.worktree, path), MISSING, raw=True, is_committed=step.is_committed)
     is_other_file = route.source not in ("", path) or (leaving is not None and leaving is not route)
     if step.raw and is_other_file:
         step = step._replace(lines=None)  # they say nothing about what is staged at this path
@@ -73,7 +73,7 @@ def _step_at(work: Work, path: str, route: _Route, leaving: _Route | None) -> St
     return step
 
 
-def _blocked(routes: Sequence[_Route], present: Mapping[str, Version]) -> list[_Route]:
+def _blocked(routes: Sequence[_Route], present: Mapping[str, VersionRef]) -> list[_Route]:
     """The files that would move to a path which another file keeps or gets."""
     occupants = Counter(path for path, version in present.items() if version.mode)
     occupants.subtract(route.source for route in routes if route.source)
@@ -81,9 +81,9 @@ def _blocked(routes: Sequence[_Route], present: Mapping[str, Version]) -> list[_
     return [route for route in routes if route.destination != route.source and occupants[route.destination] > 1]
 
 
-def _obstacle(route: _Route) -> Left:
+def _obstacle(route: _Route) -> KeptChange:
     if route.source:
         detail = f"{repo_paths.show(route.source)} cannot get this name back, because another file has it now"
     else:
         detail = "the deleted file cannot come back, because another file has its name now"
-    return Left(route.destination, "name_taken", detail=detail)
+    return KeptChange(route.destination, "name_taken", detail=detail)

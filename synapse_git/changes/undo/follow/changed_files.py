@@ -9,7 +9,7 @@ from functools import cached_property
 
 from synapse_git.base import repo_paths
 from synapse_git.changes.plumbing import index
-from synapse_git.changes.turns.file_versions import MAX_HEAD_MOVES, Change, FileVersions, Version
+from synapse_git.changes.turns.file_versions import MAX_HEAD_MOVES, FileStep, FileVersions, VersionRef
 from synapse_git.changes.undo.model.steps import present_version
 from synapse_git.changes.work.checkout_work import Work
 from synapse_git.repo import commit_lists, refs
@@ -25,7 +25,7 @@ class ChangedFiles:
         self._head = refs.head(work.tree.git_dir)
 
     @cached_property
-    def files(self) -> list[Change]:
+    def files(self) -> list[FileStep]:
         """Each changed file, then and now."""
         paths = {file.path for file in self._work.files()}
         paths.update(self._committed_paths())
@@ -33,11 +33,11 @@ class ChangedFiles:
         for path in sorted(paths - self._work.tree.hidden_paths()):
             then, now = self._version_then(path), present_version(self._work, path)
             if not self._versions.is_same(then, now):
-                changed.append(Change(then, now))
+                changed.append(FileStep(then, now))
         return changed
 
-    def _version_then(self, path: str) -> Version:
-        in_base = Version.of_git(path, index.file_at(self._work.tree, self.base, path))
+    def _version_then(self, path: str) -> VersionRef:
+        in_base = VersionRef.of_git(path, index.file_at(self._work.tree, self.base, path))
         for stored in self._work.store.entries_of(self._work.worktree, path):
             if stored.entry.at > self._since:
                 continue

@@ -9,7 +9,7 @@ from typing import NamedTuple
 from synapse_git.changes.undo.model.parts import Outdated
 from synapse_git.changes.work import separation
 from synapse_git.changes.work.checkout_work import FileWork, Work
-from synapse_git.changes.work.separation import Strip
+from synapse_git.changes.work.separation import OwnerFilter
 from synapse_git.history.lines import line_matching
 from synapse_git.history.lines.line_owners import Line, head_texts
 from synapse_git.history.lines.writers import NOBODY
@@ -29,7 +29,7 @@ class LastWrites(NamedTuple):
     are_all: bool
 
 
-def find(work: Work, path: str, file: FileWork | None, strip: Strip) -> LastWrites | None:
+def find(work: Work, path: str, file: FileWork | None, strip: OwnerFilter) -> LastWrites | None:
     """None if somebody else has written the file last. ``file``: None if it is as in HEAD."""
     entries: list[Entry] = []
     chain = _leading_to_now(work, path, file)
@@ -62,7 +62,7 @@ def in_gits_form(content: bytes, file: FileWork | None) -> bytes:
     return content.replace(b"\r\n", b"\n") if file and file.state.stored else content
 
 
-def outdated_version(work: Work, file: FileWork, earlier_path: str, strip: Strip) -> Outdated | None:
+def outdated_version(work: Work, file: FileWork, earlier_path: str, strip: OwnerFilter) -> Outdated | None:
     """None unless another writer was undone since the writer's first change, and nobody's later change stands."""
     entries: list[Stored] = []
     for path in {file.path, earlier_path}:
@@ -115,7 +115,7 @@ def _since_clean(work: Work, path: str) -> Iterator[Stored]:
             return
 
 
-def _is_chosen(entry: Entry, strip: Strip) -> bool:
+def _is_chosen(entry: Entry, strip: OwnerFilter) -> bool:
     return not strip(frozenset({entry.writer}))
 
 

@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes.plumbing import index
-from synapse_git.changes.turns.file_versions import MISSING, Change, FileVersions, Version
+from synapse_git.changes.turns.file_versions import MISSING, FileStep, FileVersions, VersionRef
 from synapse_git.changes.undo.choose.turn_choice import ChosenTurns
 from synapse_git.changes.undo.follow import round_trips
 from synapse_git.changes.undo.follow.changed_files import ChangedFiles
@@ -49,7 +49,7 @@ class Lineage(NamedTuple):
     ``is_replaced``: the file is deleted, and another one has had its last path since.
     """
 
-    changes: Sequence[Change]
+    changes: Sequence[FileStep]
     renames: Sequence[Rename] = ()
     is_replaced: bool = False
 
@@ -86,7 +86,7 @@ class Lineage(NamedTuple):
 
 
 # The changes of one path, up to its next deletion.
-_Stay = list[Change]
+_Stay = list[FileStep]
 
 
 class Lineages:
@@ -151,7 +151,7 @@ class Lineages:
             lineage = self._continued_at(path, before, last_id)
         return lineage, successors
 
-    def _vanishes(self, version: Version, rest: Sequence[Change]) -> bool:
+    def _vanishes(self, version: VersionRef, rest: Sequence[FileStep]) -> bool:
         """Is the file gone from its path after ``version``, or replaced by another? ``rest``: the later changes."""
         if not version.mode:
             return False
@@ -160,7 +160,7 @@ class Lineages:
         following = rest[0].before if rest else present_version(self._work, version.path)
         return not self._versions.is_same(version, following) and not self._is_same_file(version, following)
 
-    def _renamed_to(self, version: Version) -> str:
+    def _renamed_to(self, version: VersionRef) -> str:
         """The present path of a file that has vanished after ``version``. '' if there is no other one."""
         path = self._commits.follow(version.path, self._later.base, self._head)
         is_name_used = bool(present_version(self._work, version.path).mode)
@@ -179,17 +179,17 @@ class Lineages:
         similar = same_file.matches(path, texts, created, lambda other: self._texts(created[other]), may_grow=False)
         return similar[0] if similar else ""
 
-    def _continued_at(self, path: str, changes: Sequence[Change], last_id: int) -> Lineage:
+    def _continued_at(self, path: str, changes: Sequence[FileStep], last_id: int) -> Lineage:
         """The file with ``changes``, and with those that it has had at ``path`` after the entry ``last_id``."""
-        later: Sequence[Change] = ()
+        later: Sequence[FileStep] = ()
         for lineage in self._by_entries({path: last_id + 1}):
             if lineage.paths[-1] == path and not lineage.is_replaced:
                 later = lineage.changes
         old = changes[-1].after
         if not later:
-            joined = [*changes, Change(old, present_version(self._work, path))]
+            joined = [*changes, FileStep(old, present_version(self._work, path))]
         elif later[0].before.mode:
-            joined = [*changes, Change(old, later[0].before), *later]
+            joined = [*changes, FileStep(old, later[0].before), *later]
         else:  # its arrival is on record as a new file
             joined = [*changes, later[0]._replace(before=old), *later[1:]]
         renames = []
@@ -238,7 +238,7 @@ class Lineages:
                     waiting.append((creation.path, creation.id))
         return by_path
 
-    def _is_recreated(self, deletion: Change, creation: Change) -> bool:
+    def _is_recreated(self, deletion: FileStep, creation: FileStep) -> bool:
         """Is the next file at a path the deleted one, rather than another that has taken its name?"""
         if _id(creation) in self._followed:
             return False
@@ -252,13 +252,13 @@ class Lineages:
             old, creation = changes[-1].before, arrival.stored
             if creation and creation.path != old.path:
                 renames.append(Rename(old.path, creation.path, creation, self._stays_in_head(creation)))
-                changes[-1] = Change(old, arrival.after, creation)
+                changes[-1] = FileStep(old, arrival.after, creation)
             else:
                 changes.append(arrival)
             changes += rest
         return Lineage(changes, renames, is_replaced=route[-1] is not by_path[changes[-1].after.path][-1])
 
-    def _changes(self, path: str, first_id: int) -> list[Change]:
+    def _changes(self, path: str, first_id: int) -> list[FileStep]:
         entries = self._work.store.entries_from(self._work.worktree, path, first_id)
         entries += [stored for stored in self._elsewhere if stored.path == path and stored.id >= first_id]
         changes = [self._change(stored) for stored in sorted(entries, key=lambda stored: stored.id)]
@@ -271,16 +271,16 @@ class Lineages:
         """Without a later commit and its undo, the chosen changes would look uncommitted."""
         return self._through_commits or self.has_same_head(undone)
 
-    def _change(self, stored: Stored) -> Change:
+    def _change(self, stored: Stored) -> FileStep:
         change = self._versions.change(stored)
         if not (self._through_commits and stored.entry.discarded_by_move):
             return change
         # What other commits brought into the file with a reset is not the writer's change.
         mode, _, blob = stored.entry.base.partition(" ")
         in_head = TreeEntry(int(mode, 8), blob) if blob else None
-        return change._replace(after=Version.of_git(stored.path, in_head))
+        return change._replace(after=VersionRef.of_git(stored.path, in_head))
 
-    def _successor(self, earlier: Sequence[Change], change: Change) -> Stored | None:
+    def _successor(self, earlier: Sequence[FileStep], change: FileStep) -> Stored | None:
         """If ``change`` is a deletion, the creation of the file that took over its content."""
         deletion, old = change.stored, change.before
         if deletion is None or change.after.mode or not old.mode:
@@ -318,7 +318,7 @@ class Lineages:
                 return stored
         return None
 
-    def _is_same_file(self, old: Version, new: Version) -> bool:
+    def _is_same_file(self, old: VersionRef, new: VersionRef) -> bool:
         return same_file.is_same(self._texts(old), self._texts(new))
 
     def _may_follow(self, creation: Stored, deletion: Stored, *, spans_calls: bool) -> bool:
@@ -346,7 +346,7 @@ class Lineages:
         entry = index.file_at(self._work.tree, self._head, stored.path)
         return (stored.entry.at_head or "").partition(" ")[2] == (entry.id if entry else "")
 
-    def _texts(self, version: Version) -> list[bytes]:
+    def _texts(self, version: VersionRef) -> list[bytes]:
         """Its lines without their ends, which Git may store otherwise than the file has them."""
         content = (self._versions.load(version) or MISSING).content or b""
         if version.in_git and lfs.is_pointer(content):
@@ -368,11 +368,11 @@ class Lineages:
         return by_blob
 
 
-def _id(change: Change) -> int:
+def _id(change: FileStep) -> int:
     return change.stored.id if change.stored else 0
 
 
-def _split_after_deletions(changes: Sequence[Change]) -> list[_Stay]:
+def _split_after_deletions(changes: Sequence[FileStep]) -> list[_Stay]:
     stays: list[_Stay] = []
     for change in changes:
         if not stays or not stays[-1][-1].after.mode:

@@ -6,15 +6,15 @@ from collections.abc import Callable, Sequence
 
 from msgspec.structs import replace
 
-from synapse_git.changes.turns.file_versions import Change, FileVersions
+from synapse_git.changes.turns.file_versions import FileStep, FileVersions
 from synapse_git.changes.undo.choose.turn_choice import ChosenTurns
 from synapse_git.history.storage.records import Entry, EntryKind
 from synapse_git.history.storage.store import Stored
 
 
-def without_redone(versions: FileVersions, turns: ChosenTurns, changes: Sequence[Change]) -> list[Change]:
+def without_redone(versions: FileVersions, turns: ChosenTurns, changes: Sequence[FileStep]) -> list[FileStep]:
     """An undo and its exact reversal."""
-    result: list[Change] = []
+    result: list[FileStep] = []
     for change in changes:
         follows_undo = bool(result) and _kind(result[-1]) is EntryKind.UNDO
         is_recovery = _kind(change) is EntryKind.RECOVERY and not turns.includes(change.stored)
@@ -26,10 +26,10 @@ def without_redone(versions: FileVersions, turns: ChosenTurns, changes: Sequence
 
 
 def without_undone(
-    versions: FileVersions, turns: ChosenTurns, changes: Sequence[Change], may_drop: Callable[[Stored], bool]
-) -> list[Change]:
+    versions: FileVersions, turns: ChosenTurns, changes: Sequence[FileStep], may_drop: Callable[[Stored], bool]
+) -> list[FileStep]:
     """The changes of other turns, and the undo that has taken them back exactly."""
-    result: list[Change] = []
+    result: list[FileStep] = []
     # A recovery that is left may reverse an undo before it, which the replay then needs.
     recoveries_ahead = sum(_kind(change) is EntryKind.RECOVERY for change in changes)
     for change in changes:
@@ -48,16 +48,16 @@ def without_undone(
     return result
 
 
-def without_stashing(versions: FileVersions, changes: Sequence[Change]) -> list[Change]:
+def without_stashing(versions: FileVersions, changes: Sequence[FileStep]) -> list[FileStep]:
     """A stash and its pop become one change, or none. Apart, they would look like a rename and its reversal."""
-    result: list[Change] = []
+    result: list[FileStep] = []
     stash_at = None
     for change in changes:
         if change.moved == "pop" and stash_at is not None:
             stash = result[stash_at]
             del result[stash_at:]
             if not versions.is_same(stash.before, change.after):
-                result.append(Change(stash.before, change.after, change.stored and _continued(change.stored, stash)))
+                result.append(FileStep(stash.before, change.after, change.stored and _continued(change.stored, stash)))
             stash_at = None
             continue
         if change.moved == "stash" and result:
@@ -68,9 +68,9 @@ def without_stashing(versions: FileVersions, changes: Sequence[Change]) -> list[
     return result
 
 
-def without_repeated_deletions(changes: Sequence[Change]) -> list[Change]:
+def without_repeated_deletions(changes: Sequence[FileStep]) -> list[FileStep]:
     """When a reset takes back the commit of a deletion, the missing file is recorded as deleted again."""
-    result: list[Change] = []
+    result: list[FileStep] = []
     for change in changes:
         is_repeated = bool(result) and not result[-1].after.mode and not change.after.mode
         if not (is_repeated and change.stored and _may_be_reset(change.stored.entry)):
@@ -83,11 +83,11 @@ def _may_be_reset(entry: Entry) -> bool:
     return entry.is_from_head and entry.kind is not EntryKind.UNDO and not is_typed_by_agent
 
 
-def _continued(pop: Stored, stash: Change) -> Stored:
+def _continued(pop: Stored, stash: FileStep) -> Stored:
     """``pop`` as the entry of a change that began before ``stash``."""
     before = stash.stored.entry.before if stash.stored else None
     return pop._replace(entry=replace(pop.entry, before=before, moved="head"))
 
 
-def _kind(change: Change) -> EntryKind | None:
+def _kind(change: FileStep) -> EntryKind | None:
     return change.stored.entry.kind if change.stored else None

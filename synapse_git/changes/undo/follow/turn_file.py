@@ -8,16 +8,16 @@ from itertools import dropwhile, groupby, takewhile
 
 from synapse_git.changes.dividing.cuts import Paths
 from synapse_git.changes.turns import file_versions
-from synapse_git.changes.turns.file_versions import MISSING, Change, FileVersions, Version, Write
+from synapse_git.changes.turns.file_versions import MISSING, FileStep, FileVersions, VersionRef, Write
 from synapse_git.changes.undo.choose.choice import Choice
 from synapse_git.changes.undo.choose.turn_choice import LATER, PUT_ASIDE, UNDO, ChosenTurns
 from synapse_git.changes.undo.follow.lineages import Lineage
 from synapse_git.changes.undo.follow.turn_writes import TurnWrites
 from synapse_git.changes.undo.follow.uncommitted import Uncommitted
 from synapse_git.changes.undo.model import added_layout
-from synapse_git.changes.undo.model.parts import Earlier, FilePart, Outdated, Timeline
-from synapse_git.changes.undo.model.steps import Span, present_version
-from synapse_git.changes.undo.request import Left, LineRange
+from synapse_git.changes.undo.model.parts import EarlierVersion, FilePart, Outdated, Timeline
+from synapse_git.changes.undo.model.steps import TimeSpan, present_version
+from synapse_git.changes.undo.request import KeptChange, LineRange
 from synapse_git.changes.work import hidden_content
 from synapse_git.changes.work.checkout_work import Blob, Work, names_of
 from synapse_git.history.lines import line_matching, line_owners, line_refactorings
@@ -60,7 +60,7 @@ class TurnFile:
         self._spares_commits = self._uncommitted.head_has_moved and not may_be_committed
 
     @property
-    def versions(self) -> list[Version]:
+    def versions(self) -> list[VersionRef]:
         """All that `part` loads."""
         versions = [self._now, self._uncommitted.head, self._uncommitted.head_then]
         for change in self._lineage.changes:
@@ -72,7 +72,7 @@ class TurnFile:
         paths = Paths(self._lineage.path_in_head, self._path_without_turns(), self._path if self._now.mode else "")
         part = FilePart(self._path, paths, is_filtered=self._is_filtered)
         if self._is_inherited():
-            return replace(part, left=[Left(self._path, "inherited")])
+            return replace(part, left=[KeptChange(self._path, "inherited")])
         if (self._state and self._state.ignored) or self._was_just_undone():
             return part
         part = replace(
@@ -84,12 +84,12 @@ class TurnFile:
             may_hold_a_save=self._may_hold_a_save(),
         )
         if self._may_be_committed and any(map(self._work.is_hidden, self._lineage.paths)):
-            return replace(part, obstacles=[Left(self._path, "failed", detail=_HIDDEN)])
+            return replace(part, obstacles=[KeptChange(self._path, "failed", detail=_HIDDEN)])
         part = replace(part, later_renamers=self._later_renamers(), lookalikes=self._lookalikes())
         changes = self._uncommitted.changes() if self._spares_commits else self._lineage.changes
         if not changes:
             return part
-        part = self._with_versions(part, self._versions.without_gaps([*changes, Change(self._now, self._now)])[:-1])
+        part = self._with_versions(part, self._versions.without_gaps([*changes, FileStep(self._now, self._now)])[:-1])
         return self._with_owners(part, part.timeline) if part.timeline else part
 
     def _may_hold_a_save(self) -> bool:
@@ -99,20 +99,20 @@ class TurnFile:
             return False
         return any(_is_guessed(entry) and not _only_discards(entry) for entry in self._own)
 
-    def _with_versions(self, part: FilePart, changes: Sequence[Change]) -> FilePart:
+    def _with_versions(self, part: FilePart, changes: Sequence[FileStep]) -> FilePart:
         """Add the version before ``changes``, and the writes since."""
         request, head = self._choice.request, self._uncommitted.head
         first, now = self._versions.load(changes[0].before), self._versions.load(self._now)
         if first is None or now is None:
             if self._may_be_committed:
-                return replace(part, obstacles=[Left(self._path, "failed", detail=_NO_VERSION)])
-            return replace(part, obstacles=[Left(self._path, "no_copy")])
+                return replace(part, obstacles=[KeptChange(self._path, "failed", detail=_NO_VERSION)])
+            return replace(part, obstacles=[KeptChange(self._path, "no_copy")])
         writes = TurnWrites(self._versions, self._turns, head, self._may_be_committed)
         amended = writes.of(first, changes, with_corrections=request.with_corrections and not request.actor)
         has_writes = any(write.writer in self._turns.writers for write in amended.writes)
         if not has_writes and part.paths.result == self._path:
             return part  # the changes are undone or discarded
-        span = Span.before(changes[0].stored.entry) if changes[0].stored else None
+        span = TimeSpan.before(changes[0].stored.entry) if changes[0].stored else None
         lines = None if self._is_filtered else file_versions.replayed(first, amended.writes)
         return replace(
             part,
@@ -120,7 +120,7 @@ class TurnFile:
             paths=part.paths if first.mode else part.paths._replace(base=""),
             now=now,
             in_head=self._versions.load(head),
-            earlier=Earlier(first, span, owned=self._earlier_owners()),
+            earlier=EarlierVersion(first, span, owned=self._earlier_owners()),
             timeline=Timeline(first, amended.writes),
             lines=lines,
             taken_along=amended.by_hooks | amended.corrections | self._brought_back(),
@@ -165,7 +165,7 @@ class TurnFile:
         layout = {old.text for old, new in zip(standing, lines, strict=True) if old != new}
         part = replace(part, lines=lines, taken_along=part.taken_along | layout)
         if sharers := added_layout.sharers(lines, turns.strip):
-            part = replace(part, shared=Left(self._path, "shared", turns.names_of(sharers)))
+            part = replace(part, shared=KeptChange(self._path, "shared", turns.names_of(sharers)))
         if has_undone_lines or any(line_refactorings.replaced(lines)):
             # An undo has taken the turns' lines, or others have replaced those that the turns only reformatted.
             part = replace(part, lookalikes=None)
@@ -212,9 +212,9 @@ class TurnFile:
 
     # ---- the file as a whole ----
 
-    def _present_version(self) -> Version:
+    def _present_version(self) -> VersionRef:
         if self._lineage.is_replaced:
-            return Version(self._path)
+            return VersionRef(self._path)
         if self._is_filtered and self._state is None:
             # Git's version lacks what the filter strips, so the last copy is better while the file matches it.
             last = self._lineage.changes[-1].after
@@ -262,17 +262,17 @@ class TurnFile:
         took_uncommitted_lines = any(owner.may_be(self._turns.agent) for owner in last.stored.entry.owners)
         return not took_uncommitted_lines and self._versions.is_same(last.after, self._now)
 
-    def _committed_rest(self, *, is_all_uncommitted: bool = False) -> list[Left]:
+    def _committed_rest(self, *, is_all_uncommitted: bool = False) -> list[KeptChange]:
         return [] if self._may_be_committed else self._uncommitted.left(is_all=is_all_uncommitted)
 
-    def _lookalikes(self) -> Left | None:
+    def _lookalikes(self) -> KeptChange | None:
         """If the file has lines like the turns' and the replay finds none of theirs, they were written again."""
         if self._may_be_committed or self._state is None:
             return None
         if self._spares_commits and any(stored.entry.kind is EntryKind.UNDO for stored in self._lineage.entries):
             return None  # they are committed, and the undo of a later commit has brought them back
         if self._uncommitted.shows_in(self._now, since=self._lineage.changes[0].before):
-            return Left(self._path, "written_again")
+            return KeptChange(self._path, "written_again")
         return None
 
     def _later_renamers(self) -> Writers:

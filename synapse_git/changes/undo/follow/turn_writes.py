@@ -7,7 +7,7 @@ from itertools import zip_longest
 from typing import NamedTuple
 
 from synapse_git.changes.turns import file_versions, undo_reversals
-from synapse_git.changes.turns.file_versions import Change, FileVersions, Version, Write
+from synapse_git.changes.turns.file_versions import FileStep, FileVersions, VersionRef, Write
 from synapse_git.changes.turns.footprints import Footprint
 from synapse_git.changes.undo.choose.turn_choice import LATER, PUT_ASIDE, ChosenTurns
 from synapse_git.changes.undo.follow import amendments
@@ -22,10 +22,10 @@ class TurnWrites(NamedTuple):
 
     versions: FileVersions
     turns: ChosenTurns
-    in_head: Version
+    in_head: VersionRef
     may_be_committed: bool
 
-    def of(self, first: Blob, changes: Sequence[Change], *, with_corrections: bool) -> Amended:
+    def of(self, first: Blob, changes: Sequence[FileStep], *, with_corrections: bool) -> Amended:
         """``changes``: without gaps, from the version ``first`` to the present one. Raises: CheckoutError."""
         redone = self._undos_and_redos(changes)
         writes, by_hooks = [], []
@@ -44,7 +44,7 @@ class TurnWrites(NamedTuple):
         writes = file_versions.without_detours(first, writes, self.turns.writers)
         return amendments.take_along(first, writes, self.turns.writers, by_hooks, with_corrections=with_corrections)
 
-    def _write(self, change: Change) -> Write:
+    def _write(self, change: FileStep) -> Write:
         stored, result = change.stored, self.versions.load(change.after)
         is_from_commits = stored is None or _came_with_head(stored.entry)
         if self.may_be_committed and is_from_commits:
@@ -56,7 +56,7 @@ class TurnWrites(NamedTuple):
             writer = min(undoes)
         return Write(writer, result, places, undoes, change.moved)
 
-    def _undos_and_redos(self, changes: Sequence[Change]) -> dict[int, Move]:
+    def _undos_and_redos(self, changes: Sequence[FileStep]) -> dict[int, Move]:
         """By id, the undos that a recovery has reversed, and those recoveries.
 
         `round_trips` has dropped the exact pairs. These have other changes between them, and so must be replayed.
@@ -68,7 +68,7 @@ class TurnWrites(NamedTuple):
                 moves[undo_id], moves[reversal.id] = "stash", "pop"
         return moves
 
-    def _is_by_hooks(self, change: Change, following: Change | None) -> bool:
+    def _is_by_hooks(self, change: FileStep, following: FileStep | None) -> bool:
         if self.turns.includes(change.stored):
             return False
         if change.stored:
@@ -85,7 +85,7 @@ class TurnWrites(NamedTuple):
             return False
         return self._code(change.before) == self._code(change.after)
 
-    def _code(self, version: Version) -> tuple[bytes, tuple[bytes, ...]]:
+    def _code(self, version: VersionRef) -> tuple[bytes, tuple[bytes, ...]]:
         content = (self.versions.load(version) or file_versions.MISSING).content or b""
         return line_matching.unwrapped(content), line_matching.strings(content)
 

@@ -9,10 +9,10 @@ from itertools import dropwhile, groupby
 
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.turns import file_versions, undo_reversals
-from synapse_git.changes.turns.file_versions import MISSING, Change, FileVersions, Version
+from synapse_git.changes.turns.file_versions import MISSING, FileStep, FileVersions, VersionRef
 from synapse_git.changes.undo.choose.turn_choice import UNDO, ChosenTurns
 from synapse_git.changes.undo.follow.lineages import Lineage
-from synapse_git.changes.undo.request import Left
+from synapse_git.changes.undo.request import KeptChange
 from synapse_git.changes.work.checkout_work import Work
 from synapse_git.history.lines import line_matching, line_owners
 from synapse_git.history.lines.line_owners import Line
@@ -35,7 +35,7 @@ class Uncommitted:
         self._path = lineage.paths[-1]
         self._own = [change for change in lineage.changes if turns.includes(change.stored)]
         path = lineage.path_in_head
-        self.head = Version.of_git(path, index.file_at(work.tree, refs.head(work.tree.git_dir), path))
+        self.head = VersionRef.of_git(path, index.file_at(work.tree, refs.head(work.tree.git_dir), path))
         self.head_then, self.head_has_moved = self.head, False
         if lineage.renames and path == lineage.paths[0]:
             return  # an uncommitted rename is followed only while HEAD is as it was
@@ -44,7 +44,7 @@ class Uncommitted:
         self.head_then = versions.at_head(previous or entries[0])
         self.head_has_moved = {self.head_then, *map(versions.at_head, entries)} != {self.head}
 
-    def changes(self) -> list[Change]:
+    def changes(self) -> list[FileStep]:
         """From the first chosen one that can be uncommitted. What came before the file was last clean cannot."""
         if self._work.store.file(self._work.worktree, self._path) is None or self._came_back_from_commit:
             return []
@@ -63,24 +63,24 @@ class Uncommitted:
         """Is nothing of the turns committed? ``uncommitted``: what `lines` has made of ``replayed``."""
         return self._own[0] in self.changes() and self._own_lines(uncommitted) == self._own_lines(replayed)
 
-    def left(self, *, is_all: bool) -> list[Left]:
+    def left(self, *, is_all: bool) -> list[KeptChange]:
         """Says so if a commit keeps some of the changes. ``is_all``: the lines have shown that none does."""
         if self._lineage.changes[-1].moved == "stash" and self.head_then.mode and not self.head.mode:
             # Commits have renamed the file, and a pop has put the lines there.
-            return [Left(self._path, "written_again")]
+            return [KeptChange(self._path, "written_again")]
         for rename in self._lineage.renames:
             if rename.stays_in_head and self._turns.includes(rename.stored):
-                return [Left(self._path, "committed")]
+                return [KeptChange(self._path, "committed")]
         if is_all or not self.head_has_moved:
             return []
         first, since = self._own[0], self.head_then
         if first.stored and first.stored.entry.was_by_git:
             since = first.before  # a resolution may only remove lines of the conflict, which HEAD never had
         if self.shows_in(self.head, since=since) or self._came_back_from_commit:
-            return [Left(self._path, "committed")]
+            return [KeptChange(self._path, "committed")]
         return []
 
-    def shows_in(self, version: Version, *, since: Version) -> bool:
+    def shows_in(self, version: VersionRef, *, since: VersionRef) -> bool:
         """Has ``version`` gained or lost, against ``since``, any line that the turns added or removed?"""
         own, is_same = self._own, self._versions.is_same
         if is_same(version, since) or is_same(own[0].before, own[-1].after):
@@ -180,12 +180,12 @@ class Uncommitted:
                 own[line.text, is_added] += 1
         return own
 
-    def _texts(self, version: Version) -> Counter[bytes]:
+    def _texts(self, version: VersionRef) -> Counter[bytes]:
         content = (self._versions.load(version) or MISSING).content or b""
         return Counter(filter(line_matching.is_significant, content.splitlines()))
 
 
-def _as_entry(change: Change) -> Entry:
+def _as_entry(change: FileStep) -> Entry:
     """A rename continues the file, although its entry is that of a new one."""
     if change.stored is None or change.before.path != change.after.path:
         return Entry(at=0.0, late=True)

@@ -14,11 +14,11 @@ from synapse_git.changes.undo.choose.choice import Choice
 from synapse_git.changes.undo.follow import last_writes
 from synapse_git.changes.undo.follow.writer_versions import WriterVersions
 from synapse_git.changes.undo.model import hunks
-from synapse_git.changes.undo.model.parts import Earlier, FilePart
-from synapse_git.changes.undo.model.steps import ONE_PIECE, Step, present_version
-from synapse_git.changes.undo.request import Left
+from synapse_git.changes.undo.model.parts import EarlierVersion, FilePart
+from synapse_git.changes.undo.model.steps import ONE_PIECE, UndoStep, present_version
+from synapse_git.changes.undo.request import KeptChange
 from synapse_git.changes.work.checkout_work import Blob, FileWork, Work, matches, names_of
-from synapse_git.changes.work.separation import Strip
+from synapse_git.changes.work.separation import OwnerFilter
 from synapse_git.history.lines import line_owners
 from synapse_git.history.lines.writers import NOBODY
 from synapse_git.history.storage.file_owners import Owned
@@ -64,9 +64,9 @@ def _begin_part(choice: Choice, file: FileWork) -> FilePart:
     spared = list(filter(choice.request.selects, staying))
     left = []
     if any(map(choice.request.is_unconfirmed, spared)):
-        left.append(Left(file.path, "unconfirmed"))
+        left.append(KeptChange(file.path, "unconfirmed"))
     elif any(owner.inherited for owner in spared):
-        left.append(Left(file.path, "inherited"))
+        left.append(KeptChange(file.path, "inherited"))
     is_guessed = any(owner.is_probable for owner in file.owned.writers - staying)
     return FilePart(
         file.path,
@@ -79,12 +79,12 @@ def _begin_part(choice: Choice, file: FileWork) -> FilePart:
     )
 
 
-def _with_earlier(work: Work, part: FilePart, file: FileWork, earlier: Earlier, strip: Strip) -> FilePart:
+def _with_earlier(work: Work, part: FilePart, file: FileWork, earlier: EarlierVersion, strip: OwnerFilter) -> FilePart:
     left = [*part.left, *_shared_lines(file, strip)]
     owners = earlier.owned.owners if earlier.owned else NOBODY
     if file.is_filtered and strip(owners) != owners:
         # That version has older changes of the writer. Those can be undone after the others'.
-        left.append(Left(file.path, "filtered", names_of(strip(owners)), detail=ONE_PIECE))
+        left.append(KeptChange(file.path, "filtered", names_of(strip(owners)), detail=ONE_PIECE))
     is_from_git = earlier.target is None and (bool(file.base) or _others_wrote(work, file, strip))
     return replace(
         part,
@@ -96,16 +96,16 @@ def _with_earlier(work: Work, part: FilePart, file: FileWork, earlier: Earlier, 
     )
 
 
-def _by_owners(work: Work, part: FilePart, file: FileWork, strip: Strip, *, is_renamed: bool) -> FilePart:
+def _by_owners(work: Work, part: FilePart, file: FileWork, strip: OwnerFilter, *, is_renamed: bool) -> FilePart:
     others = strip(file.owned.writers)
     if others == file.owned.writers:
         return part
     if file.origin and not is_renamed:  # it is a second copy of a renamed file
         return replace(part, has_changes=True, others=others)
     if GITLINK in (file.mode, file.base and file.base.mode):
-        return replace(part, left=[*part.left, Left(file.path, "submodule")])
+        return replace(part, left=[*part.left, KeptChange(file.path, "submodule")])
     if not others and not is_renamed:
-        return _with_earlier(work, part, file, Earlier(None, raw=False), strip)
+        return _with_earlier(work, part, file, EarlierVersion(None, raw=False), strip)
     if file.divisible_lines is None:
         return _in_one_piece(part, file, strip)
     relabels = []
@@ -125,25 +125,25 @@ def _by_owners(work: Work, part: FilePart, file: FileWork, strip: Strip, *, is_r
     )
 
 
-def _in_one_piece(part: FilePart, file: FileWork, strip: Strip) -> FilePart:
+def _in_one_piece(part: FilePart, file: FileWork, strip: OwnerFilter) -> FilePart:
     owners = file.owned.owners
     others = names_of(strip(owners))
     if all(strip(frozenset({owner})) for owner in owners):  # one of several agents wrote it
-        relabel = Step(file.path, file.state, part.now, owned=Owned(None, strip(owners)))
-        return replace(part, relabels=[relabel], left=[*part.left, Left(file.path, "shared", others)])
+        relabel = UndoStep(file.path, file.state, part.now, owned=Owned(None, strip(owners)))
+        return replace(part, relabels=[relabel], left=[*part.left, KeptChange(file.path, "shared", others)])
     return replace(part, has_changes=True, others=strip(owners), is_filtered=file.is_filtered)
 
 
-def _relabel_deleted(old: FileWork, strip: Strip) -> Step:
+def _relabel_deleted(old: FileWork, strip: OwnerFilter) -> UndoStep:
     """Somebody else's rename stays. The record of the old name forgets which lines the writer had removed."""
     removals = []
     for hunk in old.owned.removals:
         if owners := strip(hunk.owners):
             removals.append(msgspec.structs.replace(hunk, owners=owners))
-    return Step(old.path, old.state, Blob(0, None), owned=Owned(None, strip(old.owned.owners), tuple(removals)))
+    return UndoStep(old.path, old.state, Blob(0, None), owned=Owned(None, strip(old.owned.owners), tuple(removals)))
 
 
-def _shared_lines(file: FileWork, strip: Strip) -> list[Left]:
+def _shared_lines(file: FileWork, strip: OwnerFilter) -> list[KeptChange]:
     sharers = NOBODY
     for line in file.divisible_lines or ():
         if not line.added_by and len(line.removed_by) > 1:
@@ -151,21 +151,21 @@ def _shared_lines(file: FileWork, strip: Strip) -> list[Left]:
         for owners in filter(None, (line.added_by, line.removed_by)):
             if strip(owners) != owners:
                 sharers |= strip(owners)
-    return [Left(file.path, "shared", names_of(sharers))] if sharers else []
+    return [KeptChange(file.path, "shared", names_of(sharers))] if sharers else []
 
 
-def _flaws_of_owners(file: FileWork, strip: Strip) -> Iterator[Left]:
+def _flaws_of_owners(file: FileWork, strip: OwnerFilter) -> Iterator[KeptChange]:
     rest = hunks.remainder(file.owned.lines or (), strip)
     for line, touch_up in line_owners.touch_ups(rest.lines):
         if line.touch_up and not (touch_up.committed or strip(touch_up.by)):
             detail = "a later rename or reformatting depends on this one"
-            yield Left(file.path, "built_on", names_of(line.touch_up.by), detail=detail)
+            yield KeptChange(file.path, "built_on", names_of(line.touch_up.by), detail=detail)
             break
     if damage := file_cuts.damage(file, NOBODY, NOBODY):
-        yield Left(file.path, "unverified", detail=damage.detail)
+        yield KeptChange(file.path, "unverified", detail=damage.detail)
 
 
-def _others_wrote(work: Work, file: FileWork, strip: Strip) -> bool:
+def _others_wrote(work: Work, file: FileWork, strip: OwnerFilter) -> bool:
     """Has anybody else saved the new file, if only with content that has no owners since a filter hides it?"""
     for stored in work.store.entries_of(work.worktree, file.path):
         if stored.entry.kind is not EntryKind.UNDO and strip(frozenset({stored.entry.writer})):

@@ -12,15 +12,15 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import NamedTuple
 
 from synapse_git.changes.plumbing import index
-from synapse_git.changes.turns.file_versions import MISSING, FileVersions, Version
+from synapse_git.changes.turns.file_versions import MISSING, FileVersions, VersionRef
 from synapse_git.changes.undo.choose import trails
 from synapse_git.changes.undo.choose.choice import Choice
 from synapse_git.changes.undo.choose.trails import Trail
 from synapse_git.changes.undo.follow import last_writes
 from synapse_git.changes.undo.follow.last_writes import LastWrites
 from synapse_git.changes.undo.model import hunks, steps
-from synapse_git.changes.undo.model.parts import Earlier
-from synapse_git.changes.undo.model.steps import Span
+from synapse_git.changes.undo.model.parts import EarlierVersion
+from synapse_git.changes.undo.model.steps import TimeSpan
 from synapse_git.changes.work.checkout_work import Blob, FileWork, Work
 from synapse_git.history.lines import line_matching, line_owners
 from synapse_git.history.lines.writers import NOBODY, Writers, names
@@ -37,7 +37,7 @@ class _Candidate(NamedTuple):
     ``moved_out``: others' lines that only that version has, and that the writer has not overwritten.
     """
 
-    earlier: Earlier
+    earlier: EarlierVersion
     owners: Writers = NOBODY
     code: frozenset[bytes] = frozenset()
     moved_in: frozenset[bytes] = frozenset()
@@ -56,7 +56,7 @@ class WriterVersions:
         self._head = refs.head(work.tree.git_dir)
         self._present_owners = NOBODY.union(*(file.state.ownership.owners for file in files.values()))
 
-    def find(self, own: Collection[str], new_names: Mapping[str, str]) -> dict[str, Earlier]:
+    def find(self, own: Collection[str], new_names: Mapping[str, str]) -> dict[str, EarlierVersion]:
         """By path. ``own``: the files with lines of the writer. ``new_names``: the renamed ones, by their old names."""
         renames = {old: new for old, new in new_names.items() if not self._strip(self._files[new].owned.whole)}
         written = self._choice.named_trails(renames)
@@ -150,7 +150,7 @@ class WriterVersions:
         owned = None if has_lines and len(first.owners) == 1 else Owned(None, first.owners)
         if has_lines and first.owners <= self._present_owners:
             owned = last_writes.owners_before(self._work, first, file) or owned
-        earlier = Earlier(target, Span.before(first), owned=owned)
+        earlier = EarlierVersion(target, TimeSpan.before(first), owned=owned)
         return _Candidate(earlier, first.owners, frozenset(_code_of(target.content)))
 
     def _before(self, path: str, entries: Sequence[Entry]) -> _Candidate | None:
@@ -159,10 +159,10 @@ class WriterVersions:
         is_out_of_sight = file is None and self._work.store.file(self._work.worktree, path)
         if is_out_of_sight or GITLINK in (in_head and in_head.mode, file and file.mode):
             return None
-        earlier = Earlier(None, Span.before(first), raw=False)
+        earlier = EarlierVersion(None, TimeSpan.before(first), raw=False)
         if first.before is None and not (file and self._strip(file.owned.writers)):
             return _Candidate(earlier)  # nobody else has written it
-        head = self._versions.load(Version.of_git(path, in_head)) or MISSING
+        head = self._versions.load(VersionRef.of_git(path, in_head)) or MISSING
         version = steps.load(self._work, first.before) if first.before else head
         if version is None:
             return None
@@ -177,7 +177,7 @@ class WriterVersions:
                 moved_out -= Counter(hunk.added)
         return _Candidate(earlier, first.owners, frozenset(code), frozenset(moved_in), frozenset(moved_out))
 
-    def _as_earlier(self, file: FileWork | None, first: Entry, version: Blob, by_owners: Blob) -> Earlier:
+    def _as_earlier(self, file: FileWork | None, first: Entry, version: Blob, by_owners: Blob) -> EarlierVersion:
         owned = None
         if first.owners <= self._present_owners:  # otherwise somebody has been given the lines since
             owned = last_writes.owners_before(self._work, first, file)
@@ -186,8 +186,8 @@ class WriterVersions:
             # In Git's form, an undo of single hunks can go by the line owners too.
             rest = hunks.remainder(file.divisible_lines, self._strip)
             owned = owned or Owned(rest.lines, self._strip(file.owned.whole))
-            return Earlier(stored, Span.before(first), raw=False, owned=owned)
-        return Earlier(version, Span.before(first), owned=owned)
+            return EarlierVersion(stored, TimeSpan.before(first), raw=False, owned=owned)
+        return EarlierVersion(version, TimeSpan.before(first), owned=owned)
 
     def _was_adopted(self, file: FileWork, first: Entry, candidate: _Candidate) -> bool:
         """Have changes got another writer than their entries say? Then the line owners count."""
@@ -225,7 +225,7 @@ class WriterVersions:
                     paths.add(path)
         return paths
 
-    def _reverts_others_removal(self, earlier: Earlier, renamed: FileWork) -> bool:
+    def _reverts_others_removal(self, earlier: EarlierVersion, renamed: FileWork) -> bool:
         """Would the ``earlier`` version of the old name bring back a line that somebody else has removed?
 
         After two renames, the entries of the first and the last name do not show what was done in between.

@@ -9,14 +9,14 @@ from collections.abc import Sequence
 from itertools import groupby
 
 from synapse_git.changes.work import separation
-from synapse_git.changes.work.separation import Strip
+from synapse_git.changes.work.separation import OwnerFilter
 from synapse_git.history.lines import line_owners
 from synapse_git.history.lines.line_matching import equal_pairs, indentation, strings, unwrapped
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import NOBODY, Writers
 
 
-def given_to_turns(lines: Sequence[Line], strip: Strip, written: bytes) -> list[Line]:
+def given_to_turns(lines: Sequence[Line], strip: OwnerFilter, written: bytes) -> list[Line]:
     """Give the turns the layout that a formatter has added to their lines.
 
     The same lines, some with other owners. ``written``: the file as the turns left it, before anybody else wrote.
@@ -36,7 +36,7 @@ def given_to_turns(lines: Sequence[Line], strip: Strip, written: bytes) -> list[
     return result
 
 
-def with_new_indentation(lines: Sequence[Line], strip: Strip) -> list[Line]:
+def with_new_indentation(lines: Sequence[Line], strip: OwnerFilter) -> list[Line]:
     """If somebody has indented the whole file anew, repeat that on the lines that the undo brings back."""
     if not strip(line_owners.owners(lines)):
         return list(lines)
@@ -52,7 +52,7 @@ def with_new_indentation(lines: Sequence[Line], strip: Strip) -> list[Line]:
     return result
 
 
-def _reindented(lines: Sequence[Line], strip: Strip) -> dict[bytes, Line]:
+def _reindented(lines: Sequence[Line], strip: OwnerFilter) -> dict[bytes, Line]:
     """For each indentation that others have replaced by the same new one everywhere, a line that has the new one."""
     old = [line for line in lines if not line.added_by and strip(line.removed_by)]
     new = [line for line in lines if strip(line.added_by) and not line.removed_by]
@@ -70,7 +70,7 @@ def _reindented(lines: Sequence[Line], strip: Strip) -> dict[bytes, Line]:
     return models
 
 
-def sharers(lines: Sequence[Line], strip: Strip) -> Writers:
+def sharers(lines: Sequence[Line], strip: OwnerFilter) -> Writers:
     """Who owns a line together with the turns, as after joining it with one of theirs."""
     found = NOBODY
     for line in lines:

@@ -8,8 +8,8 @@ from dataclasses import dataclass, replace
 
 from synapse_git.changes.dividing.cuts import Cut
 from synapse_git.changes.undo.model.parts import FilePart
-from synapse_git.changes.undo.model.steps import Span, Step
-from synapse_git.changes.undo.request import Left, Offer, Updated
+from synapse_git.changes.undo.model.steps import TimeSpan, UndoStep
+from synapse_git.changes.undo.request import KeptChange, Offer, Updated
 
 
 @dataclass(frozen=True)
@@ -17,16 +17,16 @@ class Draft:
     """All mappings are by path. ``obstacles``: they stop the whole undo. ``left``: these do not.
 
     ``earlier``: the files that go back to a version which they have really had, and when that was.
-    ``ignored``: see `Outcome`. ``chosen``: the changes that were asked for singly.
+    ``ignored``: see `UndoResult`. ``chosen``: the changes that were asked for singly.
     ``is_narrowed``: other changes of the writer may stay.
     """
 
     parts: Sequence[FilePart]
-    steps: Mapping[str, Step]
+    steps: Mapping[str, UndoStep]
     cuts: Mapping[str, Cut]
-    earlier: Mapping[str, Span]
-    obstacles: Sequence[Left]
-    left: Sequence[Left]
+    earlier: Mapping[str, TimeSpan]
+    obstacles: Sequence[KeptChange]
+    left: Sequence[KeptChange]
     ignored: Sequence[Updated] = ()
     chosen: Sequence[Offer] = ()
     is_narrowed: bool = False

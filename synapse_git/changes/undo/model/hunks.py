@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from synapse_git.changes.dividing.cuts import Cut, Paths
 from synapse_git.changes.undo.model import added_layout
 from synapse_git.changes.work import separation
-from synapse_git.changes.work.separation import Strip
+from synapse_git.changes.work.separation import OwnerFilter
 from synapse_git.history.lines import line_matching, line_owners
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.line_touch_ups import TouchUp
@@ -33,19 +33,21 @@ def by_diff(old: bytes, new: bytes, writers: Writers) -> list[Line]:
     return [*lines, *map(Line, texts[done:])]
 
 
-def remainder(lines: Sequence[Line], strip: Strip) -> separation.Remainder:
+def remainder(lines: Sequence[Line], strip: OwnerFilter) -> separation.Remainder:
     """The file without the stripped changes, whatever was built on them. Returning lines follow a new indentation."""
     return separation.without(added_layout.with_new_indentation(lines, strip), strip)
 
 
-def without(paths: Paths, lines: Sequence[Line], strip: Strip) -> tuple[Cut, list[Line]]:
+def without(paths: Paths, lines: Sequence[Line], strip: OwnerFilter) -> tuple[Cut, list[Line]]:
     """The file without the stripped changes, as `divide` takes it, and its line owners."""
     rest = remainder(lines, strip)
     cut = Cut(paths, rest.selection, rest.content, lambda owners: bool(strip(owners)))
     return cut, [_relabelled(line, real_writer) for line in rest.lines]
 
 
-def only_at(places: Sequence[Place], lines: Sequence[Line], strip: Strip, added: Sequence[int] = ()) -> list[Line]:
+def only_at(
+    places: Sequence[Place], lines: Sequence[Line], strip: OwnerFilter, added: Sequence[int] = ()
+) -> list[Line]:
     """``lines``, relabelled so that ``strip`` takes only the changes at ``places``, and the ``added`` rows."""
 
     def spare(writer: Writer) -> Writer:
@@ -70,7 +72,7 @@ def only_at(places: Sequence[Place], lines: Sequence[Line], strip: Strip, added:
     return result
 
 
-def only_differing(texts: Sequence[bytes], lines: Sequence[Line], strip: Strip) -> list[Line]:
+def only_differing(texts: Sequence[bytes], lines: Sequence[Line], strip: OwnerFilter) -> list[Line]:
     """`only_at` the places where the file differs from ``texts``."""
     differences = line_matching.hunks(line_owners.current(lines), texts)
     return only_at([(hunk.start, hunk.end, len(hunk.new)) for hunk in differences], lines, strip)

@@ -8,19 +8,19 @@ from typing import NamedTuple
 
 from synapse_git.changes.dividing.cuts import Paths
 from synapse_git.changes.turns.file_versions import MISSING, Write
-from synapse_git.changes.undo.model.steps import Span, Step
-from synapse_git.changes.undo.request import Left, LineRange
+from synapse_git.changes.undo.model.steps import TimeSpan, UndoStep
+from synapse_git.changes.undo.request import KeptChange, LineRange
 from synapse_git.changes.work.checkout_work import Blob
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import NOBODY, Writers
 from synapse_git.history.storage.file_owners import Owned
 
 
-class Earlier(NamedTuple):
-    """The version before the chosen changes. ``span``: when the file had it. The other fields are as in `Step`."""
+class EarlierVersion(NamedTuple):
+    """The version before the chosen changes. ``span``: when the file had it. The other fields are as in `UndoStep`."""
 
     target: Blob | None
-    span: Span | None = None
+    span: TimeSpan | None = None
     raw: bool = True
     owned: Owned | None = None
 
@@ -58,7 +58,7 @@ class FilePart:
     now: Blob = MISSING
     in_head: Blob | None = None
     # None if the file never had a version that lacks just the chosen changes and the later ones.
-    earlier: Earlier | None = None
+    earlier: EarlierVersion | None = None
     # Set if no later change stands, but older ones were undone since, which `earlier` still has.
     outdated: Outdated | None = None
     # None in the undo of a writer.
@@ -69,7 +69,7 @@ class FilePart:
     # Set if `lines` are the recorded owners, in Git's form. Otherwise they are replayed, in the worktree's form.
     recorded: Owned | None = None
     # Who owns a line together with the chosen turns.
-    shared: Left | None = None
+    shared: KeptChange | None = None
     # The file's mode without the chosen changes.
     mode: int = 0
     # It is a new file, and undos have taken the lines with which it was created.
@@ -77,13 +77,13 @@ class FilePart:
     is_filtered: bool = False
 
     # What makes these facts incomplete or unreliable, such as a missing copy. It stops the undo.
-    obstacles: Sequence[Left] = ()
+    obstacles: Sequence[KeptChange] = ()
     # Set if the file has lines like the chosen ones. If none of them goes, they were written again.
-    lookalikes: Left | None = None
+    lookalikes: KeptChange | None = None
     # What stays in any case.
-    left: Sequence[Left] = ()
+    left: Sequence[KeptChange] = ()
     # Steps that only take the writer's name off changes which stay.
-    relabels: Sequence[Step] = ()
+    relabels: Sequence[UndoStep] = ()
 
     # Others' lines that go along with the chosen ones, and where the person's corrections are among them.
     taken_along: frozenset[bytes] = frozenset()

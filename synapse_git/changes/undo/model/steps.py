@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from synapse_git.changes.dividing.cuts import Cut
 from synapse_git.changes.plumbing.index import file_at
-from synapse_git.changes.turns.file_versions import Version
+from synapse_git.changes.turns.file_versions import VersionRef
 from synapse_git.changes.work.checkout_work import Blob, Work
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.recording.checkout.working_tree import git_mode
@@ -19,7 +19,7 @@ from synapse_git.repo import refs
 ONE_PIECE = "Git converts it with a filter, so it cannot be divided. First undo its later writers, in this file only"
 
 
-class Step(NamedTuple):
+class UndoStep(NamedTuple):
     """The file, recorded as ``state``, becomes ``target``; None stands for HEAD's version.
 
     ``raw``: the target is in the worktree's form, not in the one that Git stores.
@@ -49,23 +49,23 @@ class Step(NamedTuple):
         return not self.target.mode
 
 
-class Span(NamedTuple):
+class TimeSpan(NamedTuple):
     """When a file had a version, in Unix seconds."""
 
     start: float
     end: float
 
     @classmethod
-    def before(cls, entry: Entry) -> Span:
+    def before(cls, entry: Entry) -> TimeSpan:
         """Of the version that ``entry`` replaced."""
         return cls(entry.before.at if entry.before else 0.0, entry.at)
 
 
-def present_version(work: Work, path: str) -> Version:
+def present_version(work: Work, path: str) -> VersionRef:
     """The file as the history has last seen it. Raises: CheckoutError."""
     if state := work.store.file(work.worktree, path):
-        return Version.of_copy(path, state.copy)
-    return Version.of_git(path, file_at(work.tree, refs.head(work.tree.git_dir), path))
+        return VersionRef.of_copy(path, state.copy)
+    return VersionRef.of_git(path, file_at(work.tree, refs.head(work.tree.git_dir), path))
 
 
 def load(work: Work, copy: Copy) -> Blob | None:

@@ -9,10 +9,10 @@ from typing import NamedTuple
 
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.undo.check.plans import Plan
-from synapse_git.changes.undo.model.steps import Step, is_kept
+from synapse_git.changes.undo.model.steps import UndoStep, is_kept
 from synapse_git.changes.undo.request import (
-    Left,
-    Request,
+    KeptChange,
+    UndoRequest,
 )
 from synapse_git.changes.work import worktree_files
 from synapse_git.changes.work.checkout_work import Blob, FileWork, Work
@@ -21,15 +21,15 @@ from synapse_git.history.recording.recorder import CauseOf, Recorder
 from synapse_git.history.recovery import backups
 from synapse_git.history.storage import replacing
 from synapse_git.history.storage.records import Copy, EntryKind
-from synapse_git.history.storage.replacing import Changed, Snapshot
+from synapse_git.history.storage.replacing import ConcurrentWrite, PathSnapshot
 from synapse_git.repo.git_objects import GITLINK, TreeEntry
 
 
 class FileWrite(NamedTuple):
     """``standing``, whose copy is ``copy``, becomes ``target``, with the permissions of ``model``."""
 
-    step: Step
-    standing: Snapshot
+    step: UndoStep
+    standing: PathSnapshot
     copy: Copy
     target: Blob
     model: Copy
@@ -42,13 +42,13 @@ class Prepared(NamedTuple):
     """
 
     writes: Sequence[FileWrite]
-    relabels: Sequence[Step]
-    obstacles: Sequence[Left]
+    relabels: Sequence[UndoStep]
+    obstacles: Sequence[KeptChange]
     files: Mapping[str, FileWork]
     staged: Mapping[str, TreeEntry]
 
 
-def complete_copies(recorder: Recorder, work: Work, request: Request, cause_of: CauseOf) -> None:
+def complete_copies(recorder: Recorder, work: Work, request: UndoRequest, cause_of: CauseOf) -> None:
     """Call it before planning, which reads only the history. Raises: CheckoutError."""
     _copy_large_files(recorder, work, request, cause_of)
     _repair_copies(work, request)
@@ -63,9 +63,9 @@ def prepare(recorder: Recorder, work: Work, plan: Plan, cause_of: CauseOf) -> Pr
     changing, relabels, obstacles = [], [], []
     for step in plan.steps:
         if step.path in staged and not staged[step.path].mode:
-            obstacles.append(Left(step.path, "conflict"))
+            obstacles.append(KeptChange(step.path, "conflict"))
         elif step.state and not is_kept(step.state.copy) and not request.force:
-            obstacles.append(Left(step.path, "no_copy"))
+            obstacles.append(KeptChange(step.path, "no_copy"))
         elif _only_relabels(step, files.get(step.path)):
             relabels.append(step)
         else:
@@ -76,18 +76,18 @@ def prepare(recorder: Recorder, work: Work, plan: Plan, cause_of: CauseOf) -> Pr
     return Prepared(writes, relabels, obstacles, files, staged)
 
 
-def failed(step: Step, error: OSError) -> Left:
-    return Left(step.path, "failed", detail=error.strerror or str(error))
+def failed(step: UndoStep, error: OSError) -> KeptChange:
+    return KeptChange(step.path, "failed", detail=error.strerror or str(error))
 
 
-def _copy_large_files(recorder: Recorder, work: Work, request: Request, cause_of: CauseOf) -> None:
+def _copy_large_files(recorder: Recorder, work: Work, request: UndoRequest, cause_of: CauseOf) -> None:
     """The history copies a large file only when a call names it."""
     files = (file for file in work.files(request.pathspecs) if any(map(request.selects, file.owners)))
     for paths in index.batches([file.path for file in files if file.state.pending]):
         recorder.record(paths, cause_of, paths)
 
 
-def _repair_copies(work: Work, request: Request) -> None:
+def _repair_copies(work: Work, request: UndoRequest) -> None:
     """The line owners mean nothing without the text. A file that is still as recorded can supply it again."""
     blobs = work.store.blobs
     for file in work.files(request.pathspecs):
@@ -101,11 +101,11 @@ def _repair_copies(work: Work, request: Request) -> None:
                 blobs.put(work.tree.as_stored({file.path: content}).get(file.path, content))
 
 
-def _only_relabels(step: Step, file: FileWork | None) -> bool:
+def _only_relabels(step: UndoStep, file: FileWork | None) -> bool:
     return file is not None and not step.raw and step.target == Blob(file.mode, file.content)
 
 
-def _before_writer(work: Work, path: str, request: Request, since: float) -> Copy | None:
+def _before_writer(work: Work, path: str, request: UndoRequest, since: float) -> Copy | None:
     """The file before the writer's latest changes in a row since that time. It has the permissions and line ends."""
     copy = None
     for stored in work.store.entries_of(work.worktree, path):
@@ -118,10 +118,10 @@ def _before_writer(work: Work, path: str, request: Request, since: float) -> Cop
 
 def _with_copies(
     work: Work,
-    steps: Sequence[Step],
+    steps: Sequence[UndoStep],
     files: Mapping[str, FileWork],
     earlier: Mapping[str, Copy | None],
-    left: list[Left],
+    left: list[KeptChange],
 ) -> list[FileWrite]:
     """The steps whose files are as recorded, and have a copy that can be read back."""
     targets = _in_worktree_form(work, steps, files, earlier)
@@ -140,21 +140,21 @@ def _with_copies(
     return writes
 
 
-def _copy(work: Work, step: Step) -> tuple[Snapshot, Copy]:
+def _copy(work: Work, step: UndoStep) -> tuple[PathSnapshot, Copy]:
     """What stands there, and its copy. Raises: OSError."""
     full, state = work.tree.full(step.path), step.state
-    standing = Snapshot() if work.tree.is_alias(step.path) else replacing.snapshot(full)
+    standing = PathSnapshot() if work.tree.is_alias(step.path) else replacing.snapshot(full)
     # A turn may have left a file as HEAD has it, and the history keeps no copy of those.
     copy = state.copy if state else Copy(standing.mode, standing.size, standing.blob, time.time())
     if not work.is_as_recorded(step.path, state) or (is_kept(copy) and copy.blob != standing.blob):
-        raise Changed
+        raise ConcurrentWrite
     if copy.mode and is_kept(copy):
         backups.keep(work.store.blobs, full, standing)
     return standing, copy
 
 
 def _without_newly_changed(
-    recorder: Recorder, writes: Sequence[FileWrite], cause_of: CauseOf, left: list[Left]
+    recorder: Recorder, writes: Sequence[FileWrite], cause_of: CauseOf, left: list[KeptChange]
 ) -> list[FileWrite]:
     """Leave the files that were clean for the plan, and were saved since. They have no record for `_copy` to compare.
 
@@ -165,14 +165,14 @@ def _without_newly_changed(
     unchanged = []
     for write in writes:
         if write.step.state is None and recorder.store.file(recorder.id, write.step.path):
-            left.append(failed(write.step, Changed()))
+            left.append(failed(write.step, ConcurrentWrite()))
         else:
             unchanged.append(write)
     return unchanged
 
 
 def _in_worktree_form(
-    work: Work, steps: Sequence[Step], files: Mapping[str, FileWork], earlier: Mapping[str, Copy | None]
+    work: Work, steps: Sequence[UndoStep], files: Mapping[str, FileWork], earlier: Mapping[str, Copy | None]
 ) -> dict[str, Blob]:
     ready: dict[str, Blob] = {}
     for_git: dict[str, TreeEntry | Blob] = {}

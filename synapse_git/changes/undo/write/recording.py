@@ -14,9 +14,9 @@ from synapse_git.changes.turns import file_versions
 from synapse_git.changes.undo.choose.choice import stripper
 from synapse_git.changes.undo.model import hunks
 from synapse_git.changes.undo.model import steps as undo_steps
-from synapse_git.changes.undo.model.steps import Step
+from synapse_git.changes.undo.model.steps import UndoStep
 from synapse_git.changes.undo.request import (
-    Request,
+    UndoRequest,
 )
 from synapse_git.changes.work.checkout_work import FileWork, Work
 from synapse_git.history.lines import import_owners, line_matching, line_owners
@@ -30,7 +30,7 @@ from synapse_git.history.storage.file_owners import Ownership
 from synapse_git.history.storage.records import UNDO_CALL, UNDO_REASON, Copy, Entry, FileState, Stamp
 
 
-def cause_for(step: Step, request: Request, undo_id: str, since: float) -> Cause:
+def cause_for(step: UndoStep, request: UndoRequest, undo_id: str, since: float) -> Cause:
     """The undone writer takes its own lines out, so they leave no trace. Undoing a commit is the actor's change."""
     writer = request.acting if step.is_committed else request.undone_writer
     call, reason = UNDO_CALL + undo_id, UNDO_REASON + request.writer
@@ -41,8 +41,8 @@ def cause_for(step: Step, request: Request, undo_id: str, since: float) -> Cause
 
 def record(
     recorder: Recorder,
-    request: Request,
-    steps: Sequence[Step],
+    request: UndoRequest,
+    steps: Sequence[UndoStep],
     copies: Mapping[str, Copy],
     causes: Mapping[str, Cause],
     cause_of: CauseOf,
@@ -74,7 +74,9 @@ def record(
             store.put_entry(recorder.id, step.path, entry, replaces=own.id if own else None)
 
 
-def with_exact_owners(work: Work, step: Step, file: FileWork | None, request: Request, cause: Cause) -> Step:
+def with_exact_owners(
+    work: Work, step: UndoStep, file: FileWork | None, request: UndoRequest, cause: Cause
+) -> UndoStep:
     """The undo of turns knows where it changes the file, but not whose the other lines are."""
     is_exact = step.places or (step.is_committed and step.target and undo_steps.is_text(step.target))
     if step.owned or not (is_exact and step.target and file):
@@ -105,7 +107,7 @@ def with_exact_owners(work: Work, step: Step, file: FileWork | None, request: Re
     return step._replace(owned=file.owned._replace(lines=result))
 
 
-def _without_corrected_lines(lines: Sequence[Line], known: set[Line], request: Request) -> list[Line]:
+def _without_corrected_lines(lines: Sequence[Line], known: set[Line], request: UndoRequest) -> list[Line]:
     """Where a correction goes, forget the agent's line that it had replaced. ``known``: the lines before the undo."""
     result = []
     for _, group in groupby(lines, line_owners.is_changed):
@@ -118,7 +120,7 @@ def _without_corrected_lines(lines: Sequence[Line], known: set[Line], request: R
     return result
 
 
-def set_owners(work: Work, step: Step, actor: Writer, *, was_clean: bool) -> None:
+def set_owners(work: Work, step: UndoStep, actor: Writer, *, was_clean: bool) -> None:
     """The recorder has inferred the owners from a diff. These are exact. ``was_clean``: it had none before."""
     file = work.file(step.path)
     if file and step.is_committed and was_clean:

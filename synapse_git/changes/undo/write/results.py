@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.undo.check.plans import Plan
 from synapse_git.changes.undo.model import steps as undo_steps
-from synapse_git.changes.undo.model.steps import Step, is_kept
+from synapse_git.changes.undo.model.steps import UndoStep, is_kept
 from synapse_git.changes.undo.request import (
     Done,
     Preview,
@@ -46,7 +46,7 @@ def preview(work: Work, writes: Sequence[FileWrite], plan: Plan) -> Preview:
     return Preview(done, patches.between(work.tree, sides, patches.TO_READ))
 
 
-def _done(plan: Plan, step: Step, result: Result, copy: Copy, writers: Sequence[str] | None = None) -> Done:
+def _done(plan: Plan, step: UndoStep, result: Result, copy: Copy, writers: Sequence[str] | None = None) -> Done:
     path, is_committed = step.path, step.is_committed and result != "clean"
     moved_to = step.moves_to if result == "deleted" and step.moves_to != path else ""
     return Done(

@@ -13,12 +13,12 @@ from synapse_git.changes.plumbing import index
 from synapse_git.changes.undo.choose.choice import stripper
 from synapse_git.changes.undo.choose.trails import Trail
 from synapse_git.changes.undo.model import hunks
-from synapse_git.changes.undo.model.steps import Step
-from synapse_git.changes.undo.request import Request
+from synapse_git.changes.undo.model.steps import UndoStep
+from synapse_git.changes.undo.request import UndoRequest
 from synapse_git.changes.undo.write.moved_entries import MovedEntries
 from synapse_git.changes.work import separation, staged_versions, worktree_files
 from synapse_git.changes.work.checkout_work import Blob, FileWork, Work
-from synapse_git.changes.work.separation import Strip
+from synapse_git.changes.work.separation import OwnerFilter
 from synapse_git.history.lines import line_matching
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import Writers
@@ -37,7 +37,12 @@ class Unstaging:
     """
 
     def __init__(
-        self, work: Work, files: Mapping[str, FileWork], staged: Mapping[str, TreeEntry], strip: Strip, request: Request
+        self,
+        work: Work,
+        files: Mapping[str, FileWork],
+        staged: Mapping[str, TreeEntry],
+        strip: OwnerFilter,
+        request: UndoRequest,
     ) -> None:
         self.kept_at: dict[str, float] = {}
         self._work = work
@@ -49,7 +54,7 @@ class Unstaging:
         self._unstaged: set[str] = set()
         self._whole: set[str] = set()
 
-    def begin(self, steps: Sequence[Step], targets: Mapping[str, Blob], trails: Mapping[str, Trail]) -> None:
+    def begin(self, steps: Sequence[UndoStep], targets: Mapping[str, Blob], trails: Mapping[str, Trail]) -> None:
         """Unstage the changes that are about to go.
 
         Call it before the files change. After a kill, a second undo finds only what the files still have.
@@ -112,7 +117,9 @@ class Unstaging:
     def _is_undone(self, owners: Writers) -> bool:
         return bool(owners) and not self._strip(owners)
 
-    def _without_uncommitted(self, step: Step, file: FileWork, entry: TreeEntry | None) -> dict[str, tuple[int, bytes]]:
+    def _without_uncommitted(
+        self, step: UndoStep, file: FileWork, entry: TreeEntry | None
+    ) -> dict[str, tuple[int, bytes]]:
         """The staged version without the undone changes that HEAD lacks. The undo of a commit is not staged."""
         if not (entry and step.target and step.target.mode and file.divisible_lines):
             return {}
@@ -127,7 +134,7 @@ class Unstaging:
         kept = separation.switched(spans, lambda owners: bool(owners) and not self._strip_agent(owners), on=False)
         return {step.path: (entry.mode, separation.join(kept))}
 
-    def _rest(self, step: Step, file: FileWork, entry: TreeEntry) -> Blob | None:
+    def _rest(self, step: UndoStep, file: FileWork, entry: TreeEntry) -> Blob | None:
         """What remains of a staged version that is not the file's. None: all of it. No content: HEAD's entry."""
         content = self._work.tree.objects.read(entry.id, HISTORY_MAX_FILE_BYTES)
         if content is None:
@@ -163,7 +170,7 @@ def _is_same(entry: TreeEntry, file: FileWork) -> bool:
     return has_content(entry, file.content) and entry.mode in (file.mode, file.earlier_mode)
 
 
-def _stored_lines(step: Step, file: FileWork) -> Sequence[Line] | None:
+def _stored_lines(step: UndoStep, file: FileWork) -> Sequence[Line] | None:
     """The step's lines in the form that the index has; None if a filter has made another text of them."""
     if step.lines is None or not step.raw or not file.state.stored:
         return step.lines

@@ -9,9 +9,9 @@ from typing import NamedTuple
 
 from synapse_git.changes.undo.check.plans import Plan
 from synapse_git.changes.undo.model import steps as undo_steps
-from synapse_git.changes.undo.model.steps import Step
+from synapse_git.changes.undo.model.steps import UndoStep
 from synapse_git.changes.undo.request import (
-    Left,
+    KeptChange,
     Unstaged,
 )
 from synapse_git.changes.undo.write import recording, uncovering
@@ -20,7 +20,7 @@ from synapse_git.changes.undo.write.unstaging import Unstaging
 from synapse_git.changes.work import worktree_files
 from synapse_git.changes.work.checkout_work import Work
 from synapse_git.history.recording.recorder import CauseOf, Recorder
-from synapse_git.history.storage.replacing import Replacer, Snapshot
+from synapse_git.history.storage.replacing import PathSnapshot, Replacer
 
 
 class Written(NamedTuple):
@@ -28,7 +28,7 @@ class Written(NamedTuple):
 
     id: str
     paths: set[str]
-    failures: Sequence[Left]
+    failures: Sequence[KeptChange]
     unstaged: Sequence[Unstaged]
     uncovered: Sequence[str]
 
@@ -51,7 +51,7 @@ def carry_out(recorder: Recorder, work: Work, plan: Plan, prepared: Prepared, ca
     # A staged resolution stays. Otherwise the next commit would have the markers, or lack one side of the merge.
     unstaged_steps = [write.step for write in prepared.writes if write.step.path not in plan.with_markers]
     unstaging.begin(unstaged_steps, targets, plan.trails)
-    failures: list[Left] = []
+    failures: list[KeptChange] = []
     written = _write(work, prepared.writes, request.kept_directories, failures)
     recording.record(recorder, request, written, copies, causes, cause_of, choice.turn_numbers)
     carried = {step.moves_to for step in written if step.state}
@@ -66,7 +66,9 @@ def carry_out(recorder: Recorder, work: Work, plan: Plan, prepared: Prepared, ca
     return Written(undo_id, paths, failures, unstaged, uncovered)
 
 
-def _write(work: Work, writes: Sequence[FileWrite], kept_directories: Sequence[str], left: list[Left]) -> list[Step]:
+def _write(
+    work: Work, writes: Sequence[FileWrite], kept_directories: Sequence[str], left: list[KeptChange]
+) -> list[UndoStep]:
     """Returns the steps that were taken. Deletions come first, since a directory may have replaced a file."""
     written = []
     with Replacer(work.store.folder) as replacer:
@@ -92,6 +94,6 @@ def _put_back(work: Work, replacer: Replacer, deletion: FileWrite) -> bool:
     """A file that could not get its old name back keeps the new one. Returns whether it is there again."""
     with suppress(OSError):
         if content := undo_steps.load(work, deletion.copy):
-            worktree_files.write(replacer, work.tree, deletion.step.path, Snapshot(), content, deletion.copy)
+            worktree_files.write(replacer, work.tree, deletion.step.path, PathSnapshot(), content, deletion.copy)
             return True
     return False

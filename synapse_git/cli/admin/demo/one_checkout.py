@@ -7,7 +7,7 @@ from contextlib import ExitStack
 
 from synapse_git.agents.programs import PROGRAMS
 from synapse_git.cli.admin.demo.machine import CODE, GUIDE, new_machine
-from synapse_git.cli.admin.demo.stage import Actor, Edit, Scene, Story
+from synapse_git.cli.admin.demo.stage import Actor, DemoScript, DemoStep, Edit
 from synapse_hooks.agents.install import is_present
 
 _AGENTS_EDIT = Edit("login(user)", "login(user, remember)")
@@ -15,39 +15,39 @@ _UNWANTED_EDIT = Edit(_AGENTS_EDIT.new, "login(user, remember, debug)")
 _YOUR_EDIT = Edit("logout(user)", "logout(user, everywhere)")
 
 
-def set_up(env: Mapping[str, str], place: str, hubs: ExitStack) -> Story:
+def set_up(env: Mapping[str, str], place: str, hubs: ExitStack) -> DemoScript:
     machine = new_machine(env, place, hubs)
     machine.create_repository()
     machine.install_hooks()
     you = Actor("you", "green", machine)
     first = Actor("claude-1", "cyan", machine, session="claude-1")
     second = Actor("claude-2", "magenta", machine, session="claude-2")
-    return Story(
+    return DemoScript(
         "This runs in a scratch repository. The agents are scripted; the commands and their output are real.",
         [*_refused_commit(first, second), *_undo(you, first)],
         _next_step(env),
     )
 
 
-def _refused_commit(first: Actor, second: Actor) -> list[Scene]:
+def _refused_commit(first: Actor, second: Actor) -> list[DemoStep]:
     heading = "1. Two agents share a checkout. Neither can commit the other's work."
     return [
-        Scene(first, edit=_AGENTS_EDIT, heading=heading),
-        Scene(second, f"synapse-git claim {GUIDE} -t guide", shows=True),
-        Scene(second, edit=Edit("How to log in", "How to sign in", GUIDE)),
-        Scene(first, "git commit -a -m 'Remember the user'", refused=True, must_say="SCOPE_CONFLICT"),
-        Scene(first, f"git commit -m 'Remember the user' -- {CODE}", shows=True, must_say="1 file changed"),
+        DemoStep(first, edit=_AGENTS_EDIT, heading=heading),
+        DemoStep(second, f"synapse-git claim {GUIDE} -t guide", shows=True),
+        DemoStep(second, edit=Edit("How to log in", "How to sign in", GUIDE)),
+        DemoStep(first, "git commit -a -m 'Remember the user'", refused=True, must_say="SCOPE_CONFLICT"),
+        DemoStep(first, f"git commit -m 'Remember the user' -- {CODE}", shows=True, must_say="1 file changed"),
     ]
 
 
-def _undo(you: Actor, agent: Actor) -> list[Scene]:
+def _undo(you: Actor, agent: Actor) -> list[DemoStep]:
     heading = "2. The guard knows who wrote each line. So you can undo an agent's edit, and keep your own."
     undone = f"def {_UNWANTED_EDIT.old}: ...\ndef {_YOUR_EDIT.new}"
     return [
-        Scene(agent, edit=_UNWANTED_EDIT, prompt="Add a debug flag", heading=heading),
-        Scene(you, edit=_YOUR_EDIT),
-        Scene(you, f"synapse-git undo {agent.name} --last", shows=True),
-        Scene(you, f"grep def {CODE}", shows=True, must_say=undone),
+        DemoStep(agent, edit=_UNWANTED_EDIT, prompt="Add a debug flag", heading=heading),
+        DemoStep(you, edit=_YOUR_EDIT),
+        DemoStep(you, f"synapse-git undo {agent.name} --last", shows=True),
+        DemoStep(you, f"grep def {CODE}", shows=True, must_say=undone),
     ]
 
 

@@ -43,7 +43,7 @@ class Actor(NamedTuple):
     session: str = ""
 
 
-class Scene(NamedTuple):
+class DemoStep(NamedTuple):
     """A shell command, or an ``edit``. With a ``prompt``, it is a whole turn of an agent.
 
     ``shows``: print the command's output, or what the agent is told after its edit. ``wait`` is called first.
@@ -61,13 +61,13 @@ class Scene(NamedTuple):
     heading: str = ""
 
 
-class Story(NamedTuple):
+class DemoScript(NamedTuple):
     opening: str
-    scenes: Sequence[Scene]
+    scenes: Sequence[DemoStep]
     next_step: str
 
 
-def play(story: Story, *, quiet: bool) -> list[dict[str, object]]:
+def play(story: DemoScript, *, quiet: bool) -> list[dict[str, object]]:
     """Play every scene up to the first that goes wrong. Returns their outcomes, as ``demo --json`` prints them."""
     if not quiet:
         output.result(story.opening)
@@ -93,7 +93,7 @@ def play(story: Story, *, quiet: bool) -> list[dict[str, object]]:
     return played
 
 
-def _caption(scene: Scene) -> str:
+def _caption(scene: DemoStep) -> str:
     if not scene.edit:
         return f"$ {scene.command}"
     if scene.actor.session:
@@ -101,7 +101,7 @@ def _caption(scene: Scene) -> str:
     return f"edit {scene.edit.path}: {scene.edit.new}"
 
 
-def _what_is_wrong(scene: Scene, ended: Ended, refusal: str) -> str:
+def _what_is_wrong(scene: DemoStep, ended: Ended, refusal: str) -> str:
     if refusal and not scene.refused:
         return f"WRONG: {refusal}"
     if scene.refused and not refusal:
@@ -111,7 +111,7 @@ def _what_is_wrong(scene: Scene, ended: Ended, refusal: str) -> str:
     return ""
 
 
-def _act_as_person(scene: Scene) -> Ended:
+def _act_as_person(scene: DemoStep) -> Ended:
     env, root = scene.actor.machine
     if scene.edit:
         scene.edit.save(root)
@@ -119,7 +119,7 @@ def _act_as_person(scene: Scene) -> Ended:
     return run_program(["sh", "-c", scene.command], env, root)
 
 
-def _act_as_agent(scene: Scene) -> Ended:
+def _act_as_agent(scene: DemoStep) -> Ended:
     env, root = scene.actor.machine
     session = scene.actor.session
     env = {**env, "CLAUDECODE": "1", "CLAUDE_CODE_SESSION_ID": session}
@@ -161,7 +161,7 @@ def _hook(event: str, call: Mapping[str, object], env: Mapping[str, str], root: 
     return dict(json.loads(said.stdout or "{}").get("hookSpecificOutput", {}))
 
 
-def _show(scene: Scene, refusal: str, printed: str) -> None:
+def _show(scene: DemoStep, refusal: str, printed: str) -> None:
     """A scene in colours, which are left out where no terminal is."""
     if scene.heading:
         click.echo(f"\n{click.style(scene.heading, underline=True)}")

@@ -23,7 +23,7 @@ from synapse_git.history.lines.writers import MIXED_BY_GIT, CallKind, Cause, Wri
 from synapse_git.history.recording import shares
 from synapse_git.history.recording.by_git.merge_result import MergeResult
 from synapse_git.history.recording.checkout.reading import Reading, has_content
-from synapse_git.history.recording.checkout.stashes import Commit, Stashes, changed_paths
+from synapse_git.history.recording.checkout.stashes import StashCommit, Stashes, changed_paths
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.history.recording.drafts import recorded_content
 from synapse_git.history.recording.losses.survival import fingerprints
@@ -169,14 +169,14 @@ class MixedCalls:
         applied = (*cause.stashes, *self._stashes.dropped_since(cause.began))
         sources = [stash.commit for stash in self._stashes.recent() if stash.commit.id in applied]
         if reading.old is None and (merge := self._merge(cause)):
-            sources.append(Commit(merge, at=0.0, parent=self._head, untracked=""))
+            sources.append(StashCommit(merge, at=0.0, parent=self._head, untracked=""))
         mixed = [source for source in sources if self._untraced_of(source).may_be_in(reading)]
         if all(self._is_own(source, cause.writer) for source in mixed):
             return cause
         writer = replace(cause.writer, how="probably", doubt=MIXED_BY_GIT)
         return cause._replace(writer=writer, divide=None, stashes=applied)
 
-    def _is_own(self, entry: Commit, writer: Writer) -> bool:
+    def _is_own(self, entry: StashCommit, writer: Writer) -> bool:
         """Is it a stash entry with nobody's lines but those of ``writer``?"""
         key = entry.id, writer.agents
         if key not in self._own_entries:
@@ -195,7 +195,7 @@ class MixedCalls:
             self._merges[cause.began] = self._merged.written_since(cause.began - CLOCK_STEP_S, self._head)
         return self._merges.get(cause.began, "")
 
-    def _untraced_of(self, source: Commit) -> _Untraced:
+    def _untraced_of(self, source: StashCommit) -> _Untraced:
         if source.id not in self._untraced:
             untraced = self._untraced[source.id] = _Untraced()
             with suppress(git.GitFailed):  # a partial clone may lack a tree
@@ -203,7 +203,7 @@ class MixedCalls:
                     self._trace(source, path, untraced)
         return self._untraced[source.id]
 
-    def _trace(self, source: Commit, path: str, untraced: _Untraced) -> None:
+    def _trace(self, source: StashCommit, path: str, untraced: _Untraced) -> None:
         """Add the file to ``untraced``, unless it has or had the change of ``source`` word for word."""
         objects, reading = self._tree.objects, self._readings.get(path)
         base, result = objects.entry(source.parent, path), source.entry(objects, path)

@@ -25,7 +25,7 @@ from synapse_git.history.lines.writers import NOBODY, PERSON, CallKind, Writer, 
 from synapse_git.history.recording.by_git import committed_lines
 from synapse_git.history.recording.checkout.head_path import HeadPath
 from synapse_git.history.recording.checkout.reading import has_content, may_be_from_git
-from synapse_git.history.recording.checkout.stashes import MAX_STASHES, Commit, Stash, Stashes
+from synapse_git.history.recording.checkout.stashes import MAX_STASHES, Stash, StashCommit, Stashes
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.history.recording.drafts import Draft, recorded_content
 from synapse_git.history.recording.losses import returned_lines
@@ -59,7 +59,7 @@ class GitReturns:
     def follow(self, draft: Draft) -> None:
         """Give the lines that a reset or a pop has brought into the file to their writers.
 
-        Call it after `Returns.follow`, which knows the owners of what was stashed while the history ran.
+        Call it after `ReturnedLines.follow`, which knows the owners of what was stashed while the history ran.
         """
         if draft.reading.clean or draft.reading.ignored or draft.cause.writer.how == "git":
             return
@@ -304,7 +304,10 @@ class GitReturns:
         _credit_git_for_others(draft)
 
     def _as_recorded(self, draft: Draft, stash: Stash) -> list[Undone]:
-        """What the history saw go into the entry. `Returns` has closed that record if the entry was applied before."""
+        """What the history saw go into the entry.
+
+        `ReturnedLines` has closed that record if the entry was applied before.
+        """
         entries = (stored.entry for stored in self._store.entries_in_any_worktree(draft.path))
         hunks = (hunk for entry in entries if entry.stash == stash.commit.id for hunk in entry.stashed)
         return [replace(hunk, owners=self._owners_now(hunk.owners, stash.seen, draft)) for hunk in hunks]
@@ -345,7 +348,7 @@ class GitReturns:
 
 
 @lru_cache(MAX_STASHES)
-def _modified(root: str, stash: Commit) -> list[str]:
+def _modified(root: str, stash: StashCommit) -> list[str]:
     options = ("-r", "-z", "--name-only", "--no-renames", "--diff-filter=M")
     with suppress(git.GitFailed):  # a partial clone may lack a tree
         printed = uncommitted.ask(root, ["diff-tree", *options, stash.parent, stash.id, "--"])

@@ -9,12 +9,12 @@ from collections import Counter
 
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.history.lines.line_matching import is_significant
-from synapse_git.history.recording.checkout.reading import Reader, Reading
+from synapse_git.history.recording.checkout.reading import CheckoutReader, Reading
 from synapse_git.history.storage.blobs import Blobs
 from synapse_git.repo import lfs
 
 
-def undoes_nothing(one: Reading, blobs: Blobs, reader: Reader) -> bool:
+def undoes_nothing(one: Reading, blobs: Blobs, reader: CheckoutReader) -> bool:
     """Does the file still have all that its recorded version had changed? False unless it is a text file in LFS."""
     versions = _versions(one, blobs, reader)
     if versions is None:
@@ -23,7 +23,7 @@ def undoes_nothing(one: Reading, blobs: Blobs, reader: Reader) -> bool:
     return not (old - base) - (new - base) and not (base - old) - (base - new)
 
 
-def keeps_some(reading: Reading, blobs: Blobs, reader: Reader) -> bool:
+def keeps_some(reading: Reading, blobs: Blobs, reader: CheckoutReader) -> bool:
     """Does a text file in LFS still have any of the changes of its recorded version?"""
     versions = _versions(reading, blobs, reader)
     if versions is None:
@@ -33,7 +33,7 @@ def keeps_some(reading: Reading, blobs: Blobs, reader: Reader) -> bool:
     return any(map(is_significant, kept))
 
 
-def removes_added_lines(one: Reading, blobs: Blobs, reader: Reader) -> bool:
+def removes_added_lines(one: Reading, blobs: Blobs, reader: CheckoutReader) -> bool:
     """Has a text file in LFS lost uncommitted lines? If its committed version is not at hand, any line may be one."""
     recorded = _recorded(one, blobs)
     if recorded is None:
@@ -41,7 +41,7 @@ def removes_added_lines(one: Reading, blobs: Blobs, reader: Reader) -> bool:
     return bool(_lines(recorded) - _lines(one.raw or b"") - _lines(_committed(one, reader) or b""))
 
 
-def _versions(reading: Reading, blobs: Blobs, reader: Reader) -> list[Counter[bytes]] | None:
+def _versions(reading: Reading, blobs: Blobs, reader: CheckoutReader) -> list[Counter[bytes]] | None:
     """The lines of the committed, the recorded and the present version."""
     recorded = _recorded(reading, blobs)
     committed = _committed(reading, reader) if recorded is not None else None
@@ -61,7 +61,7 @@ def _recorded(one: Reading, blobs: Blobs) -> bytes | None:
     return blobs.get(one.old.copy.blob) if one.old.copy.blob and not one.old.pending else None
 
 
-def _committed(one: Reading, reader: Reader) -> bytes | None:
+def _committed(one: Reading, reader: CheckoutReader) -> bytes | None:
     if one.base is None:
         return b""
     stored = reader.base_content(one)

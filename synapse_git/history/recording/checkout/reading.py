@@ -90,7 +90,7 @@ class Reading:
         return bool(old and (old.copy.size, old.stamp.modified_ns) == (self.size, self.stamp.modified_ns))
 
 
-class Reader:
+class CheckoutReader:
     """One pass over a checkout whose HEAD is ``head``. ``named``: files that a call names, which get a higher limit.
 
     ``returning``: paths whose lost work may be back. Only the pass that first sees them can give that to its owners,

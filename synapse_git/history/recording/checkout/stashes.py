@@ -15,7 +15,7 @@ MAX_STASHES = 20
 _DROPPED_KEPT_S = 60.0
 
 
-class Commit(NamedTuple):
+class StashCommit(NamedTuple):
     """For an entry of the stash, ``untracked`` and ``staged`` are the commits that hold those files."""
 
     id: str
@@ -28,7 +28,7 @@ class Commit(NamedTuple):
         return objects.entry(self.id, path) or objects.entry(self.untracked, path)
 
 
-def read_commit(objects: GitObjects, commit: str) -> Commit | None:
+def read_commit(objects: GitObjects, commit: str) -> StashCommit | None:
     """None if it is missing. Raises: CheckoutError."""
     raw = objects.read(commit, 1 << 30)
     if raw is None:
@@ -37,10 +37,10 @@ def read_commit(objects: GitObjects, commit: str) -> Commit | None:
     parents = [one.decode() for one in re.findall(rb"(?m)^parent (\w+)$", header)]
     date = re.search(rb"(?m)^committer .* (\d+) \S+$", header)
     first, second, third, *_ = *parents, "", "", ""
-    return Commit(commit, float(date[1]) if date else 0.0, first, third, second)
+    return StashCommit(commit, float(date[1]) if date else 0.0, first, third, second)
 
 
-def changed_paths(tree: WorkingTree, commit: Commit) -> list[str]:
+def changed_paths(tree: WorkingTree, commit: StashCommit) -> list[str]:
     """The files that ``commit`` changes, with the untracked ones of a stash entry. Raises: CheckoutError."""
     paths = tree.between(commit.parent, commit.id)
     if commit.untracked:
@@ -52,7 +52,7 @@ def changed_paths(tree: WorkingTree, commit: Commit) -> list[str]:
 class Stash(NamedTuple):
     """``seen``: a Unix time at which the entry existed already."""
 
-    commit: Commit
+    commit: StashCommit
     seen: float
 
 

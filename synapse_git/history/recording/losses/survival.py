@@ -14,7 +14,7 @@ from typing import NamedTuple
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.history.lines import line_matching
 from synapse_git.history.lines.line_owners import Undone
-from synapse_git.history.recording.checkout.stashes import MAX_STASHES, Commit, read_commit
+from synapse_git.history.recording.checkout.stashes import MAX_STASHES, StashCommit, read_commit
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.history.storage.file_owners import content_of
 from synapse_git.repo import commit_lists, git, ref_lists
@@ -116,7 +116,7 @@ class Survival:
                 return []
         return rest
 
-    def _committed_versions(self, path: str) -> Iterator[tuple[Commit, TreeEntry | None]]:
+    def _committed_versions(self, path: str) -> Iterator[tuple[StashCommit, TreeEntry | None]]:
         """Without those whose tree a partial clone lacks. They were fetched, so they have no work from here."""
         for commit in self._commits():
             try:
@@ -138,17 +138,17 @@ class Survival:
         return None if raw is None else content_of(raw, entry.mode).parts()
 
     @cached_property
-    def _stashes(self) -> list[Commit]:
+    def _stashes(self) -> list[StashCommit]:
         listed = dict.fromkeys([*self._tree.stashes()[:MAX_STASHES], *self._stashes_before])
         return [self._read(commit) for commit in listed]
 
-    def _commits(self) -> Iterator[Commit]:
+    def _commits(self) -> Iterator[StashCommit]:
         if self._head and self._head != self._old_head:
             yield self._read(self._head)
         yield from self._recent
 
     @cached_property
-    def _recent(self) -> list[Commit]:
+    def _recent(self) -> list[StashCommit]:
         """The commits that HEAD has gained, and the tips of the most recent branches."""
         repository = git.offline(self._tree.root)
         commits = ref_lists.newest_tips(repository, _MAX_COMMITS)
@@ -157,7 +157,7 @@ class Survival:
             commits += commit_lists.ids(repository, *gained, limit=_MAX_COMMITS, missing="skip")
         return [self._read(commit) for commit in dict.fromkeys(commits)]
 
-    def _read(self, name: str) -> Commit:
+    def _read(self, name: str) -> StashCommit:
         commit = read_commit(self._tree.objects, name)
         if commit is None:
             raise git.GitFailed(f"Git cannot read the commit {name} in {self._tree.common_dir}")

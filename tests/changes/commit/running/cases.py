@@ -113,7 +113,7 @@ class Case:
         def find(recorder):
             recorder.record((), lambda _: Cause())
             for writer in waiting:
-                order = Trials(Work.of(recorder), planning.Request([writer])).order()
+                order = Trials(Work.of(recorder), planning.CommitSpec([writer])).order()
                 if order and order.needed and not order.first:
                     return writer, *order.needed
             return ()
@@ -149,7 +149,7 @@ class Case:
     def _commit_by_plan(self, writers):
         def plan(recorder):
             recorder.record((), lambda _: Cause())
-            return planning.plan(Work.of(recorder), planning.Request(writers))
+            return planning.plan(Work.of(recorder), planning.CommitSpec(writers))
 
         planned = self.repo.with_recorder(plan)
         if planned.ties or not planned.parts:

@@ -27,14 +27,14 @@ owner = pkgutil.resolve_name(f"synapse_hub.guard.calls.checks.{owner_name}")
 original = getattr(owner, name)
 
 def end_claims_first(first, *arguments, **options):
-    scene = getattr(first, "_scene", first)
+    ctx = getattr(first, "_ctx", first)
 
     async def end_claims():
-        for claim in scene.claims.machine.in_worktree(scene.home.tree()):
-            await scene.claims.machine.end(claim, ["src/a.py"])
+        for claim in ctx.claims.machine.in_worktree(ctx.home.tree()):
+            await ctx.claims.machine.end(claim, ["src/a.py"])
 
     if os.path.exists(trigger):
-        scene.claims._loop.wait(end_claims())
+        ctx.claims._loop.wait(end_claims())
         os.remove(trigger)
     return original(first, *arguments, **options)
 

@@ -5,11 +5,11 @@ from synapse_hub.guard.rules.model.facts import Commit, Finding, GitChange
 from synapse_hub.guard.rules.verdicts import objections
 from synapse_hub.guard.rules.verdicts.decision import decide
 from synapse_hub.guard.rules.wording.explanations import explain
-from synapse_hub.guard.rules.wording.holder_advice import Reader
+from synapse_hub.guard.rules.wording.holder_advice import RefusedAgent
 
 
 def refusal_of(problem, context):
     """The text for a change against which only the claims in ``problem`` stand."""
     collected = objections.collect([Finding("", GitChange(context, Commit(()), problem))])
     env = {"HOME": "/nowhere"}
-    return explain(decide(collected, can_confirm=False), Reader(env, "", KnownActors(env))).text()
+    return explain(decide(collected, can_confirm=False), RefusedAgent(env, "", KnownActors(env))).text()

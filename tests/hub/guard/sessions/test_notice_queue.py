@@ -12,7 +12,7 @@ from synapse_git.history.lines.writers import Writer
 from synapse_git.views.lost_commits import LostCommits
 from synapse_hub.guard.sessions import notice_files, tokens
 from synapse_hub.guard.sessions import notice_kinds as kinds
-from synapse_hub.guard.sessions.notices import MAX_WAITING, Notices, Worded
+from synapse_hub.guard.sessions.notices import MAX_WAITING, Notices, NoticeText
 from synapse_hub.guard.transport import receipts
 
 NOT_UTF_8 = os.fsdecode(b"caf\xe9\n.py")
@@ -34,7 +34,7 @@ def answer(notices, *, saying="", room=tokens.MAX_PER_ANSWER, delivered=True):
     with receipts.using(receipt):
         if saying:
             notices.say("ana", saying, [f"key {saying}"])
-        texts = notices.fitting("ana", room, lambda notice: Worded(notice.text))
+        texts = notices.fitting("ana", room, lambda notice: NoticeText(notice.text))
     receipt.close(delivered=delivered)
     return texts
 

@@ -3,7 +3,7 @@
 import json
 from datetime import UTC, datetime
 
-from synapse_git.agents.known_actors import Activity
+from synapse_git.agents.known_actors import WorkState
 from synapse_git.client.hub_actors import HubActors
 from synapse_hub.guard.sessions.session_memory import SessionMemory
 from tests.simulated_agent.agent import SimulatedAgent
@@ -28,7 +28,7 @@ def test_worktrees_subagents_and_transcripts_are_known_after_a_restart(box, repo
     box.done("synapse-git", "hub", "start")
 
     assert visitor.dry_run("synapse-git land side").ok
-    assert HubActors(box.env).activity(lead.name) is Activity.WAITING
+    assert HubActors(box.env).activity(lead.name) is WorkState.WAITING
     until(lambda: HubActors(box.env).is_idle(thinker.name))
 
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from synapse_git.agents.known_actors import Activity, ActorState
+from synapse_git.agents.known_actors import ActorState, WorkState
 from synapse_git.client.hub_actors import HubActors
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import OwnProcess
@@ -24,7 +24,7 @@ def continued(first):
 
 def test_nothing_in_a_second_terminal_stops_the_first(box, first):
     def works():
-        return HubActors(box.env).activities().get(first.name) is Activity.WORKING
+        return HubActors(box.env).activities().get(first.name) is WorkState.WORKING
 
     second = continued(first)
     second.play_turn("how far are you?", ["true"])

@@ -7,7 +7,7 @@ import time
 from collections.abc import Sequence
 
 from synapse_git.agents import pending_calls
-from synapse_git.agents.consent import Stake
+from synapse_git.agents.consent import ApprovalItem
 from synapse_git.agents.running_calls import RunningCall
 from synapse_git.repo import refs
 from synapse_git.repo.checkout import Checkout
@@ -34,7 +34,7 @@ class CallConsent:
         self._sessions = sessions
         self._claim_ends = claim_ends
         self._answers = answers
-        self._suspended: list[Stake] = []
+        self._suspended: list[ApprovalItem] = []
         self._refs_before: dict[Checkout, object] = {}
 
     def ask(self, approval: ApprovalBeforeCall) -> None:
@@ -58,16 +58,16 @@ class CallConsent:
             return
         self._answers.remember(call.agent, [*self._suspended, *call.stakes], call.began)
 
-    def clean_up(self, agent: str, stakes: Sequence[Stake]) -> None:
+    def clean_up(self, agent: str, items: Sequence[ApprovalItem]) -> None:
         """The call has returned. Withdraw the notices of its refusal, and end the claims that protect nothing."""
-        for stake in stakes:
-            if not stake.is_agents_work:
+        for item in items:
+            if not item.is_agents_work:
                 continue
-            for message in self._hub.state.mail.box(stake.holder):
+            for message in self._hub.state.mail.box(item.holder):
                 if message.notice and notices.tells_of_refusal(message.sent, agent):
-                    mail_delivery.withdraw(self._sessions.notices, stake.holder, message)
-            if os.path.lexists(f"{stake.root}/.git"):
-                self._claim_ends.end_without_lines(self._checkouts.at(stake.root), stake.paths, time.time())
+                    mail_delivery.withdraw(self._sessions.notices, item.holder, message)
+            if os.path.lexists(f"{item.root}/.git"):
+                self._claim_ends.end_without_lines(self._checkouts.at(item.root), item.paths, time.time())
 
     def has_moved_no_ref(self) -> bool:
         """After a commit, a reset or a dropped stash, the same command would mean something else."""

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 
 from synapse_git.repo import ref_lists
 from synapse_hub.shell.files.programs import git_verb
-from synapse_hub.shell.model.command import Command
+from synapse_hub.shell.model.command import ShellCommand
 
 _TEXT_FILTERS = ("grep", "egrep", "awk", "cut", "sed", "tr", "sort", "uniq", "head", "tail", "xargs", "read", "echo")
 # A pattern that cannot match without the word: it has no alternative, and no open bracket expression.
@@ -16,7 +16,7 @@ _GREP = re.compile(rf"(?:-[EFwe]+ )*(?:(?:\\\[)?\w+/)?{_GONE}|-F \[gone\]")
 _AWK = re.compile(rf'\s*(?:(?:\$\d\s*~\s*)?/{_GONE}/|\$\d\s*==\s*"\[gone\]")\s*\{{\s*print\s+\$\d;?\s*\}}\s*')
 
 
-def feeds(command: Command, earlier: Sequence[Command]) -> bool:
+def feeds(command: ShellCommand, earlier: Sequence[ShellCommand]) -> bool:
     """Do the command's unknown words come from one listing of branches, filtered for the word ``gone``?"""
     sources = [source for source in earlier if command.is_fed_by(source) and source.words]
     listings = [git_verb(source) for source in sources if source.program not in _TEXT_FILTERS]
@@ -33,7 +33,7 @@ def possible(root: str) -> set[str]:
     return names
 
 
-def _selects_gone(command: Command) -> bool:
+def _selects_gone(command: ShellCommand) -> bool:
     match command.program, command.words[1:]:
         case "awk", [str(script)]:
             return bool(_AWK.fullmatch(script))

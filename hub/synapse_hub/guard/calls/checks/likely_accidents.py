@@ -8,14 +8,14 @@ from synapse_git.agents.rights import Relation, Verb
 from synapse_hub.guard.denial import Explanation
 from synapse_hub.guard.rules import enforcement
 from synapse_hub.guard.rules.model.facts import DroppedCommits, Finding, MainAmend
-from synapse_hub.guard.rules.model.scene import Scene
+from synapse_hub.guard.rules.model.scene import CheckContext
 from synapse_hub.guard.rules.verdicts.objections import Harm, Objection
 from synapse_hub.guard.rules.wording import reasons
 
 _IF_MEANT = "If you do mean this, repeat the call. It is refused only this once."
 
 
-def first_refusal(scene: Scene, findings: Iterable[Finding]) -> Explanation | None:
+def first_refusal(ctx: CheckContext, findings: Iterable[Finding]) -> Explanation | None:
     """Explain the first such finding of which the agent has not heard, and remember that it has."""
     for finding in findings:
         harms: tuple[Harm, ...] = ()
@@ -31,9 +31,9 @@ def first_refusal(scene: Scene, findings: Iterable[Finding]) -> Explanation | No
                 harms = tuple(Harm(commit.owner, Verb.DISCARD) for commit in of_parent)
             case _:
                 continue
-        notices = scene.sessions.notices
-        if not all(notices.has_told(scene.agent, key) for key in keys):
-            notices.remember(scene.agent, keys)
-            explanation = reasons.of(Objection(finding, harms), enforcement.reader(scene.sessions, scene.agent))
+        notices = ctx.sessions.notices
+        if not all(notices.has_told(ctx.agent, key) for key in keys):
+            notices.remember(ctx.agent, keys)
+            explanation = reasons.of(Objection(finding, harms), enforcement.reader(ctx.sessions, ctx.agent))
             return explanation.with_notes(_IF_MEANT)
     return None

@@ -9,7 +9,7 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import Literal
 
-from synapse_git.changes.undo.request import Request
+from synapse_git.changes.undo.request import UndoRequest
 from synapse_git.changes.work import moves
 from synapse_git.changes.work.checkout_work import Work, by
 from synapse_git.history.lines.writers import YOU
@@ -21,15 +21,15 @@ from synapse_hub.guard.rules.commands.own_commands import OwnCall
 from synapse_hub.guard.rules.model import owners, pathspecs
 from synapse_hub.guard.rules.model.facts import Finding, NamedWork
 from synapse_hub.guard.rules.model.owners import OWN
-from synapse_hub.guard.rules.model.scene import Scene
-from synapse_hub.shell.model.command import Command, Word
+from synapse_hub.guard.rules.model.scene import CheckContext
+from synapse_hub.shell.model.command import ShellCommand, Word
 from synapse_hub.shell.model.options import all_values, arguments
 
 # As in `undo NAME -- a.py:3-9`.
 _LINES = re.compile(r":\d[\d,-]*$")
 
 
-def findings(scene: Scene, commands: Sequence[Command]) -> Iterator[Finding]:
+def findings(ctx: CheckContext, commands: Sequence[ShellCommand]) -> Iterator[Finding]:
     """Look at those of ``commands`` that name another writer. Raises: SynapseError."""
     for called in filter(None, map(own_commands.own_call, commands)):
         given = arguments(called.words, "C agent hub of turn since m message F file from at")
@@ -38,24 +38,24 @@ def findings(scene: Scene, commands: Sequence[Command]) -> Iterator[Finding]:
         match [] if given.has("h", "help") else given.operands:
             case ["commit", *operands] if writers:
                 # Beside --turn, an operand may be a further turn.
-                if work := _work_of_others(scene, called, writers, specs if given.has("turn") else operands):
+                if work := _work_of_others(ctx, called, writers, specs if given.has("turn") else operands):
                     yield from work.of_commit(writers)
             case ["undo", str(writer), *_] if not given.has("dry-run", "committed", "with-doubtful"):
-                if work := _work_of_others(scene, called, [writer], specs):
+                if work := _work_of_others(ctx, called, [writer], specs):
                     yield from work.of_undo(writer)
             case ["split", *_] if writers:
-                if work := _work_of_others(scene, called, writers, ()):
+                if work := _work_of_others(ctx, called, writers, ()):
                     yield from work.of_split(writers[-1])
 
 
 class _ChosenFiles:
     """The uncommitted changes in the files that a command names, or in all."""
 
-    def __init__(self, scene: Scene, here: Checkout, paths: Sequence[str]) -> None:
-        self._scene = scene
+    def __init__(self, ctx: CheckContext, here: Checkout, paths: Sequence[str]) -> None:
+        self._ctx = ctx
         self._here = here
-        self._work = Work.of(scene.recorder(here))
-        self._work.take_handed(scene.view)
+        self._work = Work.of(ctx.recorder(here))
+        self._work.take_handed(ctx.view)
         self._files = list(filter(None, map(self._work.file, paths)))
 
     def of_undo(self, writer: str) -> Iterator[Finding]:
@@ -65,7 +65,7 @@ class _ChosenFiles:
         return self._of_writer("split", writer, self._paths_of(writer))
 
     def of_commit(self, writers: Sequence[str]) -> Iterator[Finding]:
-        sessions, agent = self._scene.sessions, self._scene.agent
+        sessions, agent = self._ctx.sessions, self._ctx.agent
         has_own = agent in writers or any(sessions.is_left_over([name], agent) for name in writers if name != YOU)
         is_joint = has_own and YOU not in writers
         for writer in dict.fromkeys(writers):
@@ -76,43 +76,43 @@ class _ChosenFiles:
     def _of_writer(
         self, action: Literal["commit", "undo", "split"], writer: str, paths: Sequence[str], *, is_joint: bool = False
     ) -> Iterator[Finding]:
-        scene, here = self._scene, self._here
-        holder = owners.of_named(writer, scene.view, here.outer.root)
+        ctx, here = self._ctx, self._here
+        holder = owners.of_named(writer, ctx.view, here.outer.root)
         if not paths or holder == OWN:
             return
-        yield Finding(f"synapse-git {action}", NamedWork(action, scene.place(here), holder, tuple(paths), is_joint))
+        yield Finding(f"synapse-git {action}", NamedWork(action, ctx.place(here), holder, tuple(paths), is_joint))
         if holder.is_live:  # no approval outranks a typed claim, so nobody is asked in vain
-            claimed = [path for path in paths if not scene.claims.is_held_only_by_edits(scene.agent, here, path)]
-            yield from claim_findings.of_others(scene, here, in_tree(claimed, here), is_edit=False)
+            claimed = [path for path in paths if not ctx.claims.is_held_only_by_edits(ctx.agent, here, path)]
+            yield from claim_findings.of_others(ctx, here, in_tree(claimed, here), is_edit=False)
 
     def _paths_of(self, writer: str) -> list[str]:
         return [file.path for file in self._files if any(map(by(writer), file.owners))]
 
     def _received_from(self, writer: str) -> Iterator[str]:
         """The files with lines that ``writer`` has passed to the caller. An undo of the writer takes those too."""
-        recorded = self._scene.unfinished(self._here)
+        recorded = self._ctx.unfinished(self._here)
         for file in self._files:
-            undone = filter(Request(writer).selects, recorded[file.path].ownership.owners)
-            if self._scene.agent in map(self._scene.view.successor, undone):
+            undone = filter(UndoRequest(writer).selects, recorded[file.path].ownership.owners)
+            if self._ctx.agent in map(self._ctx.view.successor, undone):
                 yield file.path
 
     def _is_joined(self, partner: str, paths: Sequence[str]) -> bool:
         """Has one rewritten the other's lines in all these files? Git's hook counts that as building on them."""
-        joined = moves.joined_files(self._work.lines(), by(self._scene.agent))
+        joined = moves.joined_files(self._work.lines(), by(self._ctx.agent))
         return all(any(map(by(partner), joined.get(path, ()))) for path in paths)
 
 
 def _work_of_others(
-    scene: Scene, called: OwnCall, writers: Sequence[str], specs: Sequence[Word]
+    ctx: CheckContext, called: OwnCall, writers: Sequence[str], specs: Sequence[Word]
 ) -> _ChosenFiles | None:
     """None if the command runs outside a guarded checkout, or names only writers whose work the agent may take."""
     directory = own_commands.own_step(*called).directory
-    here = scene.checkout(directory) if directory else None
-    if not here or all(owners.of_named(writer, scene.view, here.outer.root) == OWN for writer in writers):
+    here = ctx.checkout(directory) if directory else None
+    if not here or all(owners.of_named(writer, ctx.view, here.outer.root) == OWN for writer in writers):
         return None
-    paths = list(scene.unfinished(here))
+    paths = list(ctx.unfinished(here))
     if specs:
         known = [spec for spec in specs if spec]
         without_lines = [_LINES.sub("", spec) for spec in known]
         paths = pathspecs.matching(here, directory, [*known, *without_lines], paths)
-    return _ChosenFiles(scene, here, paths)
+    return _ChosenFiles(ctx, here, paths)

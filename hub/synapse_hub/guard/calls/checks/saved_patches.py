@@ -19,10 +19,10 @@ from synapse_hub.guard.rules.files import file_lookups
 from synapse_hub.guard.rules.model import pathspecs
 from synapse_hub.guard.rules.model.facts import File, Finding, Loss
 from synapse_hub.guard.rules.model.owners import OWN, PERSON
-from synapse_hub.guard.rules.model.scene import Scene
+from synapse_hub.guard.rules.model.scene import CheckContext
 from synapse_hub.shell.files import reversed_patches
 from synapse_hub.shell.files.reversed_patches import Application
-from synapse_hub.shell.model.command import Command, joined
+from synapse_hub.shell.model.command import ShellCommand, joined
 from synapse_hub.shell.model.effects import EVERYTHING, Discards
 from synapse_hub.shell.model.options import arguments
 
@@ -38,38 +38,38 @@ class _Hunk(NamedTuple):
     restored: set[bytes]
 
 
-def findings(scene: Scene, commands: Sequence[Command]) -> Iterator[Finding]:
+def findings(ctx: CheckContext, commands: Sequence[ShellCommand]) -> Iterator[Finding]:
     """Find those losses. A reversed ``git diff`` of the same line is an effect of its step. Raises: CheckoutError."""
     for command in commands:
         applied = reversed_patches.application(command)
-        here = scene.checkout(applied.directory) if applied else None
+        here = ctx.checkout(applied.directory) if applied else None
         if not applied or not here:
             continue
         if command.applies is None:
-            changed = [file for text in _texts(command, applied) for file in _by_text(scene, here, applied, text)]
+            changed = [file for text in _texts(command, applied) for file in _by_text(ctx, here, applied, text)]
         elif command.applies.program == "synapse-git" and applied.is_reverse:
-            changed = [*_by_writer(scene, here, command.applies)]
+            changed = [*_by_writer(ctx, here, command.applies)]
         elif patch := _stashed_patch(here, command.applies):
-            changed = [*_by_text(scene, here, applied, patch)]
+            changed = [*_by_text(ctx, here, applied, patch)]
         else:
             continue
         if lost := tuple(file for file in changed if file.owners - {OWN}):
             effect = Discards(tuple(file.path for file in lost))
-            uncopied = file_lookups.lacks_copy(lost, scene.unfinished(here))
+            uncopied = file_lookups.lacks_copy(lost, ctx.unfinished(here))
             name = "git apply" if command.program == "git" else command.program
-            yield Finding(name, Loss(effect, scene.place(here), lost, uncopied=uncopied))
+            yield Finding(name, Loss(effect, ctx.place(here), lost, uncopied=uncopied))
 
 
-def _by_writer(scene: Scene, here: Checkout, diff: Command) -> Iterator[File]:
+def _by_writer(ctx: CheckContext, here: Checkout, diff: ShellCommand) -> Iterator[File]:
     """The files of ``synapse-git diff [WRITER] [-- PATH…]``, each with the owners whose changes that prints."""
     words = [word or "" for word in diff.words[2:]]
     separator = words.index("--") if "--" in words else len(words)
     given = arguments(words[:separator], "turn agent C")
     if not given.operands and given.has("turn", "last"):
         return  # only the history knows whose turn that is
-    unfinished = scene.unfinished(here)
+    unfinished = ctx.unfinished(here)
     for path in pathspecs.matching(here, diff.directory, words[separator + 1 :] or EVERYTHING, unfinished):
-        owners = scene.owners(unfinished[path].ownership.owners, here)
+        owners = ctx.owners(unfinished[path].ownership.owners, here)
         if given.operands == ["you"]:
             owners &= {PERSON}
         elif given.operands:
@@ -77,7 +77,7 @@ def _by_writer(scene: Scene, here: Checkout, diff: Command) -> Iterator[File]:
         yield File(path, owners)
 
 
-def _stashed_patch(here: Checkout, show: Command) -> bytes:
+def _stashed_patch(here: Checkout, show: ShellCommand) -> bytes:
     """What a ``git stash show -p`` prints; empty for another command."""
     revision = reversed_patches.shown_stash(show)
     stash = git.commit_id(here.root, revision) if revision else ""
@@ -91,14 +91,14 @@ def _stashed_patch(here: Checkout, show: Command) -> bytes:
     return os.fsencode("\n".join(patches))[:HISTORY_MAX_FILE_BYTES]
 
 
-def _texts(command: Command, applied: Application) -> Iterator[bytes]:
+def _texts(command: ShellCommand, applied: Application) -> Iterator[bytes]:
     yield from (os.fsencode(text) for text in command.input if "\n" in text)
     for path in filter(os.path.isfile, applied.files):
         with suppress(OSError):
             yield files.read(path, HISTORY_MAX_FILE_BYTES)
 
 
-def _by_text(scene: Scene, here: Checkout, applied: Application, patch: bytes) -> Iterator[File]:
+def _by_text(ctx: CheckContext, here: Checkout, applied: Application, patch: bytes) -> Iterator[File]:
     """The files that a unified diff takes back, each with the owners of the lines that go."""
     parts = _FILE_HEADER.split(patch)
     for old, new, body in zip(parts[1::3], parts[2::3], parts[3::3], strict=True):
@@ -106,15 +106,15 @@ def _by_text(scene: Scene, here: Checkout, applied: Application, patch: bytes) -
         if applied.is_reverse == was_saved_reversed:
             continue
         path = _target(here, applied, old if new == b"/dev/null" else new)
-        state = scene.unfinished(here).get(path)
+        state = ctx.unfinished(here).get(path)
         if state is None:
             continue
         writers = state.ownership.owners
-        lines = scene.recorder(here).owned(state).lines
+        lines = ctx.recorder(here).owned(state).lines
         if lines is not None and not state.ownership.whole:
             hunks = [_read_hunk(text, is_reverse=applied.is_reverse) for text in _HUNK.findall(body)]
             writers = NOBODY.union(*(_undone_by(hunk, lines) for hunk in hunks))
-        yield File(path, scene.owners(writers, here))
+        yield File(path, ctx.owners(writers, here))
 
 
 def _target(here: Checkout, applied: Application, header: bytes) -> str:

@@ -12,12 +12,12 @@ from synapse_hub.guard.calls.checks import gone_branches
 from synapse_hub.guard.line_authors import branch_logs
 from synapse_hub.guard.rules.branches import branch_drops, rev_lists
 from synapse_hub.guard.rules.model.facts import Finding, UnnamedTargets
-from synapse_hub.guard.rules.model.scene import Scene
+from synapse_hub.guard.rules.model.scene import CheckContext
 from synapse_hub.guard.rules.model.tips import UNKNOWN_TIP
 from synapse_hub.shell.files.programs import git_verb
 from synapse_hub.shell.git.git_words import GitWords, invocation
 from synapse_hub.shell.language import unknown_words
-from synapse_hub.shell.model.command import Command
+from synapse_hub.shell.model.command import ShellCommand
 from synapse_hub.shell.model.effects import UNKNOWN_REVISION, MovesBranch
 
 # By verb, the words after which the name of a new branch follows.
@@ -29,13 +29,13 @@ _BEFORE_NEW_NAME = {
 }
 
 
-def findings(scene: Scene, commands: Sequence[Command], index: int) -> Iterator[Finding]:
+def findings(ctx: CheckContext, commands: Sequence[ShellCommand], index: int) -> Iterator[Finding]:
     """Name one branch that the current step, the command at ``index``, must not take. Raises: CheckoutError."""
-    step, command = scene.steps[index], commands[index]
+    step, command = ctx.steps[index], commands[index]
     by_branch = command.program == "git" and MovesBranch(UNKNOWN_REVISION) in step.effects
     if not by_branch and not _deletes_unknown_ref(command):
         return
-    here = scene.checkout(step.directory) if step.directory else None
+    here = ctx.checkout(step.directory) if step.directory else None
     earlier = [before for before in commands[:index] if git_verb(before)]
     if not here or _lists_only_merged(command, earlier):
         return
@@ -48,20 +48,20 @@ def findings(scene: Scene, commands: Sequence[Command], index: int) -> Iterator[
     if gone_branches.feeds(command, commands[:index]):
         candidates = sorted(gone_branches.possible(here.root).intersection(candidates))
     if by_branch:  # it spares those that are checked out
-        checked_out = _checked_out(scene, here)
+        checked_out = _checked_out(ctx, here)
         candidates = [branch for branch in candidates if branch not in checked_out]
-    if endangered := _first_endangered(scene, here, candidates):
+    if endangered := _first_endangered(ctx, here, candidates):
         yield Finding(step.name, UnnamedTargets("branches", (endangered,)))
 
 
-def _deletes_unknown_ref(command: Command) -> bool:
+def _deletes_unknown_ref(command: ShellCommand) -> bool:
     if git_verb(command) != "update-ref":
         return False
     words = _words(command)
     return words.has("d") and words.revision(0) == UNKNOWN_REVISION
 
 
-def _lists_only_merged(command: Command, earlier: Sequence[Command]) -> bool:
+def _lists_only_merged(command: ShellCommand, earlier: Sequence[ShellCommand]) -> bool:
     """Do the names come from ``git branch --merged``? Another branch has the commits of those."""
     for words in map(_words, filter(command.is_fed_by, earlier)):
         if words.verb in ("branch", "for-each-ref") and not words.has("d", "D", "delete", "show-current"):
@@ -69,7 +69,7 @@ def _lists_only_merged(command: Command, earlier: Sequence[Command]) -> bool:
     return False
 
 
-def _patterns(command: Command, earlier: Sequence[Command]) -> list[str]:
+def _patterns(command: ShellCommand, earlier: Sequence[ShellCommand]) -> list[str]:
     """A wildcard for each unknown name, except for those of the branches that the line has made."""
     if len(command.outlines) != command.words.count(None):  # `xargs` adds some
         return ["*"]
@@ -81,7 +81,7 @@ def _patterns(command: Command, earlier: Sequence[Command]) -> list[str]:
     return patterns
 
 
-def _new_branch(command: Command) -> str:
+def _new_branch(command: ShellCommand) -> str:
     """The outline of the unknown name under which a command makes a branch; '' for none."""
     verb = git_verb(command)
     words = [word for word in command.words if word not in ("-q", "--quiet")]
@@ -92,29 +92,29 @@ def _new_branch(command: Command) -> str:
     return ""
 
 
-def _checked_out(scene: Scene, here: Checkout) -> set[str]:
+def _checked_out(ctx: CheckContext, here: Checkout) -> set[str]:
     """The branches that will be checked out. A linked worktree does not count if the line may have removed it."""
     git_dirs = checkout.every(here.common_dir)
-    if any(step.name in ("git worktree remove", "git worktree prune") for step in scene.earlier):
+    if any(step.name in ("git worktree remove", "git worktree prune") for step in ctx.earlier):
         git_dirs = git_dirs[:1]
     elsewhere = {refs.branch(git_dir) for git_dir in git_dirs if git_dir != here.git_dir}
-    return {scene.refs(here).current, *elsewhere}
+    return {ctx.refs(here).current, *elsewhere}
 
 
-def _first_endangered(scene: Scene, here: Checkout, candidates: Sequence[str]) -> str:
+def _first_endangered(ctx: CheckContext, here: Checkout, candidates: Sequence[str]) -> str:
     """A branch with commits that somebody else would lose if all ``candidates`` went; '' for none."""
     if not candidates:
         return ""
     tips = branch_logs.tips(here.common_dir)
-    holders = scene.refs(here).holders(without=[LOCAL + branch for branch in candidates])
+    holders = ctx.refs(here).holders(without=[LOCAL + branch for branch in candidates])
     unheld = set(rev_lists.commits(here, "--branches", "--not", *holders))
     is_complete = len(unheld) < rev_lists.MAX_COMMITS
     for branch in candidates:
         may_lose = tips.get(branch) in unheld or not is_complete
-        if may_lose and any(branch_drops.by_move(scene, here, branch, UNKNOWN_TIP, candidates)):
+        if may_lose and any(branch_drops.by_move(ctx, here, branch, UNKNOWN_TIP, candidates)):
             return branch
     return ""
 
 
-def _words(command: Command) -> GitWords:
+def _words(command: ShellCommand) -> GitWords:
     return GitWords(invocation(command), ())

@@ -6,33 +6,33 @@ import os
 from collections.abc import Iterator, Sequence
 from fnmatch import fnmatchcase
 
-from synapse_git.agents.rights import Verdict
+from synapse_git.agents.rights import Permission
 from synapse_hub.guard.rules.files import file_lookups
 from synapse_hub.guard.rules.model.facts import Finding, UnnamedTargets
-from synapse_hub.guard.rules.model.scene import Scene
+from synapse_hub.guard.rules.model.scene import CheckContext
 from synapse_hub.guard.rules.verdicts import objections
 from synapse_hub.guard.rules.verdicts.decision import decide
 from synapse_hub.shell.files.programs import git_verb
 from synapse_hub.shell.git.git_words import GitWords, invocation
 from synapse_hub.shell.language import unknown_words
-from synapse_hub.shell.model.command import Command
+from synapse_hub.shell.model.command import ShellCommand
 from synapse_hub.shell.model.effects import Removes
 from synapse_hub.shell.model.options import arguments
 
 
-def findings(scene: Scene, commands: Sequence[Command]) -> Iterator[Finding]:
+def findings(ctx: CheckContext, commands: Sequence[ShellCommand]) -> Iterator[Finding]:
     """Name one worktree that such a removal must not take, if there is any. Raises: CheckoutError."""
     for name, directory, outline in dict.fromkeys(_removals(commands)):
         patterns = [*map(unknown_words.name_pattern, unknown_words.alternatives(outline))]
-        here = scene.checkout(directory) if directory else scene.home
+        here = ctx.checkout(directory) if directory else ctx.home
         for root in file_lookups.worktree_roots(here)[1:] if here else ():
             fits = any(fnmatchcase(os.path.basename(root), pattern) for pattern in patterns)
-            if fits and verdict_on_removal(scene, root) is not Verdict.ALLOW:
+            if fits and verdict_on_removal(ctx, root) is not Permission.ALLOW:
                 yield Finding(name, UnnamedTargets("worktrees", (root,)))
                 return
 
 
-def _removals(commands: Sequence[Command]) -> Iterator[tuple[str, str, str]]:
+def _removals(commands: Sequence[ShellCommand]) -> Iterator[tuple[str, str, str]]:
     """For each such command: what to call it, where it runs, and the outline of the worktree's path."""
     added = set[str]()
     listings = []
@@ -53,7 +53,7 @@ def _removals(commands: Sequence[Command]) -> Iterator[tuple[str, str, str]]:
             yield "rm", listed_in, outline
 
 
-def _removes_listed_folders(command: Command, listings: Sequence[Command]) -> bool:
+def _removes_listed_folders(command: ShellCommand, listings: Sequence[ShellCommand]) -> bool:
     """Is it an ``rm -r`` whose operands come from one of ``listings``, a loop or ``xargs``?"""
     if command.program != "rm" or None not in command.words:
         return False
@@ -61,8 +61,8 @@ def _removes_listed_folders(command: Command, listings: Sequence[Command]) -> bo
     return is_fed and arguments(command.words[1:], "").has("r", "R", "recursive")
 
 
-def verdict_on_removal(scene: Scene, root: str) -> Verdict:
+def verdict_on_removal(ctx: CheckContext, root: str) -> Permission:
     """Judge the forced removal of the worktree at ``root``. Raises: CheckoutError."""
-    facts = file_lookups.removed(scene, Removes((os.path.realpath(root),), by_name=False))
+    facts = file_lookups.removed(ctx, Removes((os.path.realpath(root),), by_name=False))
     decision = decide(objections.collect(Finding("", fact) for fact in facts), can_confirm=True)
     return decision.verdict

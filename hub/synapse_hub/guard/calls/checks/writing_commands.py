@@ -11,10 +11,10 @@ import time
 from collections.abc import Iterable
 
 from synapse_git.history.attribution.file_writers import EDIT, Call
-from synapse_git.history.attribution.writing_steps import Kind, Reach, WritingStep
+from synapse_git.history.attribution.writing_steps import StepKind, WriteExtent, WritingStep
 from synapse_hub.guard.calls.intent import call_steps, script_text
 from synapse_hub.shell.files import programs
-from synapse_hub.shell.model.command import Command, joined
+from synapse_hub.shell.model.command import ShellCommand, joined
 from synapse_hub.watch import other_processes
 
 # A command that shows no process after this long waits for permission, was declined, or is over.
@@ -25,7 +25,7 @@ _QUIET_S = 0.1
 _MAX_SCRIPT_CHARACTERS = 100_000
 
 
-def likely_files(commands: Iterable[Command]) -> list[str]:
+def likely_files(commands: Iterable[ShellCommand]) -> list[str]:
     """List the existing files that inline scripts and formatters name and may write, as absolute paths."""
     files: list[str] = []
     for command in commands:
@@ -54,8 +54,8 @@ def holds(call: Call, path: str, agent_pid: int) -> bool:
 def _writes(step: WritingStep, path: str) -> bool:
     if os.fsencode(path) in step.targets:
         return True
-    only_reads = step.kind is Kind.SCRIPT and not step.text
-    return step.reach is Reach.NAMED and not only_reads and step.has_mention(path, by_its_end=False)
+    only_reads = step.kind is StepKind.SCRIPT and not step.text
+    return step.reach is WriteExtent.NAMED and not only_reads and step.has_mention(path, by_its_end=False)
 
 
 def _was_written(path: str, since: float) -> bool:

@@ -17,7 +17,7 @@ from synapse_hub.shell import parser
 from synapse_hub.shell.files import programs
 from synapse_hub.shell.git.git_command import HARMLESS_VERBS
 from synapse_hub.shell.launchers.wrappers import SHELLS
-from synapse_hub.shell.model.command import Command, TooComplex, joined
+from synapse_hub.shell.model.command import ShellCommand, TooComplex, joined
 from synapse_hub.shell.model.effects import (
     UNKNOWN_REVISION,
     Commits,
@@ -40,7 +40,7 @@ _GIT_VERB = re.compile(r"(?<![\w.-])git(?:\s+-[Cc]\s+\S+|\s+--\S+){0,9}\s+([\w$\
 _KEEPING_VERBS = frozenset((*HARMLESS_VERBS, "add", "commit", "config", "synapse"))
 
 
-class Evidence(IntEnum):
+class MoveEvidence(IntEnum):
     """Why a call is taken to have moved a branch. The strongest reason counts."""
 
     NONE = 0
@@ -57,7 +57,7 @@ class Mover(NamedTuple):
     ``rebases``: it can drop commits only by a rebase.
     """
 
-    evidence: Evidence
+    evidence: MoveEvidence
     directory: str
     branch: str = ""
     rebases: bool = False
@@ -85,18 +85,18 @@ def may_move_tags(intent: Intent) -> bool:
 def of_call(intent: Intent, directory: str) -> list[Mover]:
     """Also reads the shell scripts that the call runs. ``directory``: where it begins."""
     if not intent.commands:
-        return [Mover(Evidence.UNKNOWN_PROGRAM, directory)]
-    movers = list(_movers(intent.commands, Evidence.TYPED, directory, scripts=[]))
+        return [Mover(MoveEvidence.UNKNOWN_PROGRAM, directory)]
+    movers = list(_movers(intent.commands, MoveEvidence.TYPED, directory, scripts=[]))
     if verbs := _moving_verbs(intent):
         only_rebases = verbs.issubset(_REBASING_VERBS)
         directories = {step.directory or directory for step in intent.steps if step.is_git} or {directory}
-        movers += [Mover(Evidence.UNFORESEEN, place, rebases=only_rebases) for place in directories]
+        movers += [Mover(MoveEvidence.UNFORESEEN, place, rebases=only_rebases) for place in directories]
     return movers
 
 
-def evidence(movers: Iterable[Mover], branch: str, root: str, *, by_rebase: bool) -> Evidence:
+def evidence(movers: Iterable[Mover], branch: str, root: str, *, by_rebase: bool) -> MoveEvidence:
     """How well ``movers`` explain a move of ``branch``. ``root``: where it is checked out, '' for nowhere."""
-    strongest = Evidence.NONE
+    strongest = MoveEvidence.NONE
     for mover in movers:
         if mover.rebases and not by_rebase:
             fits = False
@@ -117,7 +117,9 @@ def _moving_verbs(intent: Intent) -> set[str]:
     return verbs - _KEEPING_VERBS - {""}
 
 
-def _movers(commands: Sequence[Command], source: Evidence, directory: str, scripts: list[str]) -> Iterator[Mover]:
+def _movers(
+    commands: Sequence[ShellCommand], source: MoveEvidence, directory: str, scripts: list[str]
+) -> Iterator[Mover]:
     """``scripts`` collects the paths of those that were read."""
     steps = [table.step_of(command) for command in commands]
     discards = any(map(table.endangered, steps))
@@ -127,12 +129,12 @@ def _movers(commands: Sequence[Command], source: Evidence, directory: str, scrip
         path = _script_path(command)
         if path and len(scripts) < _MAX_SCRIPTS and (inner := _read_script(command, path)):
             scripts.append(path)
-            yield from _movers(inner, Evidence.SCRIPT, command.directory, scripts)
+            yield from _movers(inner, MoveEvidence.SCRIPT, command.directory, scripts)
         elif _runs_anything(command, step):
-            yield Mover(Evidence.UNKNOWN_PROGRAM, step.directory or directory)
+            yield Mover(MoveEvidence.UNKNOWN_PROGRAM, step.directory or directory)
 
 
-def _moved_branches(command: Command, step: Step, *, discards: bool) -> list[str]:
+def _moved_branches(command: ShellCommand, step: Step, *, discards: bool) -> list[str]:
     """The branches that the words put at risk, '' for one that they do not name.
 
     ``discards``: the line discards changes, and so perhaps those that a soft or mixed reset has left in the files.
@@ -155,11 +157,11 @@ def _moved_branches(command: Command, step: Step, *, discards: bool) -> list[str
     return branches
 
 
-def _rebases(command: Command) -> bool:
+def _rebases(command: ShellCommand) -> bool:
     return programs.git_verb(command) in _REBASING_VERBS
 
 
-def _runs_anything(command: Command, step: Step) -> bool:
+def _runs_anything(command: ShellCommand, step: Step) -> bool:
     """Our own commands move and delete a branch only if its changes are kept."""
     if step.name.startswith("synapse-git"):
         return False
@@ -167,7 +169,7 @@ def _runs_anything(command: Command, step: Step) -> bool:
     return is_unknown and programs.writes_besides(command) == "anything"
 
 
-def _script_path(command: Command) -> str:
+def _script_path(command: ShellCommand) -> str:
     """The file that the command may run as a shell script; '' for none."""
     if not command.words or not command.directory or programs.only_reads(command):
         return ""
@@ -178,7 +180,7 @@ def _script_path(command: Command) -> str:
     return joined(command.directory, program) if "/" in program else ""
 
 
-def _read_script(command: Command, path: str) -> list[Command]:
+def _read_script(command: ShellCommand, path: str) -> list[ShellCommand]:
     """Empty if it is no shell script, or cannot be read whole."""
     try:
         content = files.read(path, MAX_COMMAND_CHARACTERS)

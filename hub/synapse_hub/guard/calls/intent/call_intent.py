@@ -14,7 +14,7 @@ from synapse_hub.guard.dialects.agent_event import AgentEvent
 from synapse_hub.guard.rules.commands import own_commands, resolve, table
 from synapse_hub.shell.files import file_commands, programs
 from synapse_hub.shell.files.file_commands import Writes
-from synapse_hub.shell.model.command import Command
+from synapse_hub.shell.model.command import ShellCommand
 from synapse_hub.shell.model.effects import Commits, Stages, Step
 from synapse_hub.shell.parser import read
 
@@ -36,7 +36,7 @@ class Intent:
     reason: str
     edit_directory: str = ""
     edits: Sequence[str] = ()
-    commands: Sequence[Command] = ()
+    commands: Sequence[ShellCommand] = ()
     steps: Sequence[Step] = ()
     changes: Sequence[str] = ()
     writes: Writes = "nothing"

@@ -7,7 +7,7 @@ from synapse_hub.guard.calls.intent import script_text
 from synapse_hub.guard.calls.intent.call_intent import Intent
 from synapse_hub.guard.calls.intent.call_steps import inline_script
 from synapse_hub.shell.files import programs
-from synapse_hub.shell.model.command import Command
+from synapse_hub.shell.model.command import ShellCommand
 from synapse_hub.shell.model.options import Arguments, arguments
 
 # With one of these, a pull or a rebase also runs programs, commits a resolution, or discards changes.
@@ -30,7 +30,7 @@ def of(intent: Intent) -> CallKind:
     return CallKind.UNKNOWN
 
 
-def _only_moves_lines(command: Command) -> bool:
+def _only_moves_lines(command: ShellCommand) -> bool:
     verb = programs.git_verb(command)
     if verb not in ("stash", "pull", "rebase") or None in command.words:
         return False
@@ -40,7 +40,7 @@ def _only_moves_lines(command: Command) -> bool:
     return not given.has(*_NOT_PLAIN)
 
 
-def _restores(command: Command) -> bool:
+def _restores(command: ShellCommand) -> bool:
     """Does it recover a file, or read a stash entry in any way, such as ``git show stash:FILE``?"""
     if command.program == "synapse-git":
         return "recover" in command.words[:4]
@@ -55,7 +55,7 @@ def _restores(command: Command) -> bool:
     return any(word and word.removeprefix("refs/").startswith("stash") for word in revisions)
 
 
-def _cannot_unstash(command: Command) -> bool:
+def _cannot_unstash(command: ShellCommand) -> bool:
     if command.program == "cp":  # from a backup of the stashed file
         return False
     if programs.writes_besides(command) != "anything" or programs.formatted_files(command):
@@ -65,5 +65,5 @@ def _cannot_unstash(command: Command) -> bool:
     return programs.git_verb(command) in _VERBS_WITHOUT_STASH
 
 
-def _after_verb(command: Command) -> Arguments:
+def _after_verb(command: ShellCommand) -> Arguments:
     return arguments(programs.after_git_verb(command), "m message s strategy X strategy-option onto")

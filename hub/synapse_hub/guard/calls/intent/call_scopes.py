@@ -8,16 +8,16 @@ from dataclasses import dataclass
 from itertools import islice
 
 from synapse_git.base import repo_paths
-from synapse_git.history.attribution.writing_steps import Scope, WritingStep
+from synapse_git.history.attribution.writing_steps import CallScope, WritingStep
 from synapse_hub.guard.line_authors import real_directories
-from synapse_hub.shell.model.command import Command, joined
+from synapse_hub.shell.model.command import ShellCommand, joined
 
 # How many of a step's paths are looked up on the disk.
 _MAX_LOOKUPS = 200
 
 
 @dataclass(frozen=True)
-class Surroundings:
+class NearbyWorktrees:
     """Each field but the last holds top directories, with links resolved.
 
     ``worktrees``: all those of the repositories in which the call may write. ``reached``: those in which the guard's
@@ -30,7 +30,7 @@ class Surroundings:
     usual: Collection[str]
     hides_directory: bool = False
 
-    def scope(self, command: Command, paths: Iterable[str] = (), *, finds_files: bool = False) -> Scope:
+    def scope(self, command: ShellCommand, paths: Iterable[str] = (), *, finds_files: bool = False) -> CallScope:
         """The worktree in which ``command`` runs, and those of the directories among ``paths``.
 
         ``finds_files``: it works out by itself which files it writes.
@@ -49,7 +49,7 @@ class Surroundings:
         has_unknown_operands = None in command.words or any(not change.path for change in command.changes)
         return _scope(roots, may_stray=not is_located or has_unknown_operands or finds_files)
 
-    def whole(self, steps: Sequence[WritingStep] | None) -> Scope:
+    def whole(self, steps: Sequence[WritingStep] | None) -> CallScope:
         """The scope of a call with these steps. None stands for steps that are not known."""
         if steps is None:
             return _scope([*self.reached, *self.usual], may_stray=True)
@@ -67,5 +67,5 @@ def _directories(start: str, paths: Iterable[str]) -> Iterator[str]:
             yield real_directories.of(full)
 
 
-def _scope(roots: Iterable[str], *, may_stray: bool) -> Scope:
-    return Scope(tuple(sorted({os.fsencode(root) for root in roots if root})), may_stray)
+def _scope(roots: Iterable[str], *, may_stray: bool) -> CallScope:
+    return CallScope(tuple(sorted({os.fsencode(root) for root in roots if root})), may_stray)

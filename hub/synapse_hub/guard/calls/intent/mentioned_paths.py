@@ -11,7 +11,7 @@ from synapse_hub.guard.calls.intent.call_intent import Intent
 from synapse_hub.guard.dialects.agent_event import AgentEvent
 from synapse_hub.guard.line_authors import named_paths, real_directories
 from synapse_hub.shell.files import programs
-from synapse_hub.shell.model.command import Command, joined
+from synapse_hub.shell.model.command import ShellCommand, joined
 
 # How many paths of one command are looked up on the disk.
 _MAX_LOOKUPS = 200
@@ -41,7 +41,7 @@ def find(event: AgentEvent, intent: Intent) -> MentionedPaths:
     return MentionedPaths(paths | operands, operands)
 
 
-def _operands(directory: str, command: Command) -> set[str]:
+def _operands(directory: str, command: ShellCommand) -> set[str]:
     """Without ".", or each `ruff format .` would wake all worktrees below .claude/worktrees."""
     words = filter(None, command.words[1:])
     return _resolved(directory, words) - {real_directories.of(directory)}

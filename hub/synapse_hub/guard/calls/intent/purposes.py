@@ -10,7 +10,7 @@ from synapse_git.base import texts
 from synapse_git.history.attribution import words
 from synapse_git.history.attribution.writing_steps import JobRole, Purpose
 from synapse_hub.shell.files import installers, programs
-from synapse_hub.shell.model.command import Command, joined
+from synapse_hub.shell.model.command import ShellCommand, joined
 from synapse_hub.shell.model.options import arguments
 
 _WRITING_WORDS = (b"gen", b"fmt", b"format", b"fix", b"write", b"update", b"migrate")
@@ -32,7 +32,7 @@ _MAX_NAME_CHARACTERS = 40
 _MAX_WORDS = 100
 
 
-def of(command: Command) -> Purpose:
+def of(command: ShellCommand) -> Purpose:
     """For a command that may write anything, and is no script."""
     if command.program == "synapse-git":
         return _of_own_command(command)
@@ -50,7 +50,7 @@ def of(command: Command) -> Purpose:
     return Purpose.RUNS
 
 
-def role_of(command: Command, script: str) -> JobRole:
+def role_of(command: ShellCommand, script: str) -> JobRole:
     """``script``: the file that it runs, or ''."""
     if command.program in _GIT_FRONT_ENDS or installers.is_install(command):
         return JobRole.UNKNOWN  # their operands are branches and packages, such as `dev` and `vite`
@@ -73,7 +73,7 @@ def _says_it_generates(name: str) -> bool:
     return bool(_FORMATTER.fullmatch(name)) or any(map(_GENERATOR_WORD.fullmatch, parts))
 
 
-def name_of(command: Command) -> str:
+def name_of(command: ShellCommand) -> str:
     """Such as ``go build``. Arguments may hold secrets, so only a known runner's task is kept."""
     if command.program == "git":
         return f"git {texts.said(programs.git_verb(command), most=_MAX_NAME_CHARACTERS) or '…'}"
@@ -87,7 +87,7 @@ def name_of(command: Command) -> str:
     return texts.said(" ".join(name), most=_MAX_NAME_CHARACTERS)
 
 
-def announcing_subcommand(command: Command) -> str:
+def announcing_subcommand(command: ShellCommand) -> str:
     """Return our subcommand if it announces when it writes, or else ''. See `command_spans`."""
     if command.program != "synapse-git":
         return ""
@@ -95,14 +95,14 @@ def announcing_subcommand(command: Command) -> str:
     return next((name for name in _ANNOUNCING if operands[:1] == [name]), "")
 
 
-def _of_own_command(command: Command) -> Purpose:
+def _of_own_command(command: ShellCommand) -> Purpose:
     if subcommand := announcing_subcommand(command):
         return _ANNOUNCING[subcommand]
     # The hub records by itself what it writes for `undo` and `split`.
     return Purpose.WRITES if "recover" in command.words[:4] else Purpose.RUNS
 
 
-def _telling_words(command: Command) -> Iterator[str]:
+def _telling_words(command: ShellCommand) -> Iterator[str]:
     """The program's name, its tasks, and its options without their values. Paths are left out."""
     yield command.program.partition("@")[0]
     previous, has_task = "", False
@@ -118,7 +118,7 @@ def _telling_words(command: Command) -> Iterator[str]:
         previous = word
 
 
-def _is_task(command: Command, word: str, previous: str) -> bool:
+def _is_task(command: ShellCommand, word: str, previous: str) -> bool:
     if previous == "-m" and command.program.startswith("python"):
         return True
     if re.search(r"[/.=\s]", word):

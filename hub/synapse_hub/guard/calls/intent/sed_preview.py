@@ -9,7 +9,7 @@ from collections.abc import Sequence
 
 from synapse_git.base import trusted_programs
 from synapse_hub.shell.files.file_changes import SED_VALUED
-from synapse_hub.shell.model.command import Command, FileChange, Word
+from synapse_hub.shell.model.command import FileChange, ShellCommand, Word
 from synapse_hub.shell.model.options import arguments
 
 _TIMEOUT_S = 2.0
@@ -20,7 +20,7 @@ _IRRELEVANT = {"i", "in-place", "e", "expression", "s", "separate", "follow-syml
 _SANDBOXED = 'ulimit -c 0; ulimit -v 1000000; ulimit -f 32768; exec "$0" --sandbox "$@"'
 
 
-def result(commands: Sequence[Command], full: str, content: bytes) -> bytes | None:
+def result(commands: Sequence[ShellCommand], full: str, content: bytes) -> bytes | None:
     """``content``, of the file at ``full``, after ``commands``. None unless sed alone writes it, and predictably."""
     for command in commands:
         if own := [change for change in command.changes if _is_of(change, full)]:

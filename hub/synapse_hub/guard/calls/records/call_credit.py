@@ -17,14 +17,14 @@ from synapse_git.repo.commit_lists import Commit
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.intent.call_intent import Intent
 from synapse_hub.guard.calls.records.running_record import RunningRecords
-from synapse_hub.guard.calls.records.snapshot import Snapshot
+from synapse_hub.guard.calls.records.snapshot import CallSnapshot
 from synapse_hub.guard.claims.presence import Presence
 from synapse_hub.guard.line_authors.authorship import Authorship
 from synapse_hub.guard.line_authors.work_owners import WorkOwners
 from synapse_hub.guard.sessions import delegates
 from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.shell.files import programs
-from synapse_hub.shell.model.command import Command
+from synapse_hub.shell.model.command import ShellCommand
 
 
 class CallCredit(NamedTuple):
@@ -38,7 +38,7 @@ class CallCredit(NamedTuple):
     run: HookRun
     call_id: str
     intent: Intent
-    snapshot: Snapshot
+    snapshot: CallSnapshot
 
     def record(self, left_to_others: Collection[str]) -> None:
         """``left_to_others``: the roots of the checkouts whose new stash entries belong to other open calls."""
@@ -129,7 +129,7 @@ class CallCredit(NamedTuple):
         return own
 
 
-def _adds_worktree(command: Command) -> bool:
+def _adds_worktree(command: ShellCommand) -> bool:
     if command.program == "synapse-git":
         return "new" in command.words or "split" in command.words
     is_by_git = programs.git_verb(command) == "worktree" and "add" in command.words

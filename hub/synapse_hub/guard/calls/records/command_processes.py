@@ -11,7 +11,7 @@ from enum import Enum, auto
 from synapse_git.agents import running_calls
 from synapse_git.agents.running_calls import RunningCall
 from synapse_git.base import processes
-from synapse_hub.shell.model.command import Command
+from synapse_hub.shell.model.command import ShellCommand
 from synapse_hub.watch import other_processes
 from synapse_hub.watch.other_processes import Descendant
 
@@ -35,7 +35,7 @@ class CommandProcesses:
     ``ran_since``: when the first of them started, in Unix seconds; None until one is seen, and again after an exit.
     """
 
-    def __init__(self, call: RunningCall, commands: Sequence[Command], agent_pid: int) -> None:
+    def __init__(self, call: RunningCall, commands: Sequence[ShellCommand], agent_pid: int) -> None:
         # It shows whole, or as its last program, which replaces the shell.
         last = [shlex.join(filter(None, command.words)) for command in commands[-1:]]
         self.spellings = [call._replace(command=_start_of(line)) for line in (call.command, *last)]

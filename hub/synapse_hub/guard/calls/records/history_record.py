@@ -18,7 +18,7 @@ from synapse_git.history.storage import unrecorded_calls
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls.intent import call_kinds, patch_context
 from synapse_hub.guard.calls.intent.call_intent import Intent
-from synapse_hub.guard.calls.intent.call_scopes import Surroundings
+from synapse_hub.guard.calls.intent.call_scopes import NearbyWorktrees
 from synapse_hub.guard.calls.intent.call_steps import steps_of
 from synapse_hub.guard.dialects.agent_event import AgentEvent, Moment
 from synapse_hub.guard.line_authors import real_directories
@@ -60,7 +60,7 @@ class HistoryRecord:
         """
         histories = by_repository(self._histories, places)
         worktrees = [root for history in histories for root in history.worktree_roots()]
-        around = Surroundings(
+        around = NearbyWorktrees(
             worktrees,
             reached=_worktrees_of([here.root for here in places], worktrees),
             usual=_worktrees_of([event.directory, *usual], worktrees),

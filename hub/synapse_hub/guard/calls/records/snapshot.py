@@ -16,7 +16,7 @@ from synapse_hub.watch import other_processes
 _MAX_HEAD_MOVES = 20
 
 
-class Snapshot(NamedTuple):
+class CallSnapshot(NamedTuple):
     """``operations``: their keys, by git dir. ``processes``: None unless the command may leave a job running."""
 
     home: Checkout
@@ -27,7 +27,7 @@ class Snapshot(NamedTuple):
     processes: frozenset[int] | None
 
     @classmethod
-    def take(cls, places: Sequence[Checkout], *, background: bool) -> Snapshot:
+    def take(cls, places: Sequence[Checkout], *, background: bool) -> CallSnapshot:
         """The command runs in the first of ``places``."""
         home = places[0]
         return cls(

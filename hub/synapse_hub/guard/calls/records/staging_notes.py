@@ -11,14 +11,14 @@ from synapse_git.base import repo_paths
 from synapse_git.repo import refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules.model import pathspecs
-from synapse_hub.guard.rules.model.scene import Scene
+from synapse_hub.guard.rules.model.scene import CheckContext
 from synapse_hub.shell.model.effects import EVERYTHING, Commits, Rewinds, Stages, Step, Unstages
 
 # The Git commands of a command line, each with its checkout.
 GitSteps = Sequence[tuple[Checkout, Step]]
 
 
-def note_names(scene: Scene, steps: GitSteps, *, may_not_run: bool) -> None:
+def note_names(ctx: CheckContext, steps: GitSteps, *, may_not_run: bool) -> None:
     """Which files were called by name, and that the index is to go in as it is.
 
     ``may_not_run``: the person or Git may stop the call, so its names must not let files into a later commit.
@@ -30,36 +30,36 @@ def note_names(scene: Scene, steps: GitSteps, *, may_not_run: bool) -> None:
                 stages = True
                 if not may_not_run:
                     named = [os.path.relpath(path, here.root) for path in effect.named]
-                    named += _left_in_new_directories(scene, here, step.directory, effect)
-                    scene.work.names(scene.agent, here, named)
+                    named += _left_in_new_directories(ctx, here, step.directory, effect)
+                    ctx.work.names(ctx.agent, here, named)
             elif isinstance(effect, Commits):
                 # An amend is mostly meant for the message, and takes the index along by accident.
                 amends = any(isinstance(other, Rewinds) for other in step.effects)
-                scene.work.staging.expect_commit(here, "" if stages or amends else scene.agent)
+                ctx.work.staging.expect_commit(here, "" if stages or amends else ctx.agent)
 
 
-def _left_in_new_directories(scene: Scene, here: Checkout, directory: str, effect: Stages) -> Iterator[str]:
+def _left_in_new_directories(ctx: CheckContext, here: Checkout, directory: str, effect: Stages) -> Iterator[str]:
     """The left-over files in the untracked directories that ``effect`` names, as `git status` lists those as one."""
-    objects = scene.work.checkout(here).recorder.tree.objects
+    objects = ctx.work.checkout(here).recorder.tree.objects
     folders = filter(os.path.isdir, (os.path.normpath(os.path.join(directory, spec)) for spec in effect.pathspecs))
-    for folder in scene.work.files(here, list(folders)):
+    for folder in ctx.work.files(here, list(folders)):
         if objects.entry(refs.head(here.git_dir), folder):
             continue
-        left_over = set(scene.files_of(here, *rights.INHERITED)) - set(scene.files_of(here, *rights.MAY_BE_PERSONS))
+        left_over = set(ctx.files_of(here, *rights.INHERITED)) - set(ctx.files_of(here, *rights.MAY_BE_PERSONS))
         yield from (path for path in left_over if repo_paths.covers(folder, path))
 
 
-def named_files(scene: Scene) -> dict[Checkout, list[str]]:
+def named_files(ctx: CheckContext) -> dict[Checkout, list[str]]:
     """The checkouts in which the steps stage anything, each with the files that they call by name."""
     named: dict[Checkout, list[str]] = {}
-    for step in scene.steps:
+    for step in ctx.steps:
         for effect in step.effects:
-            if isinstance(effect, Stages) and step.directory and (here := scene.checkout(step.directory)):
+            if isinstance(effect, Stages) and step.directory and (here := ctx.checkout(step.directory)):
                 named.setdefault(here, []).extend(os.path.relpath(path, here.root) for path in effect.named)
     return named
 
 
-def note_staged(scene: Scene, steps: GitSteps) -> list[tuple[Checkout, list[str]]]:
+def note_staged(ctx: CheckContext, steps: GitSteps) -> list[tuple[Checkout, list[str]]]:
     """Note and return which of the person's files the agent is about to stage."""
     staged = []
     commits = any(isinstance(effect, Commits) for effect in steps[-1][1].effects) if steps else False
@@ -67,11 +67,11 @@ def note_staged(scene: Scene, steps: GitSteps) -> list[tuple[Checkout, list[str]
         for effect in step.effects:
             if isinstance(effect, Stages) and step.name != "git commit":
                 persons = pathspecs.matching(
-                    here, step.directory, effect.pathspecs, scene.files_of(here, Relation.PERSONS)
+                    here, step.directory, effect.pathspecs, ctx.files_of(here, Relation.PERSONS)
                 )
-                states = {path: scene.unfinished(here)[path] for path in persons}
-                scene.work.staging.note(here, states, commits=commits)
+                states = {path: ctx.unfinished(here)[path] for path in persons}
+                ctx.work.staging.note(here, states, commits=commits)
                 staged.append((here, [*persons]))
             elif effect == Unstages(EVERYTHING):
-                scene.work.staging.forget(here)
+                ctx.work.staging.forget(here)
     return staged

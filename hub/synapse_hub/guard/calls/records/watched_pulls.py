@@ -10,7 +10,7 @@ from synapse_git.base import files
 from synapse_git.repo import refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules.model.facts import Finding, HeadMove
-from synapse_hub.guard.rules.model.scene import Scene
+from synapse_hub.guard.rules.model.scene import CheckContext
 
 
 class WatchedPull(NamedTuple):
@@ -23,14 +23,14 @@ class WatchedPull(NamedTuple):
     written_at: dict[str, float]
 
 
-def watch(scene: Scene, findings: Iterable[Finding]) -> list[WatchedPull]:
+def watch(ctx: CheckContext, findings: Iterable[Finding]) -> list[WatchedPull]:
     """Note the state before each pull or merge that passes beside other agents. Raises: CheckoutError."""
     watched = []
     for finding in findings:
         move = finding.fact
         if not isinstance(move, HeadMove) or not move.spares_agents or not move.at_work.agents:
             continue
-        if move.update and (here := scene.checkout(move.place.root)):
-            written_at = {path: files.written_at(f"{here.root}/{path}") for path in scene.files_of(here, *rights.LIVE)}
+        if move.update and (here := ctx.checkout(move.place.root)):
+            written_at = {path: files.written_at(f"{here.root}/{path}") for path in ctx.files_of(here, *rights.LIVE)}
             watched.append(WatchedPull(here, move, move.update.source, refs.head(here.git_dir), written_at))
     return watched

@@ -19,72 +19,72 @@ from synapse_hub.guard.rules.head import commit_owners, named_commits, unbranche
 from synapse_hub.guard.rules.model.facts import DroppedCommits, Fact
 from synapse_hub.guard.rules.model.line_refs import LineRefs
 from synapse_hub.guard.rules.model.owners import Owner
-from synapse_hub.guard.rules.model.scene import Scene
+from synapse_hub.guard.rules.model.scene import CheckContext
 from synapse_hub.guard.rules.model.tips import Tip
 from synapse_hub.shell.model.effects import CutsOut, Keeps, Rewrites
 
 
-def by_reset(scene: Scene, here: Checkout, line: LineRefs, target: Tip) -> Iterator[Fact]:
+def by_reset(ctx: CheckContext, here: Checkout, line: LineRefs, target: Tip) -> Iterator[Fact]:
     """Judge a hard reset. ``target`` is unknown if the line has yet to fetch it."""
     if not line.current:
         if not operations.is_rebasing(here.git_dir):
-            yield from unbranched_commits.left_behind(scene, here, target.commit)
+            yield from unbranched_commits.left_behind(ctx, here, target.commit)
         return
     branch = line.present_name(line.current) or line.current
     holders = [*target.contents, *line.holders(without=[LOCAL + line.current])]
     lost = {}
     for tip in line.head.contents:
         commits = dropped_commits.unpushed(here.root, branch, tip, holders)
-        owners = commit_owners.of_dropped(scene, here, branch, commits, holders)
+        owners = commit_owners.of_dropped(ctx, here, branch, commits, holders)
         lost.update(_with_lost_content(line, line.current, commits, owners, target.commit))
     yield from _facts(here, branch, lost)
 
 
 def by_move(
-    scene: Scene, here: Checkout, branch: str, target: Tip, also_moved: Collection[str]
+    ctx: CheckContext, here: Checkout, branch: str, target: Tip, also_moved: Collection[str]
 ) -> Iterator[DroppedCommits]:
     """Judge a forced move of ``branch``, or its deletion. ``also_moved``: the branches that go in the same step."""
-    line = scene.refs(here)
+    line = ctx.refs(here)
     holders = [*target.contents, *line.holders(without=[LOCAL + name for name in (branch, *also_moved)])]
     present_name = line.present_name(branch) or branch
-    lost = _unmerged(scene, here, present_name, line.find(LOCAL + branch), target, holders)
+    lost = _unmerged(ctx, here, present_name, line.find(LOCAL + branch), target, holders)
     for fact in _facts(here, present_name, lost):
         yield replace(fact, is_deletion=not target.commit)
 
 
-def by_tag(scene: Scene, here: Checkout, effect: Keeps) -> Iterator[DroppedCommits]:
+def by_tag(ctx: CheckContext, here: Checkout, effect: Keeps) -> Iterator[DroppedCommits]:
     """Judge the deletion of a tag, or its forced move."""
     if not effect.dropped_tag:
         return
-    line = scene.refs(here)
+    line = ctx.refs(here)
     old, target = line.ref(effect.ref), line.find(effect.revision)
     if not old:
         return
-    going = [other.ref for other in scene.current.effects if isinstance(other, Keeps)]
+    going = [other.ref for other in ctx.current.effects if isinstance(other, Keeps)]
     holders = [*target.contents, *line.holders(without=going)]
-    for fact in _facts(here, "", _unmerged(scene, here, "", old, target, holders)):
+    for fact in _facts(here, "", _unmerged(ctx, here, "", old, target, holders)):
         yield replace(fact, tag=effect.dropped_tag, tip=old.commit)
 
 
 def _unmerged(
-    scene: Scene, here: Checkout, branch: str, old: Tip, target: Tip, holders: Sequence[str]
+    ctx: CheckContext, here: Checkout, branch: str, old: Tip, target: Tip, holders: Sequence[str]
 ) -> dict[str, frozenset[Owner]]:
     """Find who loses each commit when a ref goes from ``old`` to ``target``. ``branch``: '' for a tag."""
     lost = {}
     for tip in old.contents:
         commits = dropped_commits.listed(here.root, tip, "--not", *holders)
-        owners = commit_owners.of_dropped(scene, here, branch, commits, holders)
+        owners = commit_owners.of_dropped(ctx, here, branch, commits, holders)
         if not any(owners.values()):
             continue
-        merge_targets = set(rev_lists.integration_tips(scene.refs(here), tip, target.commit)).difference(old.contents)
+        merge_targets = set(rev_lists.integration_tips(ctx.refs(here), tip, target.commit)).difference(old.contents)
         if not merged_branches.is_merged(here.root, tip, merge_targets):
             lost.update(owners)
     return lost
 
 
-def by_cut(scene: Scene, here: Checkout, effect: CutsOut) -> Iterator[Fact]:
+def by_cut(ctx: CheckContext, here: Checkout, effect: CutsOut) -> Iterator[Fact]:
     """Judge ``rebase --onto``. Commits of which the new base has a rewritten version are not dropped."""
-    line = scene.refs(here)
+    line = ctx.refs(here)
     branch = line.current if effect.branch in ("", "HEAD", "@") else effect.branch
     onto, upstream = line.find(effect.onto), line.find(effect.upstream).commit
     if not (branch and onto.commit and upstream):
@@ -94,34 +94,34 @@ def by_cut(scene: Scene, here: Checkout, effect: CutsOut) -> Iterator[Fact]:
     if not unheld:
         return
     new_base = dropped_commits.listed(here.root, onto.commit, f"^{upstream}")
-    rewritten = scene.authorship.originals(here, [commit.id for commit in new_base])
+    rewritten = ctx.authorship.originals(here, [commit.id for commit in new_base])
     twins = {(commit.authored, commit.subject) for commit in new_base}
     commits = []
     for commit in unheld:
         if commit.id not in rewritten and (commit.authored, commit.subject) not in twins:
             commits.append(commit)
-    owners = commit_owners.of_dropped(scene, here, branch, commits, holders)
+    owners = commit_owners.of_dropped(ctx, here, branch, commits, holders)
     yield from _facts(here, branch, _with_lost_content(line, branch, commits, owners, onto.commit))
 
 
-def by_skip(scene: Scene, here: Checkout) -> Iterator[Fact]:
+def by_skip(ctx: CheckContext, here: Checkout) -> Iterator[Fact]:
     """Judge ``rebase --skip``, which drops the commit at which the rebase has stopped."""
     skipped = refs.pseudo_ref(here.git_dir, "REBASE_HEAD")
     ref = operations.return_ref(here.git_dir)
     if not skipped or not ref.startswith(LOCAL):
         return
-    line, branch = scene.refs(here), ref.removeprefix(LOCAL)
+    line, branch = ctx.refs(here), ref.removeprefix(LOCAL)
     holders = ["HEAD", *line.holders(without=[ref])]
     commits = dropped_commits.unpushed(here.root, branch, skipped, holders)[:1]
-    owners = commit_owners.of_dropped(scene, here, branch, commits, holders)
+    owners = commit_owners.of_dropped(ctx, here, branch, commits, holders)
     yield from _facts(here, branch, _with_lost_content(line, branch, commits, owners, line.present.head))
 
 
-def by_history_drop(scene: Scene, here: Checkout, branch: str, effect: Rewrites) -> Iterator[Fact]:
+def by_history_drop(ctx: CheckContext, here: Checkout, branch: str, effect: Rewrites) -> Iterator[Fact]:
     """Judge ``git history drop`` for one branch. The other local branches lose the commit too."""
     holders = [effect.kept, "--remotes", "--tags"]
     commits = dropped_commits.listed(here.root, effect.commit, "--not", *holders)
-    yield from _facts(here, branch, commit_owners.of_dropped(scene, here, branch, commits, holders))
+    yield from _facts(here, branch, commit_owners.of_dropped(ctx, here, branch, commits, holders))
 
 
 def _with_lost_content(

@@ -16,30 +16,30 @@ from synapse_hub.guard.rules.head import commit_owners, named_commits
 from synapse_hub.guard.rules.model.facts import DroppedCommits, Fact, ForcedPermanentBranch
 from synapse_hub.guard.rules.model.line_refs import LineRefs
 from synapse_hub.guard.rules.model.owners import OWN, Owner
-from synapse_hub.guard.rules.model.scene import Scene
+from synapse_hub.guard.rules.model.scene import CheckContext
 from synapse_hub.shell.model.effects import ForcePushes, Unknown
 
 
-def pushed(scene: Scene, here: Checkout, effect: ForcePushes) -> Iterator[Fact]:
+def pushed(ctx: CheckContext, here: Checkout, effect: ForcePushes) -> Iterator[Fact]:
     """By the remote's branch as it was last fetched or pushed. Git's hook judges what cannot be foreseen here."""
-    line = scene.expected_refs(here)
+    line = ctx.expected_refs(here)
     current = line.current
     branch = current if effect.branch in ("", "HEAD", "@") else effect.branch
     keys = (f"branch.{current}.pushremote", "remote.pushdefault", f"branch.{current}.remote")
     remote = effect.remote or next(filter(None, (setting(here.root, key) for key in keys)), "origin")
     default = "" if effect.branch or effect.remote else line.present.push_ref(current)
     old = line.find(default or f"{FETCHED}{remote}/{branch}").commit
-    new = _pushed_commit(scene, line, effect.source)
+    new = _pushed_commit(ctx, line, effect.source)
     if old and (new or not effect.source):
-        yield from overwritten(scene, here, remote, branch, old, new)
+        yield from overwritten(ctx, here, remote, branch, old, new)
 
 
-def _pushed_commit(scene: Scene, line: LineRefs, source: str) -> str:
+def _pushed_commit(ctx: CheckContext, line: LineRefs, source: str) -> str:
     """The existing commit by which a push of ``source`` is judged; '' if there is none."""
     tip = line.find(source)
     if not tip.commit or not tip.is_exact or not line.is_certain:
         return ""
-    runs_script = any(isinstance(effect, Unknown) for step in scene.earlier for effect in step.effects)
+    runs_script = any(isinstance(effect, Unknown) for step in ctx.earlier for effect in step.effects)
     if not tip.parent and not runs_script:
         return tip.commit
     # New commits may bring back what the line has reset, so only what the branch lacks already counts as dropped.
@@ -48,11 +48,11 @@ def _pushed_commit(scene: Scene, line: LineRefs, source: str) -> str:
     return line.present.commit(present_name) if present_name else ""
 
 
-def overwritten(scene: Scene, here: Checkout, remote: str, branch: str, old: str, new: str) -> Iterator[Fact]:
+def overwritten(ctx: CheckContext, here: Checkout, remote: str, branch: str, old: str, new: str) -> Iterator[Fact]:
     """A remote's ``branch`` goes from the commit ``old`` to ``new``, or is deleted. A rebased commit is not dropped."""
     if push_rewrites.forces_permanent_branch(here, branch, old, new):
         yield ForcedPermanentBranch(branch, old)
-    line = scene.refs(here)
+    line = ctx.refs(here)
     kept = line.holders(without=[f"{FETCHED}{remote}/{branch}"])
     if new:
         replaced = push_rewrites.replaced_by_base(here, branch, old, new)
@@ -60,7 +60,7 @@ def overwritten(scene: Scene, here: Checkout, remote: str, branch: str, old: str
     else:
         span = [old, "--not", *kept]
     dropped = rev_lists.commits(here, *span)
-    makers = _makers(scene, here, dropped, [new, *kept] if new else kept)
+    makers = _makers(ctx, here, dropped, [new, *kept] if new else kept)
     # The agent may rewrite what it has inherited, and a subagent the commits of its parent.
     rewritable = (*rights.INHERITED, Relation.OWN)
     inherited = [commit for commit, maker in makers.items() if maker != OWN and maker.relation in rewritable]
@@ -75,12 +75,12 @@ def overwritten(scene: Scene, here: Checkout, remote: str, branch: str, old: str
         )
 
 
-def _makers(scene: Scene, here: Checkout, commits: Sequence[str], holders: Sequence[str]) -> dict[str, Owner]:
+def _makers(ctx: CheckContext, here: Checkout, commits: Sequence[str], holders: Sequence[str]) -> dict[str, Owner]:
     """The best protected maker of each commit: who made it, or an original of which it is the last copy."""
-    originals = {commit: scene.authorship.originals(here, [commit]) for commit in commits}
+    originals = {commit: ctx.authorship.originals(here, [commit]) for commit in commits}
     makers = {}
-    for commit, lost in commit_owners.lost_originals(scene, here, originals, holders).items():
-        makers[commit] = max(scene.maker_or_parent(here, source) for source in (commit, *lost))
+    for commit, lost in commit_owners.lost_originals(ctx, here, originals, holders).items():
+        makers[commit] = max(ctx.maker_or_parent(here, source) for source in (commit, *lost))
     return makers
 
 

@@ -19,29 +19,29 @@ from synapse_git.landing.stages import certain_failures, landing_question, permi
 from synapse_git.repo import git, guard_settings, mainlines, operations, remotes
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules.model.facts import Landing
-from synapse_hub.guard.rules.model.scene import Scene
+from synapse_hub.guard.rules.model.scene import CheckContext
 from synapse_hub.shell.model.effects import Effect, Lands, Merges, MovesBranch, MovesHead, Rewinds, Step, Unknown
 
 
-def landed(scene: Scene, here: Checkout, directory: str, effect: Lands) -> Iterator[Landing]:
+def landed(ctx: CheckContext, here: Checkout, directory: str, effect: Lands) -> Iterator[Landing]:
     """Where the words do not tell which branch is meant, `land` decides when it runs."""
     name = effect.names[0] if len(effect.names) == 1 else None
     if effect.rebase:
-        return _rebased(scene, here, name)
+        return _rebased(ctx, here, name)
     if name and (pull := selection.pull(here, branches.read(here), name)):
-        return _pulled(scene, here, pull)
-    return _landed_branches(scene, here, directory, effect, name)
+        return _pulled(ctx, here, pull)
+    return _landed_branches(ctx, here, directory, effect, name)
 
 
 def _landed_branches(
-    scene: Scene, here: Checkout, directory: str, effect: Lands, name: str | None
+    ctx: CheckContext, here: Checkout, directory: str, effect: Lands, name: str | None
 ) -> Iterator[Landing]:
     """Judge the landing of local branches. ``name``: the only operand, if there is exactly one."""
     if permission.is_unrestricted(here):
         return
     by_pr = remotes.uses_pull_requests(here.settings) if effect.pull_request is None else effect.pull_request
-    request = permission.Request(effect.everything, effect.into, by_pr)
-    is_foreseeable = not any(map(_may_clear_the_way, scene.earlier))
+    request = permission.LandRequest(effect.everything, effect.into, by_pr)
+    is_foreseeable = not any(map(_may_clear_the_way, ctx.earlier))
     try:
         chosen = _chosen(here, directory, effect, request)
     except UsageError:
@@ -50,7 +50,7 @@ def _landed_branches(
         chosen = []
     if is_foreseeable and by_pr and not remotes.names(here.common_dir):
         return
-    agent = _applicant(scene, here)
+    agent = _applicant(ctx, here)
     of_request = permission.against_request(here, request) or permission.against_branches(here, request, chosen, agent)
     meant = permission.meant_branches(here, request, chosen)
     is_base_known = bool(effect.base) or not effect.into
@@ -58,7 +58,7 @@ def _landed_branches(
     of_inherited, inherited = permission.against_inherited(here, meant if is_base_known else (), base_of, agent)
     if reason := permission.joined([of_request, of_inherited]):
         are_all_known = is_base_known and (effect.everything or bool(chosen)) and None not in effect.names
-        if is_foreseeable and are_all_known and not _may_any_land(scene, here, request, effect.base, meant):
+        if is_foreseeable and are_all_known and not _may_any_land(ctx, here, request, effect.base, meant):
             return
         tips = {branch.name: branch.commit for branch in meant}
         ids = landing_question.ids(request.way, tips.values(), inherited)
@@ -74,22 +74,22 @@ def _arguments(effect: Lands) -> tuple[str, ...]:
     return (*words, *(name or "BRANCH" for name in effect.names))
 
 
-def _rebased(scene: Scene, here: Checkout, base: str | None) -> Iterator[Landing]:
+def _rebased(ctx: CheckContext, here: Checkout, base: str | None) -> Iterator[Landing]:
     """Judge ``land --rebase`` as a pull. A rebase that has stopped was judged when it began."""
     if base and not operations.is_rebasing(here.git_dir):
         with suppress(UsageError):  # `land` says what is wrong with the base
-            yield from _pulled(scene, here, selection.rebase(here, branches.read(here), base))
+            yield from _pulled(ctx, here, selection.rebase(here, branches.read(here), base))
 
 
-def _pulled(scene: Scene, here: Checkout, pull: Pull) -> Iterator[Landing]:
+def _pulled(ctx: CheckContext, here: Checkout, pull: Pull) -> Iterator[Landing]:
     """Judge the landing of an upstream by the last fetch. `land` does that again when it runs."""
-    agent = _applicant(scene, here)
+    agent = _applicant(ctx, here)
     try:
         plan = pull_plan.make(here, pull, agent)
     except NotLanded:
         return
     # Earlier steps do not count: the usual ones commit the agent's own lines and fetch, which seldom clears the way.
-    if plan is None or _is_blocked(scene, here, plan.fetched, pull.local):
+    if plan is None or _is_blocked(ctx, here, plan.fetched, pull.local):
         return
     if question := pull_plan.question(here, plan, agent):
         arguments = ("--rebase", pull.name) if pull.is_rebase else (pull.name,)
@@ -97,7 +97,7 @@ def _pulled(scene: Scene, here: Checkout, pull: Pull) -> Iterator[Landing]:
 
 
 def _may_any_land(
-    scene: Scene, here: Checkout, request: permission.Request, into: str, meant: Sequence[Branch]
+    ctx: CheckContext, here: Checkout, request: permission.LandRequest, into: str, meant: Sequence[Branch]
 ) -> bool:
     """Could an approval help? If not, `land` says why. If this is wrong, `land` asks by itself."""
     base_of = _remote_base if request.pull_request else _local_base
@@ -106,7 +106,7 @@ def _may_any_land(
             main = base_of(here, into, branch)
             if request.everything and branches.is_merged(here, branch, main):
                 continue
-            if not _is_blocked(scene, here, branch, main):
+            if not _is_blocked(ctx, here, branch, main):
                 return True
         except NotLanded:
             if request.pull_request:  # the remote may know its base
@@ -116,13 +116,13 @@ def _may_any_land(
     return False
 
 
-def _is_blocked(scene: Scene, here: Checkout, branch: Branch, main: Branch) -> bool:
+def _is_blocked(ctx: CheckContext, here: Checkout, branch: Branch, main: Branch) -> bool:
     """Do files, commits or claims keep ``branch`` from ``main``? False if that is not clear."""
     try:
-        there = scene.checkout(main.root) if main.root else here
+        there = ctx.checkout(main.root) if main.root else here
         if there is None or certain_failures.is_blocked(there, branch, main):
             return True
-        return bool(main.root) and _has_typed_claim(scene, there, certain_failures.incoming_paths(here, branch, main))
+        return bool(main.root) and _has_typed_claim(ctx, there, certain_failures.incoming_paths(here, branch, main))
     except CheckoutError:
         return False
 
@@ -131,17 +131,17 @@ def _may_clear_the_way(step: Step) -> bool:
     return step.name.startswith("synapse-git") or not all(isinstance(effect, Unknown) for effect in step.effects)
 
 
-def _has_typed_claim(scene: Scene, there: Checkout, paths: Sequence[str]) -> bool:
+def _has_typed_claim(ctx: CheckContext, there: Checkout, paths: Sequence[str]) -> bool:
     """Has another agent claimed one of these files by hand, in this checkout?"""
     for path in paths:
-        for claim in scene.claims.lines.claims_on(there, path):
-            may_give_way = scene.sessions.is_held_for(scene.agent, claim) or scene.claims.persons.is_typed(claim)
+        for claim in ctx.claims.lines.claims_on(there, path):
+            may_give_way = ctx.sessions.is_held_for(ctx.agent, claim) or ctx.claims.persons.is_typed(claim)
             if claim.worktree and claim.kind is not ClaimKind.AUTOMATIC and not may_give_way:
                 return True
     return False
 
 
-def _chosen(here: Checkout, directory: str, effect: Lands, request: permission.Request) -> list[Branch]:
+def _chosen(here: Checkout, directory: str, effect: Lands, request: permission.LandRequest) -> list[Branch]:
     """Find the branches that the words name. Raises: UsageError, if one of them names none."""
     if effect.everything:
         return []
@@ -177,20 +177,20 @@ def _remote_base(here: Checkout, into: str, branch: Branch) -> Branch:
     return Branch(base.short, view.fetch(base), "", "", base.ref)
 
 
-def _applicant(scene: Scene, here: Checkout) -> permission.Applicant:
+def _applicant(ctx: CheckContext, here: Checkout) -> permission.Applicant:
     def works_in(root: str) -> bool:
-        if scene.sessions.may_work(scene.agent, root):
+        if ctx.sessions.may_work(ctx.agent, root):
             return True
-        there = scene.checkout(root)
-        return there is not None and scene.presence.has_worked_in(scene.agent, there)
+        there = ctx.checkout(root)
+        return there is not None and ctx.presence.has_worked_in(ctx.agent, there)
 
-    history = scene.work.histories.of(here).store
-    return permission.Applicant(scene.agent, works_in, scene.sessions.env, history, scene.sessions.actors)
+    history = ctx.work.histories.of(here).store
+    return permission.Applicant(ctx.agent, works_in, ctx.sessions.env, history, ctx.sessions.actors)
 
 
-def merged_by_hand(scene: Scene, here: Checkout, effect: Effect) -> Iterator[Landing]:
+def merged_by_hand(ctx: CheckContext, here: Checkout, effect: Effect) -> Iterator[Landing]:
     """Where the person wants to be asked about `land`, Git must not be the easier way from a worktree to main."""
-    moved, sources = _movement(scene, here, effect)
+    moved, sources = _movement(ctx, here, effect)
     if not moved or guard_settings.read(here).policy.land_agents != "ask":
         return
     known = branches.read(here)
@@ -198,14 +198,14 @@ def merged_by_hand(scene: Scene, here: Checkout, effect: Effect) -> Iterator[Lan
         return
     if sources and all(_is_remote(here, source) for source in sources):
         return
-    is_from_worktree = scene.home is not None and scene.home.git_dir != scene.home.common_dir
+    is_from_worktree = ctx.home is not None and ctx.home.git_dir != ctx.home.common_dir
     if is_from_worktree or any(source in known and known[source].root and source != moved for source in sources):
         tips = {source: commit for source in sources if (commit := git.commit_id(here.root, source))}
         ids = landing_question.ids("hand", tips.values())
         yield Landing("synapse.land.agents is set to ask", landing_question.about_tips(here, tips), ids, by_hand=True)
 
 
-def _movement(scene: Scene, here: Checkout, effect: Effect) -> tuple[str, Sequence[str]]:
+def _movement(ctx: CheckContext, here: Checkout, effect: Effect) -> tuple[str, Sequence[str]]:
     """The branch to which ``effect`` may bring commits, and the revisions that they come from, as far as known."""
     sources: Sequence[str]
     match effect:
@@ -221,7 +221,7 @@ def _movement(scene: Scene, here: Checkout, effect: Effect) -> tuple[str, Sequen
             sources = []
         case _:
             return "", []
-    return scene.expected_refs(here).current, sources
+    return ctx.expected_refs(here).current, sources
 
 
 def _is_remote(here: Checkout, revision: str) -> bool:

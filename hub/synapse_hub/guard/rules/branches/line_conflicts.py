@@ -7,26 +7,26 @@ from functools import partial
 
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.work.checkout_work import Work, by
-from synapse_git.merging.trial_merge import Entry
+from synapse_git.merging.trial_merge import CommitFile
 from synapse_git.repo import partial_clones
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.git_objects import GITLINK
 from synapse_hub.checkouts import merge_conflicts
 from synapse_hub.guard.rules.files import file_lookups
 from synapse_hub.guard.rules.model import pathspecs
-from synapse_hub.guard.rules.model.scene import Scene, listed_paths
+from synapse_hub.guard.rules.model.scene import CheckContext, listed_paths
 from synapse_hub.shell.model.effects import OWN_COMMIT, Commits, Discards, Merges, Stages
 
 
-def predict(scene: Scene, here: Checkout, merge: Merges) -> tuple[str, ...]:
+def predict(ctx: CheckContext, here: Checkout, merge: Merges) -> tuple[str, ...]:
     """List the files at which ``merge`` would stop. Raises: CheckoutError.
 
     What a partial clone lacks counts as not fetched. What the line itself writes into files is not known.
     """
-    line = scene.expected_refs(here)
+    line = ctx.expected_refs(here)
     sources = [line.planned(name) for name in merge.revisions]
     onto = line.head.revision or "HEAD"
-    work = partial(_committed_work, scene)
+    work = partial(_committed_work, ctx)
     try:
         return merge_conflicts.predict(here.root, merge.verb, sources, merge.mainline, onto=onto, work=work)
     except CheckoutError:
@@ -35,36 +35,36 @@ def predict(scene: Scene, here: Checkout, merge: Merges) -> tuple[str, ...]:
         raise
 
 
-def _committed_work(scene: Scene, root: str) -> Iterator[Entry]:
+def _committed_work(ctx: CheckContext, root: str) -> Iterator[CommitFile]:
     """Give the versions of the files that the earlier steps commit in the checkout at ``root``."""
-    here = scene.checkout(root)
+    here = ctx.checkout(root)
     if here is None:
         return
-    work = Work.of(scene.recorder(here))
-    work.take_handed(scene.view)
+    work = Work.of(ctx.recorder(here))
+    work.take_handed(ctx.view)
     files = {file.path: file for file in work.files() if file.mode != GITLINK}
-    is_own = by(scene.agent)
+    is_own = by(ctx.agent)
     own = {path for path, file in files.items() if any(map(is_own, file.owners))}
-    for path in sorted(_committed_paths(scene, here, files, own)):
+    for path in sorted(_committed_paths(ctx, here, files, own)):
         file = files[path]
         mode, content = file.only(is_own) if path in own else (file.mode, file.content)
         if content is not None or not mode:  # the history has no copy of a large file
-            yield Entry(path, mode, content or b"")
+            yield CommitFile(path, mode, content or b"")
 
 
-def _committed_paths(scene: Scene, here: Checkout, changed: Collection[str], own: set[str]) -> set[str]:
+def _committed_paths(ctx: CheckContext, here: Checkout, changed: Collection[str], own: set[str]) -> set[str]:
     staged = set(listed_paths(here.root, "diff", "--cached", "--name-only", "-z", "--no-renames", "--no-relative"))
     left = set(changed)
     committed = set[str]()
-    for step in scene.earlier:
-        there = scene.checkout(step.directory) if step.directory and step.effects else None
+    for step in ctx.earlier:
+        there = ctx.checkout(step.directory) if step.directory and step.effects else None
         if there is None or there.root != here.root:
             continue
         for effect in step.effects:
             if isinstance(effect, Stages):
                 staged.update(pathspecs.matching(here, step.directory, effect.pathspecs, left))
             elif isinstance(effect, Discards) and not effect.reapplied_after:
-                left.difference_update(file_lookups.doomed(scene, here, step.directory, effect))
+                left.difference_update(file_lookups.doomed(ctx, here, step.directory, effect))
         if step.name == OWN_COMMIT:
             committed |= own & left
         elif any(isinstance(effect, Commits) for effect in step.effects):

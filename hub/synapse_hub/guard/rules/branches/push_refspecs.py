@@ -13,7 +13,7 @@ _ALL_BRANCHES = f"{HEADS}*:{HEADS}*"
 _TO_UPSTREAM = ("upstream", "tracking")
 
 
-class Update(NamedTuple):
+class RemoteUpdate(NamedTuple):
     """The remote's branch is set to the revision ``source``. An empty one deletes it."""
 
     source: str
@@ -41,7 +41,7 @@ class PushSettings:
                 return remote
         return remotes.primary(self._root)
 
-    def updates(self, push: Pushes, remote: str, branch: str) -> Iterator[Update]:
+    def updates(self, push: Pushes, remote: str, branch: str) -> Iterator[RemoteUpdate]:
         """What ``push`` does to ``branch`` on ``remote``."""
         ref = HEADS + branch
         mirrors = push.mirrors or self._last(f"remote.{remote}.mirror") == "true"
@@ -53,10 +53,10 @@ class PushSettings:
             forced = push.forced or mirrors or refspec.startswith("+")
             source, destination = self._sides(refspec)
             if destination in (branch, f"heads/{branch}", ref):
-                yield Update(source, forced)
+                yield RemoteUpdate(source, forced)
             elif matched := _mapped(ref, destination, source):
                 is_pruned = (push.prunes or mirrors) and not git.commit_id(self._root, matched)
-                yield Update("" if is_pruned else matched, forced)
+                yield RemoteUpdate("" if is_pruned else matched, forced)
 
     def _defaults(self, remote: str, *, mirrors: bool) -> list[str]:
         """The refspecs of a push that names none."""

@@ -14,29 +14,29 @@ from synapse_hub.guard.rules.commands.own_commands import COMMIT
 from synapse_hub.guard.rules.head import named_commits
 from synapse_hub.guard.rules.model.facts import MainAmend, PushedAmend
 from synapse_hub.guard.rules.model.owners import OWN
-from synapse_hub.guard.rules.model.scene import Scene
+from synapse_hub.guard.rules.model.scene import CheckContext
 from synapse_hub.shell.model.effects import Effect, ForcePushes, Lands, Merges, MovesHead, Step
 
 
-def note_push(scene: Scene, here: Checkout, commit: str, branch: str) -> None:
+def note_push(ctx: CheckContext, here: Checkout, commit: str, branch: str) -> None:
     """Record that the agent pushes ``commit`` to a remote's ``branch``."""
-    scene.authorship.record(here, "push", [_push_key(commit, branch)], scene.agent)
+    ctx.authorship.record(here, "push", [_push_key(commit, branch)], ctx.agent)
 
 
-def find(scene: Scene, here: Checkout) -> Iterator[PushedAmend | MainAmend]:
+def find(ctx: CheckContext, here: Checkout) -> Iterator[PushedAmend | MainAmend]:
     """Judge the current step if it amends a commit. Raises: CheckoutError."""
-    if scene.current.name in ("git commit", COMMIT):
-        yield from _of_somebody_else(scene, here)
-        yield from _of_own(scene, here)
+    if ctx.current.name in ("git commit", COMMIT):
+        yield from _of_somebody_else(ctx, here)
+        yield from _of_own(ctx, here)
 
 
-def _of_somebody_else(scene: Scene, here: Checkout) -> Iterator[MainAmend]:
+def _of_somebody_else(ctx: CheckContext, here: Checkout) -> Iterator[MainAmend]:
     """Find an amend of somebody else's commit that the remote's main has, unless HEAD is on main."""
-    line = scene.refs(here)  # in `git commit || git commit --amend`, the first commit does not count
+    line = ctx.refs(here)  # in `git commit || git commit --amend`, the first commit does not count
     commit = line.head.commit
     if not commit or line.head.parent or not line.head.is_exact or not line.is_certain:
         return
-    maker = scene.maker(here, "commit", commit)
+    maker = ctx.maker(here, "commit", commit)
     main = None if maker == OWN else mainlines.read(here.common_dir).main
     if main is None or main.remote is None:
         return
@@ -45,10 +45,10 @@ def _of_somebody_else(scene: Scene, here: Checkout) -> Iterator[MainAmend]:
         return
     stopped = operations.unfinished(here.git_dir)
     operation = stopped.command if stopped and stopped.is_applying else ""
-    if operation and any(_goes_on(step, operation) for step in scene.earlier):
+    if operation and any(_goes_on(step, operation) for step in ctx.earlier):
         return  # HEAD will be at a commit that only Git knows
     (named,) = named_commits.of_others(here, {commit: maker})
-    yield MainAmend(named, main.remote.short, operation, scene.place(here))
+    yield MainAmend(named, main.remote.short, operation, ctx.place(here))
 
 
 def _goes_on(step: Step, operation: str) -> bool:
@@ -56,8 +56,8 @@ def _goes_on(step: Step, operation: str) -> bool:
     return step.name.startswith(f"git {operation}") or any(isinstance(effect, Lands) for effect in step.effects)
 
 
-def _of_own(scene: Scene, here: Checkout) -> Iterator[PushedAmend]:
-    line = scene.expected_refs(here)
+def _of_own(ctx: CheckContext, here: Checkout) -> Iterator[PushedAmend]:
+    line = ctx.expected_refs(here)
     commit = line.head.commit
     if not line.current or not commit or line.head.parent or not line.head.is_exact:
         return
@@ -66,21 +66,21 @@ def _of_own(scene: Scene, here: Checkout) -> Iterator[PushedAmend]:
         return
     if not ancestry.contains(here.root, upstream.ref, commit):
         return
-    makers = [scene.maker(here, "commit", original) for original in scene.authorship.originals(here, [commit])]
-    later = [effect for step in scene.later_steps() for effect in step.effects]
+    makers = [ctx.maker(here, "commit", original) for original in ctx.authorship.originals(here, [commit])]
+    later = [effect for step in ctx.later_steps() for effect in step.effects]
     # Other rules judge the commits of others, and forced pushes.
     if OWN not in makers or any(isinstance(effect, ForcePushes) for effect in later):
         return
-    if any(_pulls(effect, upstream.short) for effect in later) or _is_unaware(scene, here, commit, upstream):
+    if any(_pulls(effect, upstream.short) for effect in later) or _is_unaware(ctx, here, commit, upstream):
         yield PushedAmend(commit, upstream.short)
 
 
-def _is_unaware(scene: Scene, here: Checkout, commit: str, upstream: remotes.RemoteBranch) -> bool:
+def _is_unaware(ctx: CheckContext, here: Checkout, commit: str, upstream: remotes.RemoteBranch) -> bool:
     """May the agent take the commit for unpushed? If it knows better, a forced push is likely to follow."""
     key = _push_key(commit, upstream.name)
-    if scene.maker(here, "push", key) == OWN:
+    if ctx.maker(here, "push", key) == OWN:
         return False
-    if scene.authorship.author(here, "push", key).by_session:
+    if ctx.authorship.author(here, "push", key).by_session:
         return True
     # A person who has pushed a feature branch often asks for an amend.
     return mainlines.read(here.common_dir).of_ref(upstream.ref) is not None

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from synapse_hub.shell.git.git_words import invocation
-from synapse_hub.shell.model.command import Command, Word, joined
+from synapse_hub.shell.model.command import ShellCommand, Word, joined
 from synapse_hub.shell.model.effects import OWN_COMMIT, Administers, Lands, Prepares, Rewinds, Step, Tidies, Unknown
 from synapse_hub.shell.model.options import Arguments, arguments
 
@@ -22,7 +22,7 @@ class OwnCall(NamedTuple):
     directory: str
 
 
-def own_call(command: Command) -> OwnCall | None:
+def own_call(command: ShellCommand) -> OwnCall | None:
     """Recognise a run of synapse-git, by any of its names."""
     if command.program in ("synapse-git", "git-synapse"):
         return OwnCall(command.words[1:], command.directory)

@@ -14,7 +14,7 @@ from synapse_hub.shell.files.programs import SIGNALLERS, writes_besides
 from synapse_hub.shell.git.forge_commands import forge_step
 from synapse_hub.shell.git.git_command import git_step
 from synapse_hub.shell.launchers import new_worktrees
-from synapse_hub.shell.model.command import Command, FileChange
+from synapse_hub.shell.model.command import FileChange, ShellCommand
 from synapse_hub.shell.model.effects import (
     Administers,
     Cleans,
@@ -58,7 +58,7 @@ from synapse_hub.shell.model.effects import (
 )
 
 
-def step_of(command: Command) -> Step:
+def step_of(command: ShellCommand) -> Step:
     """What a command would do, going by its words."""
     files = tuple(_on_files(command))
     if called := own_call(command):
@@ -111,7 +111,7 @@ def _endangered(effect: Effect, directory: str) -> list[str]:
             assert_never(effect)
 
 
-def _on_files(command: Command) -> Iterator[Effect]:
+def _on_files(command: ShellCommand) -> Iterator[Effect]:
     """Removals of one kind become one effect, so that they are looked up together."""
     removed = defaultdict[tuple[str, bool], list[FileChange]](list)
     for change in command.changes:

@@ -12,7 +12,7 @@ from functools import cache
 from synapse_git.base import layout, repo_paths
 from synapse_git.base.errors import SynapseError
 from synapse_git.history.storage import selection
-from synapse_git.history.storage.selection import Selection
+from synapse_git.history.storage.selection import RecordingRules
 from synapse_git.repo import git, uncommitted
 
 # The hook still has to answer after a check that has used up its own time.
@@ -25,7 +25,7 @@ def is_all(paths: Collection[str]) -> bool:
     places = {os.path.realpath(path) for path in paths}
     for link in filter(os.path.islink, map(os.path.normpath, paths)):
         places.add(os.path.join(os.path.realpath(os.path.dirname(link)), os.path.basename(link)))
-    selection_at, is_left_out = cache(Selection.read), cache(_is_left_out)
+    selection_at, is_left_out = cache(RecordingRules.read), cache(_is_left_out)
     try:
         with git.deadline(_DEADLINE_S):
             for place in places:

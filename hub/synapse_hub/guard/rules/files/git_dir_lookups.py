@@ -15,7 +15,7 @@ from synapse_hub.checkouts import changed_paths
 from synapse_hub.guard.line_authors.git_operation import open_merges, rebase_key
 from synapse_hub.guard.line_authors.named_paths import resolved
 from synapse_hub.guard.rules.model.facts import Damage, Fact, Operation, PrunedWorktree
-from synapse_hub.guard.rules.model.scene import Scene
+from synapse_hub.guard.rules.model.scene import CheckContext
 from synapse_hub.shell.model.effects import GivesUp, PrunesWorktrees
 
 # Where agents find our hooks in a checkout. Git ignores these files, so it cleans them away.
@@ -24,7 +24,7 @@ _VITAL = ("objects", "refs", "reftable", "packed-refs", "logs", "HEAD", "index",
 _MAX_READ_BYTES = 1 << 20
 
 
-def changed(scene: Scene, paths: Sequence[str], *, removes: bool) -> Iterator[Fact]:
+def changed(ctx: CheckContext, paths: Sequence[str], *, removes: bool) -> Iterator[Fact]:
     """``paths``: absolute; they are written, or removed with all that is in them."""
     for path in unlinked(paths) if removes else resolved(paths):
         top, found, rest = f"{path}/".partition("/.git/")
@@ -33,10 +33,10 @@ def changed(scene: Scene, paths: Sequence[str], *, removes: bool) -> Iterator[Fa
             top = root + inner
         if removes and not os.path.lexists(path):
             continue
-        if found and (here := scene.checkout(top)) and here.root == top:
-            yield from _in_git_dir(scene, here, path, rest.split("/")[:-1], removes=removes)
-        elif removes and scene.home and not repo_paths.covers(path, scene.home.root):
-            yield from agent_hooks(scene.home, [path])
+        if found and (here := ctx.checkout(top)) and here.root == top:
+            yield from _in_git_dir(ctx, here, path, rest.split("/")[:-1], removes=removes)
+        elif removes and ctx.home and not repo_paths.covers(path, ctx.home.root):
+            yield from agent_hooks(ctx.home, [path])
 
 
 def _worktree_in_git_dir(path: str, outer_git_dir: str) -> str:
@@ -70,50 +70,50 @@ def agent_hooks(here: Checkout, removed: Sequence[str]) -> Iterator[Fact]:
             yield Damage(path, "agent hooks")
 
 
-def operation(scene: Scene, here: Checkout, *, gives_up: bool = False) -> Iterator[Operation]:
+def operation(ctx: CheckContext, here: Checkout, *, gives_up: bool = False) -> Iterator[Operation]:
     """The rebase or bisection that is in progress in ``here``, if there is one."""
     if key := rebase_key(here.git_dir):
         onto = operations.rebase_base(here.git_dir)
         kind = "rebase" if onto else "bisection"
         untouched = gives_up and onto == refs.head(here.git_dir) and bool(changed_paths.conflicted(here.root))
-        yield Operation(kind, scene.maker(here, "rebase", key), untouched)
+        yield Operation(kind, ctx.maker(here, "rebase", key), untouched)
 
 
-def open_merge(scene: Scene, here: Checkout) -> Iterator[Operation]:
+def open_merge(ctx: CheckContext, here: Checkout) -> Iterator[Operation]:
     """The merge, pick or revert that waits for its commit. A stash, reset or checkout silently ends it."""
     for key, name in open_merges(here.git_dir).items():
-        if not _ends_earlier(scene, here, name):
-            yield Operation(name, scene.maker(here, "rebase", key))
+        if not _ends_earlier(ctx, here, name):
+            yield Operation(name, ctx.maker(here, "rebase", key))
 
 
-def _ends_earlier(scene: Scene, here: Checkout, name: str) -> bool:
+def _ends_earlier(ctx: CheckContext, here: Checkout, name: str) -> bool:
     """Does the command line abort, commit or continue the operation ``name`` before this step?"""
-    if any(isinstance(effect, GivesUp) for _, effect in scene.earlier_effects(here)):
+    if any(isinstance(effect, GivesUp) for _, effect in ctx.earlier_effects(here)):
         return True
-    for step in scene.earlier:
+    for step in ctx.earlier:
         concludes = step.name in ("git commit", f"git {name}")
-        if concludes and step.directory == scene.current.directory and scene.has_succeeded(step):
+        if concludes and step.directory == ctx.current.directory and ctx.has_succeeded(step):
             return True
     return False
 
 
-def pruned(scene: Scene, here: Checkout, effect: PrunesWorktrees) -> Iterator[PrunedWorktree]:
+def pruned(ctx: CheckContext, here: Checkout, effect: PrunesWorktrees) -> Iterator[PrunedWorktree]:
     """The worktrees that Git would forget although they exist under another path, or may exist out of sight."""
     for worktree in unseen_worktrees.of(here.common_dir):
         if worktree.is_locked or effect.root not in ("", os.path.realpath(worktree.recorded)):
             continue
-        if worktree.found_at or _may_be_on_other_side(scene, here, worktree):
+        if worktree.found_at or _may_be_on_other_side(ctx, here, worktree):
             yield PrunedWorktree(worktree.found_at, worktree.recorded)
 
 
-def _may_be_on_other_side(scene: Scene, here: Checkout, worktree: Unseen) -> bool:
+def _may_be_on_other_side(ctx: CheckContext, here: Checkout, worktree: Unseen) -> bool:
     """One that this side's history has recorded was in sight once, and so has really been deleted."""
     if not unseen_worktrees.has_other_side(here.outer.common_dir):
         return False
-    return scene.work.histories.of(here).store.worktree_at(worktree.recorded) is None
+    return ctx.work.histories.of(here).store.worktree_at(worktree.recorded) is None
 
 
-def _in_git_dir(scene: Scene, here: Checkout, path: str, names: Sequence[str], *, removes: bool) -> Iterator[Fact]:
+def _in_git_dir(ctx: CheckContext, here: Checkout, path: str, names: Sequence[str], *, removes: bool) -> Iterator[Fact]:
     """``names``: the components of ``path`` below ``.git``."""
     if not names:
         yield Damage(path, "git dir" if os.path.isdir(path) else "worktree record")
@@ -121,12 +121,12 @@ def _in_git_dir(scene: Scene, here: Checkout, path: str, names: Sequence[str], *
         if git_locks.may_be_held(path, here.common_dir, here.root):
             yield Damage(path, "live lock")
     elif names[0] == "worktrees":
-        yield from _in_records(scene, here, path, names[1:], removes=removes)
+        yield from _in_records(ctx, here, path, names[1:], removes=removes)
     elif names[0] == "modules":
-        if _has_submodule_in(scene, here, path):
+        if _has_submodule_in(ctx, here, path):
             yield Damage(path, "git dir")
     elif operations.holds_state(names[0]):
-        yield from operation(scene, here)
+        yield from operation(ctx, here)
     elif names[0] == "hooks":
         if len(names) == 1 or checkout.is_ours(path):
             yield Damage(path, "git hooks")
@@ -136,32 +136,32 @@ def _in_git_dir(scene: Scene, here: Checkout, path: str, names: Sequence[str], *
         yield Damage(path, "git dir")
 
 
-def _in_records(scene: Scene, here: Checkout, path: str, names: Sequence[str], *, removes: bool) -> Iterator[Fact]:
+def _in_records(ctx: CheckContext, here: Checkout, path: str, names: Sequence[str], *, removes: bool) -> Iterator[Fact]:
     """The record of a worktree that is gone may go."""
     for worktree in unseen_worktrees.of(here.common_dir):
         if not removes or not repo_paths.covers(path, os.path.realpath(worktree.git_dir)):
             continue
         if worktree.found_at:
             yield Damage(path, "worktree record")
-        elif _may_be_on_other_side(scene, here, worktree):
+        elif _may_be_on_other_side(ctx, here, worktree):
             yield PrunedWorktree("", worktree.recorded)
     for git_dir in checkout.every(here.common_dir)[1:]:
         if names and os.path.basename(git_dir) != names[0]:
             continue
         with suppress(OSError):
             root = checkout.linked(git_dir)
-            there = scene.checkout(root) if os.path.lexists(f"{root}/.git") else None
+            there = ctx.checkout(root) if os.path.lexists(f"{root}/.git") else None
             if there and names[1:]:
-                yield from _in_git_dir(scene, there, path, names[1:], removes=removes)
+                yield from _in_git_dir(ctx, there, path, names[1:], removes=removes)
             elif there:
                 yield Damage(path, "worktree record")
 
 
-def _has_submodule_in(scene: Scene, here: Checkout, path: str) -> bool:
+def _has_submodule_in(ctx: CheckContext, here: Checkout, path: str) -> bool:
     """The usual recipe removes a submodule's git dir after `git submodule deinit` or `git rm`."""
-    if any(step.name in ("git submodule deinit", "git rm") for step in scene.earlier):
+    if any(step.name in ("git submodule deinit", "git rm") for step in ctx.earlier):
         return False
-    tree = scene.work.checkout(here).recorder.tree
+    tree = ctx.work.checkout(here).recorder.tree
     git_dirs = [os.path.realpath(checkout.at(tree.full(inner))) for inner in tree.submodules()]
     return any(repo_paths.covers(path, one) or repo_paths.covers(one, path) for one in git_dirs)
 

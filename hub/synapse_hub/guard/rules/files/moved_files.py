@@ -13,7 +13,7 @@ from fnmatch import fnmatchcase
 from synapse_git.base import layout, repo_paths
 from synapse_git.repo import git
 from synapse_hub.guard.rules.files.git_dir_lookups import unlinked
-from synapse_hub.guard.rules.model.scene import Scene
+from synapse_hub.guard.rules.model.scene import CheckContext
 from synapse_hub.shell.model.command import joined
 from synapse_hub.shell.model.effects import Cleans, Discards, Effect, Removes, Stages, Step, Writes
 
@@ -21,14 +21,14 @@ from synapse_hub.shell.model.effects import Cleans, Discards, Effect, Removes, S
 _Places = dict[str, set[str]]
 
 
-def deleted_later(scene: Scene, move: Removes, files: Iterable[str]) -> set[str]:
+def deleted_later(ctx: CheckContext, move: Removes, files: Iterable[str]) -> set[str]:
     """Those of the absolute ``files`` of which no copy is left at the end of the line. Raises: CheckoutError."""
-    later = scene.later_steps()
+    later = ctx.later_steps()
     if not move.moved_to or not later:
         return set()
     places = {file: {file} for file in files}
-    _follow(places, scene.current, move)
-    is_staged = scene.current.name == "git mv"
+    _follow(places, ctx.current, move)
+    is_staged = ctx.current.name == "git mv"
     for step in later:
         for effect in step.effects:
             is_staged |= isinstance(effect, Stages) and _may_stage(step, effect, unlinked(move.new_names))

@@ -13,7 +13,7 @@ from synapse_git.base import deadlines, layout, repo_paths
 from synapse_git.history.storage import selection
 from synapse_hub.guard.rules.files import git_dir_lookups, outside_folders
 from synapse_hub.guard.rules.model.facts import RemovedFolders, RemovedRepositories
-from synapse_hub.guard.rules.model.scene import Scene
+from synapse_hub.guard.rules.model.scene import CheckContext
 from synapse_hub.shell.model.effects import Removes, Writes
 
 # Limits on the search. It goes breadth first, since repositories mostly lie near the top.
@@ -24,11 +24,11 @@ _MAX_FOUND = 20
 _WRITTEN_ONCE = ("description", "hooks", "info", "config")
 
 
-def removed(scene: Scene, effect: Removes) -> Iterator[RemovedRepositories | RemovedFolders]:
+def removed(ctx: CheckContext, effect: Removes) -> Iterator[RemovedRepositories | RemovedFolders]:
     """What lies in a guarded checkout is left to its history, which knows whose it is."""
     if effect.moved_to:
         return
-    paths = git_dir_lookups.unlinked(_with_moved_there(scene, effect.paths))
+    paths = git_dir_lookups.unlinked(_with_moved_there(ctx, effect.paths))
     folders = [path for path in paths if os.path.isdir(path) and not os.path.islink(path)]
     home = os.path.realpath(os.path.expanduser("~"))
     is_emptied = not effect.by_name and _are_all_in(home, paths)
@@ -39,21 +39,21 @@ def removed(scene: Scene, effect: Removes) -> Iterator[RemovedRepositories | Rem
     emptied = [os.path.dirname(path) for path in paths if os.path.basename(path) in ("HEAD", "objects")]
     starts = [*filter(_is_git_dir, dict.fromkeys(emptied)), *folders]
     git_dirs = _git_dirs([path for path in starts if not selection.is_dependency(path)])
-    memory = scene.sessions.memory
-    foreign = (git_dir for git_dir in git_dirs if not memory.ran_command_at(scene.agent, _made_at(git_dir)))
+    memory = ctx.sessions.memory
+    foreign = (git_dir for git_dir in git_dirs if not memory.ran_command_at(ctx.agent, _made_at(git_dir)))
     if roots := tuple(dict.fromkeys(git_dir.removesuffix("/.git") for git_dir in foreign)):
         yield RemovedRepositories(roots)
         return
     if not effect.by_name:
         folders = _with_emptied(folders, paths, home)
-    if older := outside_folders.with_older_files(scene, folders, home):
+    if older := outside_folders.with_older_files(ctx, folders, home):
         yield RemovedFolders(tuple(older))
 
 
-def _with_moved_there(scene: Scene, paths: Sequence[str]) -> list[str]:
+def _with_moved_there(ctx: CheckContext, paths: Sequence[str]) -> list[str]:
     """Add what earlier commands of the line will have moved to these paths. It still has its old name."""
     found = list(paths)
-    for step in reversed(scene.earlier):
+    for step in reversed(ctx.earlier):
         moved: set[str] = set()
         for effect in step.effects:
             if isinstance(effect, Removes) and effect.moved_to:

@@ -10,9 +10,9 @@ from collections.abc import Sequence
 from synapse_git.agents.agent_names import session_of
 from synapse_git.base import deadlines, file_system, layout, repo_paths
 from synapse_git.history.storage import selection
-from synapse_git.history.storage.selection import Selection
+from synapse_git.history.storage.selection import RecordingRules
 from synapse_git.repo import config_places, git_config, settings, setup_scope
-from synapse_hub.guard.rules.model.scene import Scene
+from synapse_hub.guard.rules.model.scene import CheckContext
 
 _MAX_SEARCH_S = 0.5
 # In addition to the dependency and rebuildable directories of `selection`.
@@ -23,17 +23,17 @@ _DISPOSABLE = (
 _DISPOSABLE_VARIABLES = ("TMPDIR", "XDG_CACHE_HOME")
 
 
-def with_older_files(scene: Scene, folders: Sequence[str], home: str) -> list[str]:
+def with_older_files(ctx: CheckContext, folders: Sequence[str], home: str) -> list[str]:
     """Those of ``folders`` that hold a file from before the session. All paths are real. Raises: CheckoutError."""
     outside = [path for path in folders if repo_paths.covers(home, path) and not layout.is_below_guard(path)]
     if not outside:
         return []
-    env = {**os.environ, **scene.sessions.env}
-    project = scene.home.root if scene.home else home
+    env = {**os.environ, **ctx.sessions.env}
+    project = ctx.home.root if ctx.home else home
     config = git_config.read(project, config_places.users_env(env, project))
     if not settings.OUTSIDE.is_on(config.settings):
         return []
-    search = _FileSearch(scene, home, Selection.of(config))
+    search = _FileSearch(ctx, home, RecordingRules.of(config))
     found = []
     for folder in outside:
         if any(setup_scope.is_opted_out(root, env, config) for root in layout.projects_around(folder)):
@@ -46,10 +46,10 @@ def with_older_files(scene: Scene, folders: Sequence[str], home: str) -> list[st
 class _FileSearch:
     """All folders of one removal share the time limit."""
 
-    def __init__(self, scene: Scene, home: str, selected: Selection) -> None:
-        session = scene.sessions.get(session_of(scene.agent))
+    def __init__(self, ctx: CheckContext, home: str, selected: RecordingRules) -> None:
+        session = ctx.sessions.get(session_of(ctx.agent))
         self._began = session.began if session and session.began else time.time()
-        self._scene = scene
+        self._ctx = ctx
         self._home = home
         self._selected = selected
         self._names = selection.Patterns.of(_DISPOSABLE)
@@ -91,7 +91,7 @@ class _FileSearch:
         if status.st_ctime < self._began:
             return True
         # A file that the session has unpacked or copied may have an old mtime too.
-        is_by_session = self._scene.sessions.memory.ran_command_at(self._scene.agent, status.st_ctime)
+        is_by_session = self._ctx.sessions.memory.ran_command_at(self._ctx.agent, status.st_ctime)
         return status.st_mtime < self._began and not is_by_session
 
 

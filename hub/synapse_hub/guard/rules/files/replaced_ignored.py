@@ -9,22 +9,22 @@ from synapse_git.base import repo_paths
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules.files import file_lookups, git_dir_lookups, incoming_files
 from synapse_hub.guard.rules.model.facts import Loss
-from synapse_hub.guard.rules.model.scene import Scene
+from synapse_hub.guard.rules.model.scene import CheckContext
 from synapse_hub.shell.model.effects import Removes, Step
 
 
-def by(scene: Scene, step: Step, stash_entries: incoming_files.StashLookup) -> Iterator[Loss]:
+def by(ctx: CheckContext, step: Step, stash_entries: incoming_files.StashLookup) -> Iterator[Loss]:
     """Judge them as if ``step`` removed them. A remote's commits are known as of the last fetch."""
     effects = [effect for effect in step.effects if isinstance(effect, incoming_files.BringsFiles)]
-    here = scene.checkout(step.directory) if effects and step.directory else None
+    here = ctx.checkout(step.directory) if effects and step.directory else None
     if not here:
         return
-    ignored = scene.ignored(here)
+    ignored = ctx.ignored(here)
     if not ignored:
         return  # without starting Git
-    added = incoming_files.find(scene, here, effects, stash_entries)
+    added = incoming_files.find(ctx, here, effects, stash_entries)
     new_folders = {folder for path in added for folder in repo_paths.upwards(path)}
-    gone = _removed_earlier(scene, here)
+    gone = _removed_earlier(ctx, here)
     states = {}
     for path, state in ignored.items():
         places = set(repo_paths.upwards(path))
@@ -33,17 +33,17 @@ def by(scene: Scene, step: Step, stash_entries: incoming_files.StashLookup) -> I
             states[path] = state
     if states:
         removal = Removes(tuple(f"{here.root}/{path}" for path in states), by_name=False)
-        files = file_lookups.at_stake(scene, here, states)
+        files = file_lookups.at_stake(ctx, here, states)
         is_uncopied = any(states[file.path].pending for file in files if file.owners)
-        yield Loss(removal, scene.place(here), files, uncopied=is_uncopied, is_replaced=True)
+        yield Loss(removal, ctx.place(here), files, uncopied=is_uncopied, is_replaced=True)
 
 
-def _removed_earlier(scene: Scene, here: Checkout) -> set[str]:
+def _removed_earlier(ctx: CheckContext, here: Checkout) -> set[str]:
     """What the command line has removed or moved away by now. Those steps are judged by themselves."""
     root = os.path.realpath(here.root)
     paths = set[str]()
-    for step in scene.earlier:
+    for step in ctx.earlier:
         for effect in step.effects:
-            if isinstance(effect, Removes) and scene.has_succeeded(step):
+            if isinstance(effect, Removes) and ctx.has_succeeded(step):
                 paths.update(os.path.relpath(path, root) for path in git_dir_lookups.unlinked(effect.paths))
     return paths

@@ -16,22 +16,22 @@ from synapse_git.history.storage.records import FileState
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules.model.facts import File
 from synapse_hub.guard.rules.model.owners import OWN
-from synapse_hub.guard.rules.model.scene import Scene
+from synapse_hub.guard.rules.model.scene import CheckContext
 from synapse_hub.shell.model.effects import Writes
 
 
-def narrowed(scene: Scene, here: Checkout, effect: Writes, file: File, state: FileState) -> File:
+def narrowed(ctx: CheckContext, here: Checkout, effect: Writes, file: File, state: FileState) -> File:
     """``file`` without the owners all of whose changes the new content has too. In doubt, with all of them."""
-    earlier = (one.path for step in scene.earlier for one in step.effects if isinstance(one, Writes))
+    earlier = (one.path for step in ctx.earlier for one in step.effects if isinstance(one, Writes))
     if not effect.source or effect.source in earlier or state.stored or state.ownership.whole:
         return file
-    recorder = scene.work.checkout(here).recorder
+    recorder = ctx.work.checkout(here).recorder
     lines, (content, made_at) = recorder.owned(state).lines, _read(effect.source)
     # A line that its own writer has taken out since leaves no trace among the lines.
     since = takewhile(lambda stored: stored.entry.at > made_at, recorder.store.entries_of(recorder.id, file.path))
-    if lines is None or content is None or scene.owners(stored.entry.writer for stored in since) - {OWN}:
+    if lines is None or content is None or ctx.owners(stored.entry.writer for stored in since) - {OWN}:
         return file
-    return file._replace(owners=scene.owners(_writers_undone(lines, line_matching.split(content))))
+    return file._replace(owners=ctx.owners(_writers_undone(lines, line_matching.split(content))))
 
 
 def _writers_undone(lines: Sequence[Line], texts: Sequence[bytes]) -> Writers:

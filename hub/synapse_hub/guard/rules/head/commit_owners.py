@@ -12,20 +12,20 @@ from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.commit_lists import Commit
 from synapse_hub.guard.line_authors import branch_logs
 from synapse_hub.guard.rules.model.owners import OWN, Owner
-from synapse_hub.guard.rules.model.scene import Scene
+from synapse_hub.guard.rules.model.scene import CheckContext
 
 
 def of_dropped(
-    scene: Scene, here: Checkout, branch: str, commits: Sequence[Commit], holders: Sequence[str]
+    ctx: CheckContext, here: Checkout, branch: str, commits: Sequence[Commit], holders: Sequence[str]
 ) -> dict[str, frozenset[Owner]]:
     """For each of ``commits``, the others who would miss it. ``holders``: as for `lost_originals`."""
     owners = {}
-    for commit, lost in lost_originals(scene, here, originals(scene, here, branch, commits), holders).items():
-        owners[commit] = frozenset(scene.hurt_by_dropping(here, original) for original in lost) - {OWN}
+    for commit, lost in lost_originals(ctx, here, originals(ctx, here, branch, commits), holders).items():
+        owners[commit] = frozenset(ctx.hurt_by_dropping(here, original) for original in lost) - {OWN}
     return owners
 
 
-def originals(scene: Scene, here: Checkout, branch: str, commits: Sequence[Commit]) -> dict[str, Sequence[str]]:
+def originals(ctx: CheckContext, here: Checkout, branch: str, commits: Sequence[Commit]) -> dict[str, Sequence[str]]:
     """For each of ``commits``, the commits in which its changes were first made. Mostly that is itself.
 
     The reflog of ``branch`` stands in for copies that the hub did not see made, or that an earlier release recorded.
@@ -33,15 +33,15 @@ def originals(scene: Scene, here: Checkout, branch: str, commits: Sequence[Commi
     reflog = branch_logs.reflog(here.root, branch) if branch and commits else []
     found: dict[str, Sequence[str]] = {}
     for commit in commits:
-        stored = scene.authorship.originals(here, [commit.id])
+        stored = ctx.authorship.originals(here, [commit.id])
         if stored == [commit.id]:
-            stored = scene.authorship.originals(here, branch_logs.originals(reflog, commit))
+            stored = ctx.authorship.originals(here, branch_logs.originals(reflog, commit))
         found[commit.id] = stored
     return found
 
 
 def lost_originals(
-    scene: Scene, here: Checkout, by_commit: Mapping[str, Sequence[str]], holders: Sequence[str]
+    ctx: CheckContext, here: Checkout, by_commit: Mapping[str, Sequence[str]], holders: Sequence[str]
 ) -> dict[str, list[str]]:
     """Leave out the others' originals that stay in some form. A commit that has none left is its copier's.
 
@@ -50,9 +50,9 @@ def lost_originals(
     of_others = set()
     for commit, sources in by_commit.items():
         for source in sources:
-            if source != commit and scene.hurt_by_dropping(here, source) != OWN:
+            if source != commit and ctx.hurt_by_dropping(here, source) != OWN:
                 of_others.add(source)
-    staying = _staying(scene, here, of_others, holders) if of_others else set()
+    staying = _staying(ctx, here, of_others, holders) if of_others else set()
     lost = {}
     for commit, sources in by_commit.items():
         elsewhere = staying - {commit}
@@ -61,13 +61,13 @@ def lost_originals(
     return lost
 
 
-def _staying(scene: Scene, here: Checkout, commits: Collection[str], holders: Sequence[str]) -> set[str]:
+def _staying(ctx: CheckContext, here: Checkout, commits: Collection[str], holders: Sequence[str]) -> set[str]:
     """Those of ``commits`` that ``holders`` have, as they are or as a copy. Git may have pruned some of them."""
     existing = _ids(here, "--no-walk", *commits)
     staying = existing - _ids(here, *commits, "--not", *holders)
     if len(staying) < len(commits):
         possible_copies = _ids(here, *holders, "--not", *(existing - staying))
-        staying.update(scene.authorship.originals(here, possible_copies))
+        staying.update(ctx.authorship.originals(here, possible_copies))
     return staying.intersection(commits)
 
 

@@ -15,102 +15,102 @@ from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.line_authors import prompts
 from synapse_hub.guard.rules.head import autostashes, written_files
 from synapse_hub.guard.rules.model.facts import Return
-from synapse_hub.guard.rules.model.scene import Scene
+from synapse_hub.guard.rules.model.scene import CheckContext
 from synapse_hub.shell.model.effects import Discards, MovesHead, Removes, Step, TakesStash, Writes
 
 _NEWEST_ENTRY = ("stash@{0}", "refs/stash@{0}")
 
 
-def typed_files(scene: Scene, here: Checkout) -> set[str] | None:
+def typed_files(ctx: CheckContext, here: Checkout) -> set[str] | None:
     """The tracked files in which the person may have typed since the prompt; None without one."""
-    recorder = scene.recorder(here)
-    prompt = prompts.of_turn(recorder.store, scene.agent)
+    recorder = ctx.recorder(here)
+    prompt = prompts.of_turn(recorder.store, ctx.agent)
     if prompt is None:
         return None
     return prompts.typed_since(recorder, here, prompt)
 
 
-def disturbed_by_switch(scene: Scene, here: Checkout, switch: MovesHead, edited: Sequence[str]) -> tuple[str, ...]:
+def disturbed_by_switch(ctx: CheckContext, here: Checkout, switch: MovesHead, edited: Sequence[str]) -> tuple[str, ...]:
     """The files about which a switch has to ask. ``edited``: those with the person's edits."""
-    doubtful = scene.files_of(here, Relation.DOUBTFUL)
+    doubtful = ctx.files_of(here, Relation.DOUBTFUL)
     if not edited and not doubtful:
         return ()
-    typed = typed_files(scene, here)
+    typed = typed_files(ctx, here)
     if typed is None:
         return tuple(edited)
     if typed:
         return tuple(sorted({*edited, *typed.intersection(doubtful)}))
-    if _are_carried(scene, here, switch, edited):
+    if _are_carried(ctx, here, switch, edited):
         return ()
     return tuple(edited)
 
 
-def _are_carried(scene: Scene, here: Checkout, switch: MovesHead, edited: Collection[str]) -> bool:
+def _are_carried(ctx: CheckContext, here: Checkout, switch: MovesHead, edited: Collection[str]) -> bool:
     """Does Git either leave these files as they are, or refuse the switch?"""
     if switch.merges or not switch.checks_files:
         return False
     # Git silently restores a deleted file, and absorbs a staged change that the target has too.
     fragile = autostashes.differing(here, "--cached").intersection(edited)
-    fragile.update(path for path in edited if not scene.unfinished(here)[path].copy.mode)
+    fragile.update(path for path in edited if not ctx.unfinished(here)[path].copy.mode)
     if not fragile:
         return True
-    files = scene.expected_refs(here, scene.current).files
+    files = ctx.expected_refs(here, ctx.current).files
     if files.merged or not git.commit_id(here.root, files.start):
         return False
     return fragile.isdisjoint(autostashes.differing(here, "HEAD", files.start))
 
 
-def after_pop(scene: Scene, here: Checkout, stash: Discards, paths: Collection[str]) -> Return:
+def after_pop(ctx: CheckContext, here: Checkout, stash: Discards, paths: Collection[str]) -> Return:
     """How ``paths`` come back from the current step's stash; '' if that is no reason to let it run."""
-    if written_files.is_any_written(scene, here, paths):
+    if written_files.is_any_written(ctx, here, paths):
         return "cut off"
-    between, pop = _steps_until_pop(scene, here)
-    if _loses_staging(scene, here, stash, pop, paths):
+    between, pop = _steps_until_pop(ctx, here)
+    if _loses_staging(ctx, here, stash, pop, paths):
         return "unstaged"
     if pop is None or stash.files == "all":
         return ""
-    typed = typed_files(scene, here)
+    typed = typed_files(ctx, here)
     if typed is None or typed:
         return ""
     if any(_writes_into(here, step, paths) for step in between):
         return "unknown"
     # A directory that does not exist yet may become a worktree.
     steps = [step for step in between if os.path.isdir(step.directory)]
-    files = scene.expected_refs(here, *steps).files
+    files = ctx.expected_refs(here, *steps).files
     return autostashes.at_position(here, files, paths)
 
 
 def _loses_staging(
-    scene: Scene, here: Checkout, stash: Discards, pop: TakesStash | None, paths: Collection[str]
+    ctx: CheckContext, here: Checkout, stash: Discards, pop: TakesStash | None, paths: Collection[str]
 ) -> bool:
     if "--keep-index" in stash.options:  # the pop may conflict with the part that has stayed
         return autostashes.is_partly_staged(here, paths)
     if pop and pop.restores_index:
         return False
-    return autostashes.is_partly_staged(here, paths) or autostashes.unstages_persons_changes(scene, here, paths)
+    return autostashes.is_partly_staged(here, paths) or autostashes.unstages_persons_changes(ctx, here, paths)
 
 
-def _steps_until_pop(scene: Scene, here: Checkout) -> tuple[list[Step], TakesStash | None]:
+def _steps_until_pop(ctx: CheckContext, here: Checkout) -> tuple[list[Step], TakesStash | None]:
     """The steps before the next use of the stash, and that use if it pops the current step's entry."""
     between: list[Step] = []
-    for step in scene.later_steps():
+    for step in ctx.later_steps():
         if step.is_git and step.effects and not step.directory:
             break
         if not step.name.startswith("git stash") or not step.effects:
             between.append(step)
             continue
         match step.effects[-1]:
-            case TakesStash(entry, "pop") as pop if entry in _NEWEST_ENTRY and _runs_in(scene, here, step):
+            case TakesStash(entry, "pop") as pop if entry in _NEWEST_ENTRY and _runs_in(ctx, here, step):
                 return between, pop
         break
     return between, None
 
 
-def _runs_in(scene: Scene, here: Checkout, step: Step) -> bool:
+def _runs_in(ctx: CheckContext, here: Checkout, step: Step) -> bool:
     """Is it a Git command in ``here``? A directory that does not exist yet may become a worktree."""
     if not step.is_git or not os.path.isdir(step.directory):
         return False
-    there = scene.checkout(step.directory)
+    there = ctx.checkout(step.directory)
     return there is not None and there.root == here.root
 
 

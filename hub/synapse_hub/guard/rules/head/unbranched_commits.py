@@ -8,50 +8,50 @@ from itertools import pairwise, takewhile
 from synapse_git.merging import dropped_commits, merged_branches
 from synapse_git.repo import commit_lists, refs
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.checkouts.head_moves import Action
+from synapse_hub.checkouts.head_moves import ReflogMessage
 from synapse_hub.guard.line_authors.authorship import rebase_step_key
 from synapse_hub.guard.line_authors.git_operation import rebase_key
 from synapse_hub.guard.rules.head import commit_owners, named_commits
 from synapse_hub.guard.rules.model.facts import DroppedCommits, Fact
 from synapse_hub.guard.rules.model.owners import OWN
-from synapse_hub.guard.rules.model.scene import Scene
+from synapse_hub.guard.rules.model.scene import CheckContext
 
 _MAX_LOG_ENTRIES = 1000
 
 
-def aborted(scene: Scene, here: Checkout) -> Iterator[Fact]:
+def aborted(ctx: CheckContext, here: Checkout) -> Iterator[Fact]:
     """The commits of a rebase that hold new work: resolved conflicts, and what was committed at a stop.
 
     Plain picks are left out, since the branch still has their originals.
     """
     moves = pairwise(refs.head_log(here.git_dir, _MAX_LOG_ENTRIES))
-    since_start = takewhile(lambda pair: Action.parse(pair[0].message).step != "start", moves)
-    alone = _on_no_ref(scene, here)
+    since_start = takewhile(lambda pair: ReflogMessage.parse(pair[0].message).step != "start", moves)
+    alone = _on_no_ref(ctx, here)
     makers = {}
     for new, old in since_start:
         if new.commit in alone and _is_by_hand(new.message):
-            makers[new.commit] = scene.maker(here, "rebase", rebase_step_key(here.git_dir, old.commit))
+            makers[new.commit] = ctx.maker(here, "rebase", rebase_step_key(here.git_dir, old.commit))
     if makers:
         commits = named_commits.of_others(here, makers)
         yield DroppedCommits("", frozenset(makers.values()), tip=refs.head(here.git_dir), commits=commits)
 
 
-def left_behind(scene: Scene, here: Checkout, target: str = "") -> Iterator[Fact]:
+def left_behind(ctx: CheckContext, here: Checkout, target: str = "") -> Iterator[Fact]:
     """The commits that were made on a detached HEAD, which now goes away or to the commit ``target``."""
     head = refs.head(here.git_dir)
     if not head or refs.branch(here.git_dir):
         return
     if rebase_key(here.git_dir):
-        yield from aborted(scene, here)
+        yield from aborted(ctx, here)
         return
-    alone = _on_no_ref(scene, here, *filter(None, [target]))
+    alone = _on_no_ref(ctx, here, *filter(None, [target]))
     log = refs.head_log(here.git_dir, _MAX_LOG_ENTRIES) if alone else []
-    made = [entry.commit for entry in log if entry.commit in alone and Action.parse(entry.message).commits]
+    made = [entry.commit for entry in log if entry.commit in alone and ReflogMessage.parse(entry.message).commits]
     if not made:
         return
     commits = dropped_commits.listed(here.root, *made, ancestors=False)
-    holders = [*scene.refs(here).holders(), *filter(None, [target])]
-    owners = commit_owners.of_dropped(scene, here, "", commits, holders)
+    holders = [*ctx.refs(here).holders(), *filter(None, [target])]
+    owners = commit_owners.of_dropped(ctx, here, "", commits, holders)
     makers = {commit: named_commits.best_protected(found) for commit, found in owners.items()}
     authors = frozenset(makers.values())
     if authors <= {OWN}:
@@ -61,10 +61,10 @@ def left_behind(scene: Scene, here: Checkout, target: str = "") -> Iterator[Fact
 
 
 def _is_by_hand(message: str) -> bool:
-    action = Action.parse(message)
+    action = ReflogMessage.parse(message)
     return action.verb == "commit" or action.step == "continue"
 
 
-def _on_no_ref(scene: Scene, here: Checkout, *besides: str) -> set[str]:
-    kept = [*scene.refs(here).holders(), *besides]
+def _on_no_ref(ctx: CheckContext, here: Checkout, *besides: str) -> set[str]:
+    kept = [*ctx.refs(here).holders(), *besides]
     return set(commit_lists.ids(here.root, "HEAD", "--not", *kept, limit=_MAX_LOG_ENTRIES))

@@ -13,23 +13,23 @@ import psutil
 from synapse_git.agents import rights
 from synapse_git.base import file_system, files, process_table
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.guard.rules.model.scene import Scene
+from synapse_hub.guard.rules.model.scene import CheckContext
 
 # A job that opens its file anew for each line counts as writing it for so long after the last one.
 _LONGEST_PAUSE_S = 30.0
 
 
-def is_any_written(scene: Scene, here: Checkout, paths: Collection[str]) -> bool:
+def is_any_written(ctx: CheckContext, here: Checkout, paths: Collection[str]) -> bool:
     """Check those of ``paths`` that have somebody else's changes. Raises: CheckoutError."""
-    jobs = scene.work.histories.of(here).calls.running_jobs()
+    jobs = ctx.work.histories.of(here).calls.running_jobs()
     # Only Linux tells who has a file open for writing. Elsewhere, any file counts that a job has open.
     open_in_jobs = set() if sys.platform == "linux" else _open_files(pid for pid, _ in jobs)
     named_by_jobs = {os.path.realpath(os.fsdecode(path)) for _, job in jobs for path in job.call.named}
-    for path in set(scene.files_of(here, *rights.MAY_BE_PERSONS, *rights.LIVE)).intersection(paths):
+    for path in set(ctx.files_of(here, *rights.MAY_BE_PERSONS, *rights.LIVE)).intersection(paths):
         full_path = os.path.realpath(f"{here.root}/{path}")
         if full_path in open_in_jobs or file_system.is_open_for_writing(full_path):
             return True
-        writers = scene.unfinished(here)[path].ownership.owners
+        writers = ctx.unfinished(here)[path].ownership.owners
         is_output = full_path in named_by_jobs or any(writer.how == "background" for writer in writers)
         if jobs and is_output and time.time() - files.written_at(full_path) < _LONGEST_PAUSE_S:
             return True
@@ -41,7 +41,7 @@ def _open_files(pids: Iterable[int]) -> set[str]:
     family: set[psutil.Process] = set()
     for pid in pids:
         with suppress(psutil.Error, OSError):
-            job = process_table.Entry(pid)
+            job = process_table.SafeProcess(pid)
             family.update([job, *job.children(recursive=True)])
     paths: set[str] = set()
     for process in family:

@@ -13,7 +13,7 @@ from synapse_git.repo import git, refs, uncommitted
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules.files import file_lookups
 from synapse_hub.guard.rules.model import pathspecs
-from synapse_hub.guard.rules.model.scene import Scene, listed_paths
+from synapse_hub.guard.rules.model.scene import CheckContext, listed_paths
 from synapse_hub.shell.model.effects import (
     UNKNOWN_REVISION,
     Cleans,
@@ -44,7 +44,7 @@ class Push(NamedTuple):
 Entry: TypeAlias = str | Push
 
 
-class State(NamedTuple):
+class StashState(NamedTuple):
     """``entries``: newest first. ``applied``: those whose changes the line has brought back into the files.
 
     ``written`` and ``cleaned``: the absolute paths that the line has changed, and those that it may have made clean.
@@ -58,22 +58,22 @@ class State(NamedTuple):
     is_ordered: bool = True
 
 
-def possible(scene: Scene, here: Checkout) -> set[State]:
+def possible(ctx: CheckContext, here: Checkout) -> set[StashState]:
     """The states that the current step may find. Raises: CheckoutError."""
-    states = {State(tuple(refs.stash(here.common_dir)))}
-    for step in scene.earlier:
-        there = scene.checkout(step.directory) if step.directory else here
+    states = {StashState(tuple(refs.stash(here.common_dir)))}
+    for step in ctx.earlier:
+        there = ctx.checkout(step.directory) if step.directory else here
         if not there or there.common_dir != here.common_dir:
             continue
         for effect in step.effects:
-            following: set[State] = set()
+            following: set[StashState] = set()
             for state in states:
-                following.update(_after(scene, there, step, effect, state))
+                following.update(_after(ctx, there, step, effect, state))
             states = following if len(following) <= _MAX_STATES else {_unordered(following)}
     return states
 
 
-def candidates(here: Checkout, step: Step, effect: TakesStash, state: State) -> tuple[Entry, ...]:
+def candidates(here: Checkout, step: Step, effect: TakesStash, state: StashState) -> tuple[Entry, ...]:
     """The entries that ``effect`` may take in ``state``. Raises: CheckoutError."""
     if effect.verb == "clear" or effect.entry == UNKNOWN_REVISION or not state.is_ordered:
         return state.entries
@@ -100,28 +100,28 @@ def stashed_files(here: Checkout, entry: str) -> list[str]:
     return sorted(paths)
 
 
-def _after(scene: Scene, here: Checkout, step: Step, effect: Effect, state: State) -> list[State]:
+def _after(ctx: CheckContext, here: Checkout, step: Step, effect: Effect, state: StashState) -> list[StashState]:
     match effect:
         case Discards(source="stash") if not step.name.startswith("git stash"):
             return [state]  # an autostash comes back by itself
         case Discards(source="stash"):
-            push = Push(here, step, effect, _changed_files(scene, here, step, effect, state))
+            push = Push(here, step, effect, _changed_files(ctx, here, step, effect, state))
             pushed = _cleaned(state, push.paths)._replace(entries=(push, *state.entries))
             if not state.is_ordered:
                 return [pushed]
-            return [pushed] if push.paths and _is_certain(scene, step) else [pushed, state]
+            return [pushed] if push.paths and _is_certain(ctx, step) else [pushed, state]
         case TakesStash() if state.is_ordered:
             taken = [_taken(here, effect, entry, state) for entry in candidates(here, step, effect, state)]
-            return taken if taken and _is_certain(scene, step) else [*taken, state]
+            return taken if taken and _is_certain(ctx, step) else [*taken, state]
         case Discards():
-            return [_cleaned(state, _changed_files(scene, here, step, effect, state))]
+            return [_cleaned(state, _changed_files(ctx, here, step, effect, state))]
         case Commits():
-            everything = _changed_files(scene, here, step, Discards(files="unignored"), state)
+            everything = _changed_files(ctx, here, step, Discards(files="unignored"), state)
             return [_cleaned(state, everything)._replace(applied=state.applied)]
         case GivesUp() | Cleans():
-            return [_cleaned(state, _changed_files(scene, here, step, Discards(files="unignored"), state))]
+            return [_cleaned(state, _changed_files(ctx, here, step, Discards(files="unignored"), state))]
         case Removes(paths):
-            removed = _changed_files(scene, here, step, Discards(paths, "unignored"), state)
+            removed = _changed_files(ctx, here, step, Discards(paths, "unignored"), state)
             return [_cleaned(state, removed)] if removed else [state]
         case Writes(path):
             return [state._replace(written=state.written | {path})]
@@ -129,12 +129,12 @@ def _after(scene: Scene, here: Checkout, step: Step, effect: Effect, state: Stat
             return [state]
 
 
-def _is_certain(scene: Scene, step: Step) -> bool:
+def _is_certain(ctx: CheckContext, step: Step) -> bool:
     """A step in an unknown directory may be about another repository."""
-    return bool(step.directory) and scene.has_succeeded(step)
+    return bool(step.directory) and ctx.has_succeeded(step)
 
 
-def _taken(here: Checkout, effect: TakesStash, entry: Entry, state: State) -> State:
+def _taken(here: Checkout, effect: TakesStash, entry: Entry, state: StashState) -> StashState:
     if effect.verb == "clear":
         return state._replace(entries=())
     if effect.verb != "drop":
@@ -143,21 +143,23 @@ def _taken(here: Checkout, effect: TakesStash, entry: Entry, state: State) -> St
         else:
             paths = stashed_files(here, entry)
         back = {f"{here.root}/{path}" for path in paths}
-        state = State(state.entries, state.applied | {entry}, state.written | back, state.cleaned - back)
+        state = StashState(state.entries, state.applied | {entry}, state.written | back, state.cleaned - back)
     if effect.verb == "apply":
         return state
     return state._replace(entries=tuple(other for other in state.entries if other != entry))
 
 
-def _cleaned(state: State, paths: frozenset[str]) -> State:
+def _cleaned(state: StashState, paths: frozenset[str]) -> StashState:
     return state._replace(applied=frozenset(), written=state.written - paths, cleaned=state.cleaned | paths)
 
 
-def _changed_files(scene: Scene, here: Checkout, step: Step, effect: Discards, state: State) -> frozenset[str]:
+def _changed_files(
+    ctx: CheckContext, here: Checkout, step: Step, effect: Discards, state: StashState
+) -> frozenset[str]:
     """The absolute paths of the files with changes that ``effect`` covers in ``state``."""
     directory = step.directory or here.root
     prefix = f"{here.root}/"
-    changed = {prefix + path for path in file_lookups.doomed(scene, here, directory, effect)} - state.cleaned
+    changed = {prefix + path for path in file_lookups.doomed(ctx, here, directory, effect)} - state.cleaned
     written = [path.removeprefix(prefix) for path in state.written if path.startswith(prefix)]
     covered = pathspecs.matching(here, directory, effect.pathspecs, written)
     if covered and effect.files != "staged":
@@ -166,9 +168,9 @@ def _changed_files(scene: Scene, here: Checkout, step: Step, effect: Discards, s
     return frozenset(changed)
 
 
-def _unordered(states: set[State]) -> State:
+def _unordered(states: set[StashState]) -> StashState:
     """One state that stands for all of ``states``."""
     entries: set[Entry] = set()
     for state in states:
         entries.update(state.entries)
-    return State(tuple(entries), is_ordered=False)
+    return StashState(tuple(entries), is_ordered=False)

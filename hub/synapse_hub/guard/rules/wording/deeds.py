@@ -40,7 +40,7 @@ _VERBS_OF_EDITS = {
 }
 
 
-class Deed(NamedTuple):
+class Impact(NamedTuple):
     """``verb`` and ``thing`` complete "This would … its …". Without a thing it is the uncommitted work in ``paths``.
 
     ``ids``: of the commits, stash entries or processes that an approval covers, under ``topic``.
@@ -60,7 +60,7 @@ class Deed(NamedTuple):
     commits: bool = False
 
 
-def of(finding: Finding, harms: Sequence[Harm]) -> list[Deed]:  # noqa: C901 - one case for each kind of work
+def of(finding: Finding, harms: Sequence[Harm]) -> list[Impact]:  # noqa: C901 - one case for each kind of work
     """``harms``: those of the finding to one live agent."""
     command, fact = finding.command, finding.fact
     items = tuple(dict.fromkeys(harm.item for harm in harms))
@@ -69,22 +69,22 @@ def of(finding: Finding, harms: Sequence[Harm]) -> list[Deed]:  # noqa: C901 - o
         case Loss():
             return [_of_loss(fact, items, lasts=lasts)]
         case ChangedLines(place, how=how):
-            return [Deed(_VERBS_OF_EDITS[how], Degree.EDIT, place.root, items, lasts=True)]
+            return [Impact(_VERBS_OF_EDITS[how], Degree.EDIT, place.root, items, lasts=True)]
         case Claimed(here, is_edit=is_edit):
-            return [Deed("change", Degree.EDIT if is_edit else Degree.KEEP, here.root, items, lasts=True)]
+            return [Impact("change", Degree.EDIT if is_edit else Degree.KEEP, here.root, items, lasts=True)]
         case GitChange(work=work):
-            return [Deed("commit", Degree.KEEP, work.place.root, items, lasts=True, commits=True)]
+            return [Impact("commit", Degree.KEEP, work.place.root, items, lasts=True, commits=True)]
         case NamedWork():
             return [_of_named_work(fact)]
         case HeadMove(effect, place) if effect.merges:
-            return [Deed(f"run {command} --merge, which may leave conflicts in", Degree.EDIT, place.root)]
+            return [Impact(f"run {command} --merge, which may leave conflicts in", Degree.EDIT, place.root)]
         case HeadMove(effect, place, in_place=in_place):
             changes_no_file = in_place and effect.how == "new branch"
             degree = Degree.NONE if changes_no_file else Degree.KEEP
             may_drop_commits = effect.how == "rebase" and effect.brings == UNKNOWN_REVISION
-            return [Deed(f"run {command} under", degree, place.root, lasts=not may_drop_commits)]
+            return [Impact(f"run {command} under", degree, place.root, lasts=not may_drop_commits)]
         case Conflict(place):
-            return [Deed(f"stop {command} at a conflict, beside", Degree.KEEP, place.root)]
+            return [Impact(f"stop {command} at a conflict, beside", Degree.KEEP, place.root)]
         case Rewind():
             return [_of_rewind(fact, harms)]
         case DroppedCommits():
@@ -93,7 +93,7 @@ def of(finding: Finding, harms: Sequence[Harm]) -> list[Deed]:  # noqa: C901 - o
             return _of_stash(fact, harms)
         case Operation(kind, place=place):
             return [
-                Deed(
+                Impact(
                     "disturb", Degree.DISCARD, place.root, thing=f"unfinished {kind}", ids=shown_ids.of_operation(fact)
                 )
             ]
@@ -105,7 +105,7 @@ def of(finding: Finding, harms: Sequence[Harm]) -> list[Deed]:  # noqa: C901 - o
             raise AssertionError(f"no agent holds {fact}")
 
 
-def in_words(deeds: Sequence[Deed], whose: str = "its") -> str:
+def in_words(deeds: Sequence[Impact], whose: str = "its") -> str:
     """Such as ``delete its uncommitted work in a.py, and drop its commit "Add a tax"``."""
     dropped = {deed.ids for deed in deeds if deed.degree is Degree.DISCARD}
     parts = []
@@ -148,19 +148,19 @@ def squash_warning(rewind: Rewind) -> str:
     return f"The uncommitted work in {files} is committed too, if the call or a Git hook stages it."
 
 
-def _of_loss(loss: Loss, paths: tuple[str, ...], *, lasts: bool) -> Deed:
+def _of_loss(loss: Loss, paths: tuple[str, ...], *, lasts: bool) -> Impact:
     degree, verb = degree_of(loss), phrases.verb(loss)
     if (degree, verb) == (Degree.EDIT, "discard"):  # the question keeps that word for the worst
         verb = "delete"
     if loss.uncopied:
-        return Deed(verb, degree, loss.place.root, paths, warning=phrases.NO_COPY)
+        return Impact(verb, degree, loss.place.root, paths, warning=phrases.NO_COPY)
     if loss.comes_back == "cut off":
-        return Deed(verb, degree, loss.place.root, paths, warning=phrases.CUT_OFF)
-    return Deed(verb, degree, loss.place.root, paths, lasts=lasts)
+        return Impact(verb, degree, loss.place.root, paths, warning=phrases.CUT_OFF)
+    return Impact(verb, degree, loss.place.root, paths, lasts=lasts)
 
 
-def _of_named_work(work: NamedWork) -> Deed:
-    deed = Deed(work.action, degree_of_action(work), work.place.root, work.paths, commits=work.action == "commit")
+def _of_named_work(work: NamedWork) -> Impact:
+    deed = Impact(work.action, degree_of_action(work), work.place.root, work.paths, commits=work.action == "commit")
     match work.action:
         case "adopt":
             warning = f"{texts.said(work.receiver)} may then commit or discard that work."
@@ -175,17 +175,19 @@ def _of_named_work(work: NamedWork) -> Deed:
             return deed._replace(lasts=not work.is_joint)
 
 
-def _of_rewind(rewind: Rewind, harms: Sequence[Harm]) -> Deed:
+def _of_rewind(rewind: Rewind, harms: Sequence[Harm]) -> Impact:
     root = rewind.place.root
     if all(harm.verb is not Verb.REWRITE_COMMIT for harm in harms):
-        return Deed(f"rewrite {phrases.commits(rewind.commits) or 'commits'}, which is the base of", Degree.KEEP, root)
+        return Impact(
+            f"rewrite {phrases.commits(rewind.commits) or 'commits'}, which is the base of", Degree.KEEP, root
+        )
     commits = _commits_of(rewind.commits, harms)
     ids = tuple(commit.id for commit in commits)
-    deed = Deed("rewrite", Degree.KEEP, root, rewind.paths, _named(commits), ids, Topic.BRANCH, commits=True)
+    deed = Impact("rewrite", Degree.KEEP, root, rewind.paths, _named(commits), ids, Topic.BRANCH, commits=True)
     return deed._replace(warning=squash_warning(rewind))
 
 
-def _of_dropped_commits(dropped: DroppedCommits, harms: Sequence[Harm]) -> Deed:
+def _of_dropped_commits(dropped: DroppedCommits, harms: Sequence[Harm]) -> Impact:
     commits = _commits_of(dropped.commits, harms)
     branch, remote = texts.said(dropped.branch), phrases.remote(dropped.remote)
     thing = _named(commits)
@@ -196,7 +198,7 @@ def _of_dropped_commits(dropped: DroppedCommits, harms: Sequence[Harm]) -> Deed:
     elif dropped.tag:
         thing += f" from the tag {texts.said(dropped.tag)}"
     ids = shown_ids.of_dropped(dropped, commits)
-    return Deed("drop", Degree.DISCARD, dropped.place.root, thing=thing, ids=ids, topic=Topic.BRANCH)
+    return Impact("drop", Degree.DISCARD, dropped.place.root, thing=thing, ids=ids, topic=Topic.BRANCH)
 
 
 def _commits_of(commits: Sequence[NamedCommit], harms: Sequence[Harm]) -> Sequence[NamedCommit]:
@@ -211,33 +213,33 @@ def _named(commits: Sequence[NamedCommit]) -> str:
     return f"{noun} {phrases.subjects(commits)}"
 
 
-def _of_stash(stash: Stash, harms: Sequence[Harm]) -> list[Deed]:
+def _of_stash(stash: Stash, harms: Sequence[Harm]) -> list[Impact]:
     ids = tuple(entry.id for entry in stash.entries if entry.id)
     paths = tuple(sorted({harm.item for harm in harms if harm.item not in ids}))
     if paths:
         thing = f"stashed work in {phrases.paths(paths, _MAX_NAMED_FILES)}"
         warning = phrases.NO_COPY if any(entry.uncopied for entry in stash.entries) else ""
-        dropped = Deed("drop the stash with", Degree.DISCARD, stash.place.root, thing=thing, warning=warning)
+        dropped = Impact("drop the stash with", Degree.DISCARD, stash.place.root, thing=thing, warning=warning)
         deeds = [dropped._replace(ids=(*ids, *paths))] if ids else []
         if shown_ids.is_made_and_lost(stash):
             deeds.append(dropped._replace(paths=paths))
         return deeds
     thing = f"stash {phrases.title(stash.title)}" if stash.title else "stashes"
     if stash.effect.verb in ("pop", "apply"):
-        return [Deed("pop", Degree.KEEP, stash.place.root, thing=thing, ids=ids)]
-    return [Deed("drop", Degree.DISCARD, stash.place.root, thing=thing, ids=ids)]
+        return [Impact("pop", Degree.KEEP, stash.place.root, thing=thing, ids=ids)]
+    return [Impact("drop", Degree.DISCARD, stash.place.root, thing=thing, ids=ids)]
 
 
-def _of_processes(processes: Sequence[ForeignProcess], pids: tuple[str, ...]) -> Deed:
+def _of_processes(processes: Sequence[ForeignProcess], pids: tuple[str, ...]) -> Impact:
     named = []
     for process in processes:
         if str(process.pid) in pids:
             named.append(f"{texts.said(process.name)} (PID {process.pid})")
     noun = "process" if len(named) == 1 else "processes"
-    return Deed("stop", Degree.DISCARD, thing=f"{noun} {texts.few(named, _MAX_NAMED_FILES)}", ids=pids)
+    return Impact("stop", Degree.DISCARD, thing=f"{noun} {texts.few(named, _MAX_NAMED_FILES)}", ids=pids)
 
 
-def _of_worktree(used: UsedWorktree, harms: Sequence[Harm]) -> Deed:
+def _of_worktree(used: UsedWorktree, harms: Sequence[Harm]) -> Impact:
     warnings = []
     if harms[0].holder in used.sessions:
         warnings.append("Its session is open there.")
@@ -246,4 +248,4 @@ def _of_worktree(used: UsedWorktree, harms: Sequence[Harm]) -> Deed:
         warnings.append("There may be no copy of those.")
     root, verb = used.place.root, "move" if used.is_moved else "remove"
     thing = f"worktree {repo_paths.show(root)}"
-    return Deed(verb, Degree.DISCARD, root, thing=thing, ids=shown_ids.of_worktree(used), warning=" ".join(warnings))
+    return Impact(verb, Degree.DISCARD, root, thing=thing, ids=shown_ids.of_worktree(used), warning=" ".join(warnings))

@@ -89,8 +89,8 @@ def of(command: str, fact: FixedFact) -> Explanation:  # noqa: C901 - one case f
         case ForcedPermanentBranch(branch):
             shown = texts.said(branch)
             return Explanation(f"{command} would take commits off the remote's {shown}. Others may build on it.")
-        case Question(stake, ways):
-            return Explanation(stake.question, ways)
+        case Question(item, ways):
+            return Explanation(item.question, ways)
         case Unchecked(why):
             return Explanation(f"this call would touch another agent's work, and could not be checked: {why}")
         case _:

@@ -21,7 +21,7 @@ from synapse_hub.guard.rules.model.owners import PERSON
 from synapse_hub.guard.rules.verdicts.objections import Harm
 from synapse_hub.guard.rules.wording import advice, holder_advice, phrases
 from synapse_hub.guard.rules.wording.advice import OVERRIDE, commit_lines, git_only_options, with_options
-from synapse_hub.guard.rules.wording.holder_advice import Reader
+from synapse_hub.guard.rules.wording.holder_advice import RefusedAgent
 from synapse_hub.guard.rules.wording.phrases import Holders
 from synapse_hub.shell.model.effects import CommitOptions
 
@@ -30,7 +30,7 @@ _PATTERNS = frozenset("*?[\\")
 _MOST, _MOST_FOR_AGENTS = 10, 100
 
 
-def explain(change: GitChange, harms: Sequence[Harm], reader: Reader) -> Explanation:
+def explain(change: GitChange, harms: Sequence[Harm], reader: RefusedAgent) -> Explanation:
     """Word the refusal of a change that meets claims, or the ``harms`` to others' unfinished work, or both."""
     context, holders = change.context, phrases.by_file(harms)
     held = _held(change.problem.get("conflicts") or [], context)
@@ -47,7 +47,7 @@ def explain(change: GitChange, harms: Sequence[Harm], reader: Reader) -> Explana
     return explanation._replace(ways=ways, details=tuple(details), notes=tuple(notes))
 
 
-def about_holders(change: GitChange, harms: Sequence[Harm], reader: Reader) -> list[str]:
+def about_holders(change: GitChange, harms: Sequence[Harm], reader: RefusedAgent) -> list[str]:
     """How to reach or await the holder of a claim, or how to release the claim of an ended one."""
     context = change.context
     problem = Spelling(context.here).problem(change.problem)
@@ -83,7 +83,7 @@ def question(change: GitChange, harms: Sequence[Harm], *, names_way_out: bool) -
     return f"{at_stake}\nIf you decline, the agent can still commit its part:  {way}" if way else at_stake
 
 
-def _reason(change: GitChange, holders: Holders, held: Collection[str], reader: Reader) -> Explanation:
+def _reason(change: GitChange, holders: Holders, held: Collection[str], reader: RefusedAgent) -> Explanation:
     name, problem = change.context.operation.name, change.problem
     if not problem:
         return Explanation(f"git {name} {_would_include(holders)}")

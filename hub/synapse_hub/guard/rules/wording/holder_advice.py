@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 
 from synapse_git.agents import agent_tasks, background_waits, ended_holders
 from synapse_git.agents.ended_holders import has_ended, takeover
-from synapse_git.agents.known_actors import Activity, KnownActors
+from synapse_git.agents.known_actors import KnownActors, WorkState
 from synapse_git.agents.rights import Relation
 from synapse_git.agents.wait_graph import WaitGraph
 from synapse_git.base import texts
@@ -23,7 +23,7 @@ SCOPE_CONFLICT = "SCOPE_CONFLICT"
 Conflicts = Sequence[Mapping[str, Any]]
 
 
-class Reader(NamedTuple):
+class RefusedAgent(NamedTuple):
     """The agent that reads a refusal. ``env`` leads to the hub's state directory.
 
     ``actors``: the hub's. ``is_woken``: its program wakes it when a background command ends.
@@ -41,26 +41,26 @@ def ask(holder: str) -> str:
     return f"Ask {texts.said(holder)}:  synapse-git send --to {texts.shell(holder)} TEXT"
 
 
-def about_owner(reader: Reader, holder: Owner) -> list[str]:
+def about_owner(reader: RefusedAgent, holder: Owner) -> list[str]:
     """Say how to reach a live holder whose work no approval opens."""
     return about_name(reader, holder.name)
 
 
-def about_name(reader: Reader, holder: str) -> list[str]:
+def about_name(reader: RefusedAgent, holder: str) -> list[str]:
     """Say whether the holder would answer, and what to do then. An idle one reads no message and commits nothing."""
     if has_ended(reader.env, holder):
         return [f"The session {texts.said(holder)} has ended. To see its claims:  synapse-git status", takeover(holder)]
     activity = reader.actors.activity(holder)
-    if activity is Activity.WAITING:
+    if activity is WorkState.WAITING:
         return [f"{texts.said(holder)} is waiting, and will go on by itself. {ask(holder)}"]
-    if activity is Activity.IDLE:
+    if activity is WorkState.IDLE:
         return [f"{_will_not_answer(holder)} If its changes are in your way, tell the user.", takeover(holder)]
     if agent_tasks.of(reader.env, holder):
         return [f"{texts.said(holder)} is working. {ask(holder)}"]
     return [ask(holder)]
 
 
-def about_lines(reader: Reader, changed: ChangedLines, holder: Owner) -> list[str]:
+def about_lines(reader: RefusedAgent, changed: ChangedLines, holder: Owner) -> list[str]:
     """The same for an edit of its lines. A holder that goes on by itself is worth a wait."""
     if way := _instead_of_waiting(reader, [holder.name]):
         return [way]
@@ -72,7 +72,7 @@ def about_lines(reader: Reader, changed: ChangedLines, holder: Owner) -> list[st
     return [*ways, _short_wait(texts.shell_path(changed.full), "")]
 
 
-def about_claims(reader: Reader, claimed: Claimed, *, offers_wait: bool) -> list[str]:
+def about_claims(reader: RefusedAgent, claimed: Claimed, *, offers_wait: bool) -> list[str]:
     """Say what to do about the claims that refuse a call."""
     conflicts = claimed.problem.get("conflicts")
     if not conflicts:
@@ -93,14 +93,14 @@ def about_claims(reader: Reader, claimed: Claimed, *, offers_wait: bool) -> list
     return [*ways, wait] if wait else ways
 
 
-def before_wait(reader: Reader, holder: str, wait: str) -> list[str]:
+def before_wait(reader: RefusedAgent, holder: str, wait: str) -> list[str]:
     """The ways for an agent that is told to ``wait`` in the background, and so need not turn to the user."""
     if reader.actors.is_idle(holder):
         return [f"{_will_not_answer(holder)} The user sees it when you wait.", wait, takeover(holder)]
     return [*about_name(reader, holder), wait]
 
 
-def background_wait(reader: Reader, here: Checkout, conflicts: Conflicts) -> str:
+def background_wait(reader: RefusedAgent, here: Checkout, conflicts: Conflicts) -> str:
     """Tell the agent to wait in the background for these claims. Empty if it cannot, or if a holder has ended."""
     if not reader.is_woken or not conflicts:
         return ""
@@ -115,7 +115,7 @@ def about_command(conflict: Mapping[str, Any]) -> str:
     return f"Wait for that command. To see it:  synapse-git status {texts.shell_operand(conflict['task_id'])}"
 
 
-def of_problem(reader: Reader, problem: Mapping[str, Any], action: str) -> Explanation:
+def of_problem(reader: RefusedAgent, problem: Mapping[str, Any], action: str) -> Explanation:
     """Word what the claims have against an edit or a commit. The claims core knows nothing of turns, but we do."""
     reason = str(problem.get("detail", ""))
     conflicts: Conflicts = problem.get("conflicts") or ()
@@ -127,7 +127,7 @@ def of_problem(reader: Reader, problem: Mapping[str, Any], action: str) -> Expla
     return Explanation(texts.said(reason, most=None), ways, details, code=problem.get("reason", ""))
 
 
-def _instead_of_waiting(reader: Reader, holders: Sequence[str]) -> str:
+def _instead_of_waiting(reader: RefusedAgent, holders: Sequence[str]) -> str:
     """Say what to do if one of ``holders`` waits for the reader; else return ''."""
     if reader.waits.needs_commit_of(holders, reader.agent):
         return background_waits.WaitEnd.COMMIT_AWAITED.advice
@@ -135,8 +135,8 @@ def _instead_of_waiting(reader: Reader, holders: Sequence[str]) -> str:
     return background_waits.CYCLE if is_cycle else ""
 
 
-def _is_working(reader: Reader, holder: str) -> bool:
-    return not has_ended(reader.env, holder) and reader.actors.activity(holder) is Activity.WORKING
+def _is_working(reader: RefusedAgent, holder: str) -> bool:
+    return not has_ended(reader.env, holder) and reader.actors.activity(holder) is WorkState.WORKING
 
 
 def _will_not_answer(holder: str) -> str:

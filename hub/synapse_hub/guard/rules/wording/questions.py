@@ -1,4 +1,4 @@
-"""Put a decision into questions for the person. Each is a `Stake`, which also says what an approval covers."""
+"""Put a decision into questions for the person. Each is an `ApprovalItem`, which also says what an approval covers."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from dataclasses import replace
 
 from synapse_git.agents import consent
 from synapse_git.agents.agent_names import session_of
-from synapse_git.agents.consent import PERSON, Degree, Stake
+from synapse_git.agents.consent import PERSON, ApprovalItem, Degree
 from synapse_git.base import texts
 from synapse_hub.guard.rules.model.facts import (
     ChangedLines,
@@ -27,8 +27,8 @@ from synapse_hub.guard.rules.model.facts import (
 from synapse_hub.guard.rules.verdicts.decision import Decision
 from synapse_hub.guard.rules.verdicts.objections import Objection
 from synapse_hub.guard.rules.wording import deeds, git_changes, reasons, repeated_commits, shown_ids
-from synapse_hub.guard.rules.wording.deeds import Deed
-from synapse_hub.guard.rules.wording.holder_advice import Reader
+from synapse_hub.guard.rules.wording.deeds import Impact
+from synapse_hub.guard.rules.wording.holder_advice import RefusedAgent
 
 _ALSO_ALLOWED = {
     Degree.KEEP: "commit or stash",
@@ -37,63 +37,65 @@ _ALSO_ALLOWED = {
 }
 
 
-AddContents = Callable[[Stake], Stake]
-"""Adds to a stake about uncommitted work what its holder has in the files now."""
+AddContents = Callable[[ApprovalItem], ApprovalItem]
+"""Adds to an approval item about uncommitted work what its holder has in the files now."""
 
 
-def of(decision: Decision, reader: Reader, add_contents: AddContents) -> list[Stake]:
+def of(decision: Decision, reader: RefusedAgent, add_contents: AddContents) -> list[ApprovalItem]:
     """List what the person has to approve. What no live agent holds is asked about as theirs."""
-    stakes = []
-    by_holder = defaultdict[str, list[Deed]](list)
+    items = []
+    by_holder = defaultdict[str, list[Impact]](list)
     for ruling in repeated_commits.marked(decision).rulings:
         objection = ruling.objection
         persons = tuple(harm for harm in objection.harms if not harm.holder.is_live)
         is_only_persons = persons == objection.harms
         # The question about an agent's lines is enough to give them to another writer.
         if persons and (is_only_persons or not isinstance(objection.fact, NamedWork)):
-            stakes += _of_person(replace(objection, harms=persons), reader, add_contents, is_alone=is_only_persons)
+            items += _of_person(replace(objection, harms=persons), reader, add_contents, is_alone=is_only_persons)
         for holder in dict.fromkeys(harm.holder.name for harm in objection.harms if harm.holder.is_live):
             harms = [harm for harm in objection.harms if harm.holder.is_live and harm.holder.name == holder]
             by_holder[session_of(holder)] += deeds.of(objection.finding, harms)
     for holder in sorted(by_holder):
-        stakes += _of_agent(holder, by_holder[holder], reader.agent, add_contents)
-    return stakes
+        items += _of_agent(holder, by_holder[holder], reader.agent, add_contents)
+    return items
 
 
-def _of_person(objection: Objection, reader: Reader, add_contents: AddContents, *, is_alone: bool) -> list[Stake]:
+def _of_person(
+    objection: Objection, reader: RefusedAgent, add_contents: AddContents, *, is_alone: bool
+) -> list[ApprovalItem]:
     """``is_alone``: no agent's work is in the same objection."""
     fact, paths = objection.fact, {harm.item for harm in objection.harms}
     if isinstance(fact, GitChange):
         question = git_changes.question(fact, objection.harms, names_way_out=is_alone)
-        stake = add_contents(consent.about_work(PERSON, Degree.KEEP, fact.work.place.root, paths, question))
-        stake = stake._replace(commits=True)
+        item = add_contents(consent.about_work(PERSON, Degree.KEEP, fact.work.place.root, paths, question))
+        item = item._replace(commits=True)
         # A script may rewrite the files each time that it runs, so only their content counts.
-        return [stake if fact.context.is_foreseen else stake._replace(as_of=0.0)]
+        return [item if fact.context.is_foreseen else item._replace(as_of=0.0)]
     explanation = reasons.of(objection, reader)
     question = "\n".join([explanation.reason, *explanation.details])
     if isinstance(fact, Rewind) and fact.unfinished:
         question += f"\n{deeds.squash_warning(fact)}"
     match fact:
-        case Question(stake):
-            return [stake]
+        case Question(item):
+            return [item]
         case Loss():
             return _of_persons_loss(fact, paths, question, add_contents)
         case NamedWork(place=place):
-            stake = consent.about_work(PERSON, deeds.degree_of_action(fact), place.root, fact.paths, question)
-            stake = stake._replace(commits=fact.action == "commit")
+            item = consent.about_work(PERSON, deeds.degree_of_action(fact), place.root, fact.paths, question)
+            item = item._replace(commits=fact.action == "commit")
         case HeadMove(place=place):
-            stake = consent.about_work(PERSON, Degree.KEEP, place.root, fact.at_work.edited, question)
+            item = consent.about_work(PERSON, Degree.KEEP, place.root, fact.at_work.edited, question)
         case ChangedLines(place=place):
-            stake = consent.about_work(PERSON, Degree.EDIT, place.root, paths, question)
+            item = consent.about_work(PERSON, Degree.EDIT, place.root, paths, question)
         case Claimed(here, is_edit=is_edit):
-            stake = consent.about_work(PERSON, Degree.EDIT if is_edit else Degree.KEEP, here.root, paths, question)
+            item = consent.about_work(PERSON, Degree.EDIT if is_edit else Degree.KEEP, here.root, paths, question)
         case _:
             listed = shown_ids.of_person(fact, objection.harms, question)
             return [listed, *_persons_files_in(fact, paths, question, add_contents)]
-    return [add_contents(stake)]
+    return [add_contents(item)]
 
 
-def _persons_files_in(fact: Fact, items: set[str], question: str, add_contents: AddContents) -> list[Stake]:
+def _persons_files_in(fact: Fact, items: set[str], question: str, add_contents: AddContents) -> list[ApprovalItem]:
     """What an approval about a commit or a stash entry means for the person's files."""
     if isinstance(fact, Rewind) and fact.paths:
         squashed = consent.about_work(PERSON, Degree.KEEP, fact.place.root, fact.paths, question)
@@ -104,18 +106,20 @@ def _persons_files_in(fact: Fact, items: set[str], question: str, add_contents: 
     return []
 
 
-def _of_persons_loss(loss: Loss, paths: set[str], question: str, add_contents: AddContents) -> list[Stake]:
+def _of_persons_loss(loss: Loss, paths: set[str], question: str, add_contents: AddContents) -> list[ApprovalItem]:
     ignored = paths.intersection(file.path for file in loss.files if file.ignored)
     degree, root = deeds.degree_of(loss), loss.place.root
-    stakes = []
+    items = []
     if edited := paths - ignored:
-        stakes.append(add_contents(consent.about_work(PERSON, degree, root, edited, question)))
+        items.append(add_contents(consent.about_work(PERSON, degree, root, edited, question)))
     if ignored:  # a server may write to its database all the time, which must not void each approval
-        stakes.append(consent.about_work(PERSON, degree, root, ignored, question)._replace(as_of=0.0))
-    return stakes
+        items.append(consent.about_work(PERSON, degree, root, ignored, question)._replace(as_of=0.0))
+    return items
 
 
-def _of_agent(holder: str, all_deeds: Sequence[Deed], agent: str, add_contents: AddContents) -> Iterator[Stake]:
+def _of_agent(
+    holder: str, all_deeds: Sequence[Impact], agent: str, add_contents: AddContents
+) -> Iterator[ApprovalItem]:
     """One question names all that would happen to the work of this idle session."""
     asked = [deed for deed in all_deeds if deed.degree is not Degree.NONE]
     if not asked:
@@ -133,11 +137,11 @@ def _of_agent(holder: str, all_deeds: Sequence[Deed], agent: str, add_contents: 
         if not deed.ids:
             paths_by_harm[deed.root, deed.degree, deed.commits].update(deed.paths)
     for (root, degree, commits), paths in sorted(paths_by_harm.items()):
-        stake = consent.about_work(holder, degree, root, paths, question)
-        yield add_contents(stake._replace(lasts=lasts, commits=commits))
+        item = consent.about_work(holder, degree, root, paths, question)
+        yield add_contents(item._replace(lasts=lasts, commits=commits))
     for deed in asked:
         if deed.ids and deed.paths:  # its content is in those commits, and not in the files yet
             yield consent.about_work(holder, deed.degree, deed.root, deed.paths, question)._replace(commits=True)
         if deed.ids:
             root = os.path.realpath(deed.root) if deed.root else ""
-            yield Stake(question, deed.topic, holder, deed.degree, root, as_of=time.time(), ids=deed.ids)
+            yield ApprovalItem(question, deed.topic, holder, deed.degree, root, as_of=time.time(), ids=deed.ids)

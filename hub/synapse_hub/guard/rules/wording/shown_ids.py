@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from synapse_git.agents import consent
-from synapse_git.agents.consent import Degree, Stake, Topic
+from synapse_git.agents.consent import ApprovalItem, Degree, Topic
 from synapse_git.base import digests
 from synapse_hub.guard.rules.model.facts import (
     Conflict,
@@ -27,26 +27,26 @@ from synapse_hub.guard.rules.model.facts import (
 from synapse_hub.guard.rules.verdicts.objections import Harm
 
 
-def of_person(fact: Fact, harms: Sequence[Harm], question: str) -> Stake:
-    """The stake for what ``fact`` would do to things that no live agent holds."""
+def of_person(fact: Fact, harms: Sequence[Harm], question: str) -> ApprovalItem:
+    """The approval item for what ``fact`` would do to things that no live agent holds."""
     match fact:
         case DroppedCommits():
             commits = [commit for commit in fact.commits if not commit.owner.is_live] or fact.commits
-            return Stake(question, Topic.BRANCH, degree=Degree.DISCARD, ids=of_dropped(fact, commits))
+            return ApprovalItem(question, Topic.BRANCH, degree=Degree.DISCARD, ids=of_dropped(fact, commits))
         case Rewind(commits=commits) if commits:
-            return Stake(question, Topic.BRANCH, degree=Degree.KEEP, ids=tuple(commit.id for commit in commits))
+            return ApprovalItem(question, Topic.BRANCH, degree=Degree.KEEP, ids=tuple(commit.id for commit in commits))
         case ForcedPermanentBranch(branch, tip):
-            return Stake(question, Topic.BRANCH, ids=(consent.forced_branch_id(branch, tip),))
+            return ApprovalItem(question, Topic.BRANCH, ids=(consent.forced_branch_id(branch, tip),))
         case PushToMain(remote, main):
-            return Stake(question, Topic.BRANCH, ids=(f"push {_digest(remote)} {main}",))
+            return ApprovalItem(question, Topic.BRANCH, ids=(f"push {_digest(remote)} {main}",))
         case Landing(ids=ids):
-            return Stake(question, Topic.BRANCH, ids=ids)
+            return ApprovalItem(question, Topic.BRANCH, ids=ids)
         case Stash(entries=entries):
             degree = Degree.DISCARD if any(entry.is_lost for entry in entries) else Degree.KEEP
             items = {entry.id for entry in entries} | {harm.item for harm in harms}
-            return Stake(question, degree=degree, ids=tuple(sorted(items)))
+            return ApprovalItem(question, degree=degree, ids=tuple(sorted(items)))
         case _:
-            return Stake(question, ids=_of_other(fact))
+            return ApprovalItem(question, ids=_of_other(fact))
 
 
 def of_dropped(dropped: DroppedCommits, commits: Sequence[NamedCommit]) -> tuple[str, ...]:

@@ -12,7 +12,7 @@ import pytest
 from synapse_git.history.attribution.file_writers import Call
 from synapse_hub.guard.calls.checks import writing_commands
 from synapse_hub.guard.calls.intent.call_intent import Intent
-from synapse_hub.guard.calls.intent.call_scopes import Surroundings
+from synapse_hub.guard.calls.intent.call_scopes import NearbyWorktrees
 from synapse_hub.guard.calls.intent.call_steps import steps_of
 from synapse_hub.shell.parser import read
 from tests.simulated_agent.agent import SimulatedAgent
@@ -33,7 +33,7 @@ def file(tmp_path):
 
 def announced(line, file, began):
     intent = Intent("a command", commands=list(read(line, str(file.parent))))
-    around = Surroundings([], reached=set(), usual=set(), hides_directory=False)
+    around = NearbyWorktrees([], reached=set(), usual=set(), hides_directory=False)
     return Call("1", "ana", began, intent.reason, steps=steps_of(intent, {}, around))
 
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from synapse_git.agents.rights import Relation, Verb, Verdict
+from synapse_git.agents.rights import Permission, Relation, Verb
 from synapse_hub.guard.denial import Explanation, WayToApproval
 from synapse_hub.guard.rules.model.facts import Correction, Finding, Landing
 from synapse_hub.guard.rules.model.owners import Owner
@@ -36,10 +36,10 @@ NOT_FINAL = {("WAITING", Verb.BUILD_ON), ("STARTER", Verb.BUILD_ON), ("STARTER",
 def expected(relation, verb):
     asks, confirms = EXPECTED[verb]
     if relation.name in ("WORKING", "WAITING", "STARTER") and (relation.name, verb) not in NOT_FINAL:
-        return Verdict.FINAL
+        return Permission.FINAL
     if relation.name in confirms.split():
-        return Verdict.CONFIRM
-    return Verdict.ASK if relation.name in asks.split() else Verdict.ALLOW
+        return Permission.CONFIRM
+    return Permission.ASK if relation.name in asks.split() else Permission.ALLOW
 
 
 def objection(relation, verb, finding=FINDING, **more):
@@ -61,18 +61,18 @@ def test_every_final_refusal_has_a_listed_reason_that_is_true():
         made = objection(relation, verb, finding, final=final, names_holder=names_holder)
         decision, cell = decide([made], can_confirm=can_confirm), expected(relation, verb)
         reasons = {final} - {None}
-        if cell is Verdict.FINAL:
+        if cell is Permission.FINAL:
             reasons.add(Final.HOLDER_WORKS)
-        if cell is Verdict.CONFIRM and not can_confirm:
+        if cell is Permission.CONFIRM and not can_confirm:
             reasons.add(Final.NOBODY_TO_ASK)
-        if cell is Verdict.CONFIRM and finding is futile:
+        if cell is Permission.CONFIRM and finding is futile:
             reasons.add(Final.NEEDS_CORRECTION)
-        assert (decision.verdict is Verdict.FINAL) == bool(reasons), made
+        assert (decision.verdict is Permission.FINAL) == bool(reasons), made
         if reasons:
             assert decision.rulings[0].why in reasons
             met.add(decision.rulings[0].why)
         elif finding is futile:
-            assert decision.verdict is Verdict.ALLOW, "nobody is asked about a call that must fail"
+            assert decision.verdict is Permission.ALLOW, "nobody is asked about a call that must fail"
     assert met == set(Final)
 
 
@@ -82,10 +82,10 @@ def test_the_manual_lists_as_many_final_refusals_as_there_are():
     assert len(re.findall(r"(?m)^\d\. ", section)) == len(Final)
 
 
-@pytest.mark.parametrize(("anybody_asks", "verdict"), [(False, Verdict.FINAL), (True, Verdict.ASK)])
+@pytest.mark.parametrize(("anybody_asks", "verdict"), [(False, Permission.FINAL), (True, Permission.ASK)])
 def test_a_call_that_names_the_holder_skips_the_refusal(anybody_asks, verdict):
     named = objection(Relation.IDLE, Verb.TAKE, names_holder=True, anybody_asks=anybody_asks)
-    assert decide([named], can_confirm=True).verdict is Verdict.ASK
+    assert decide([named], can_confirm=True).verdict is Permission.ASK
     assert decide([named], can_confirm=False).verdict is verdict
 
 
