@@ -1,6 +1,6 @@
 """The stored record of one who acts: a coding agent's session, whoever has started it.
 
-`agent_names` finds and stores these records. `changes.work.relations` says what two actors are to each other.
+`agent_names` finds and stores these records. `changes.uncommitted.relations` says what two actors are to each other.
 """
 
 from __future__ import annotations

@@ -12,8 +12,8 @@ from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.turns import whereabouts
 from synapse_git.changes.turns.whereabouts import LastPlace
-from synapse_git.changes.work import patches
-from synapse_git.changes.work.checkout_work import Work, by
+from synapse_git.changes.uncommitted import patches
+from synapse_git.changes.uncommitted.checkout_work import Work, by
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.history.storage.store import Store
 from synapse_git.landing import selection

@@ -8,7 +8,7 @@ from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.turns.file_versions import FileVersions, VersionRef
 from synapse_git.changes.turns.review import TurnSummary
-from synapse_git.changes.work.checkout_work import Blob, Work
+from synapse_git.changes.uncommitted.checkout_work import Blob, Work
 from synapse_git.history.lines import line_matching
 from synapse_git.repo import refs
 from synapse_git.repo.git_objects import TreeEntry

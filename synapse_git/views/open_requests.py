@@ -8,7 +8,7 @@ from contextlib import closing
 from synapse_git.agents import agent_tasks
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.turns import review, undone
-from synapse_git.changes.work.checkout_work import Work
+from synapse_git.changes.uncommitted.checkout_work import Work
 from synapse_git.history.storage import turns
 from synapse_git.history.storage.turns import Turn
 from synapse_git.views.committed_turns import CommittedTurns

@@ -17,7 +17,7 @@ from typing import NamedTuple
 from synapse_git.agents.known_actors import KnownActors
 from synapse_git.changes.turns import review as turn_review
 from synapse_git.changes.turns import undone
-from synapse_git.changes.work.checkout_work import by
+from synapse_git.changes.uncommitted.checkout_work import by
 from synapse_git.history.storage import turn_ends, turns
 from synapse_git.history.storage.store import Store, Stored
 from synapse_git.history.storage.turn_ends import TurnEnd

@@ -24,8 +24,8 @@ from synapse_hub.api import undo as routes
 from synapse_hub.guard.calls.intent import call_intent, call_kinds, call_steps
 from synapse_hub.guard.calls.intent.call_scopes import NearbyWorktrees
 from synapse_hub.guard.dialects.agent_event import AgentEvent, Moment
+from synapse_hub.history_services.undoing import Undoing
 from synapse_hub.watch import file_clock
-from synapse_hub.work_services.undoing import Undoing
 from tests.changes.recorded import open_recorder
 
 # By name, since `tests.comparison` imports this module with releases that lack some.

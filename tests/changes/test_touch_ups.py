@@ -5,8 +5,8 @@ import re
 
 import pytest
 
-from synapse_git.changes.work import separation
-from synapse_git.changes.work.checkout_work import by
+from synapse_git.changes.uncommitted import separation
+from synapse_git.changes.uncommitted.checkout_work import by
 from synapse_git.history.lines import line_matching, line_owners, line_touch_ups, new_head
 from synapse_git.history.lines.writers import Writer
 from synapse_git.history.storage.file_owners import Owned, Ownership

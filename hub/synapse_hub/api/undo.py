@@ -12,9 +12,9 @@ from starlette.responses import Response
 from synapse_git.base import os_paths, repo_paths
 from synapse_git.base.errors import SynapseError
 from synapse_git.base.repo_paths import WirePath
+from synapse_git.changes.uncommitted.checkout_work import matches
 from synapse_git.changes.undo import request as undo_request
-from synapse_git.changes.undo_key.redo_request import RedoRequest
-from synapse_git.changes.work.checkout_work import matches
+from synapse_git.changes.undo_stack.redo_request import RedoRequest
 from synapse_hub.api import requests, responses
 from synapse_hub.api.host import Host
 from synapse_hub.core.commands import Body

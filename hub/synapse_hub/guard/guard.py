@@ -14,7 +14,7 @@ from synapse_hub.guard.claims.presence import Presence
 from synapse_hub.guard.line_authors.authorship import Authorship
 from synapse_hub.guard.line_authors.checkouts import CheckoutLookup, Checkouts
 from synapse_hub.guard.line_authors.work_owners import WorkOwners
-from synapse_hub.guard.rules.model.scene import CheckContext
+from synapse_hub.guard.rules.model.check_context import CheckContext
 from synapse_hub.guard.sessions.authors import Author
 from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.service.services import Services

@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.changes.commit.committing import Part
-from synapse_git.changes.work.checkout_work import names_of
+from synapse_git.changes.uncommitted.checkout_work import names_of
 from synapse_git.history.lines import line_owners
 from synapse_git.history.lines.writers import NOBODY, Chosen, Writers
 from synapse_git.languages import parsers

@@ -8,9 +8,9 @@ from collections.abc import Collection, Sequence
 from contextlib import suppress
 
 from synapse_git.changes.commit.committing import Part
-from synapse_git.changes.work import index_only
-from synapse_git.changes.work.checkout_work import Blob, FileWork, Work, matches
-from synapse_git.changes.work.index_only import IndexChange
+from synapse_git.changes.uncommitted import index_only
+from synapse_git.changes.uncommitted.checkout_work import Blob, FileWork, Work, matches
+from synapse_git.changes.uncommitted.index_only import IndexChange
 from synapse_git.history.lines.writers import Chosen, Writer
 from synapse_git.history.storage.file_owners import Ownership
 from synapse_git.history.storage.records import Copy, FileState, Stamp

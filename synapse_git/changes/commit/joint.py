@@ -8,7 +8,7 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from synapse_git.agents import agent_names, agent_tasks
 from synapse_git.changes.commit.committing import Part
-from synapse_git.changes.work.checkout_work import Work, by
+from synapse_git.changes.uncommitted.checkout_work import Work, by
 from synapse_git.client.commit_requests import CommitRequest, RequestedCommit
 from synapse_git.history.lines import extensions, line_matching
 from synapse_git.history.storage.store import FileSet

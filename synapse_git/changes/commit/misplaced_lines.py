@@ -9,7 +9,7 @@ from collections import Counter
 
 from synapse_git.base import files
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
-from synapse_git.changes.work.checkout_work import FileWork
+from synapse_git.changes.uncommitted.checkout_work import FileWork
 from synapse_git.history.lines.writers import Chosen
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
 

@@ -11,9 +11,9 @@ from collections.abc import Iterator, Sequence
 from itertools import combinations
 from typing import NamedTuple
 
-from synapse_git.changes.commit import tied_doubts
+from synapse_git.changes.commit import doubtful_changes
 from synapse_git.changes.commit.planning import CommitSpec, Plan
-from synapse_git.changes.work.checkout_work import Work, by
+from synapse_git.changes.uncommitted.checkout_work import Work, by
 from synapse_git.history.lines.writers import NOBODY, PERSON, Writers, sessions_of
 
 # Among more agents, the number of groups is too large, and only single agents are tried.
@@ -75,7 +75,7 @@ class Trials:
         key = frozenset(writers)
         if key not in self._plans:
             request = self._request if key == set(self._request.writers) else CommitSpec(writers)
-            self._plans[key] = tied_doubts.plan(self._as_seen_by(writers), request)
+            self._plans[key] = doubtful_changes.plan(self._as_seen_by(writers), request)
         return self._plans[key]
 
     def _corrected_agents(self, plan: Plan) -> Writers:

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from synapse_git.agents.agent_names import session_of
 from synapse_git.agents.known_actors import KnownActors
-from synapse_git.changes.work.checkout_work import Work, is_called
+from synapse_git.changes.uncommitted.checkout_work import Work, is_called
 from synapse_git.history.storage import makers, turns
 from synapse_git.history.storage.makers import Maker
 from synapse_git.repo import commit_lists, git

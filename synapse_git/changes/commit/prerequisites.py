@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 
 from synapse_git.changes.commit import planning
 from synapse_git.changes.commit.planning import CommitSpec, Plan, WriterInFile
-from synapse_git.changes.work.checkout_work import Work, by, names_of
+from synapse_git.changes.uncommitted.checkout_work import Work, by, names_of
 
 
 def find(work: Work, request: CommitSpec, tied: Plan) -> list[WriterInFile]:

@@ -7,14 +7,14 @@ from typing import NamedTuple
 
 from synapse_git.changes.commit import later_edits
 from synapse_git.changes.commit.committing import Part
-from synapse_git.changes.dividing import file_cuts
-from synapse_git.changes.dividing.cuts import Cut, Dependency
+from synapse_git.changes.separability import file_cuts
+from synapse_git.changes.separability.cuts import Cut, Dependency
 from synapse_git.changes.turns import file_versions
 from synapse_git.changes.turns.chosen_turns import TurnSpan, TurnWork
 from synapse_git.changes.turns.file_versions import Write
-from synapse_git.changes.work import pending_renames
-from synapse_git.changes.work.checkout_work import Blob, FileWork, Work, by
-from synapse_git.changes.work.separation import KeptLines
+from synapse_git.changes.uncommitted import pending_renames
+from synapse_git.changes.uncommitted.checkout_work import Blob, FileWork, Work, by
+from synapse_git.changes.uncommitted.separation import KeptLines
 from synapse_git.history.lines import extensions, import_owners, line_matching, line_owners
 from synapse_git.history.lines.line_matching import is_significant
 from synapse_git.history.lines.line_owners import Line

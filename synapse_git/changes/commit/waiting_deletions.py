@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 
-from synapse_git.changes.dividing import move_ties
-from synapse_git.changes.dividing.cuts import Dependency
-from synapse_git.changes.work import moved_lines
-from synapse_git.changes.work.checkout_work import FileWork
+from synapse_git.changes.separability import moved_code
+from synapse_git.changes.separability.cuts import Dependency
+from synapse_git.changes.uncommitted import moved_lines
+from synapse_git.changes.uncommitted.checkout_work import FileWork
 from synapse_git.history.lines import line_owners
 from synapse_git.history.lines.line_matching import fingerprint, is_significant
 from synapse_git.history.lines.writers import Chosen
@@ -23,7 +23,7 @@ def ties(skipped: Iterable[FileWork], files: Sequence[FileWork], chosen: Chosen)
             is_deleted = line.is_moved and any(map(chosen, line.removed_by)) and is_significant(line.text)
             if is_deleted and not _is_deleted_at_old_place(line.text, files, chosen):
                 number = 1 + len(line_owners.current(lines[:index]))
-                yield Dependency(file.path, number, "move", line.removed_by, line.added_by, move_ties.NEEDS_MOVE)
+                yield Dependency(file.path, number, "move", line.removed_by, line.added_by, moved_code.NEEDS_MOVE)
                 break
 
 

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from synapse_git.changes.turns import file_versions, review, undo_reversals
 from synapse_git.changes.turns.file_versions import FileStep, FileVersions, VersionRef, Write
-from synapse_git.changes.work.checkout_work import Blob, FileWork, Work, by
+from synapse_git.changes.uncommitted.checkout_work import Blob, FileWork, Work, by
 from synapse_git.history.lines import line_matching, line_owners, new_head
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import PERSON, Writer, Writers

@@ -10,8 +10,8 @@ from typing import NamedTuple
 from synapse_git.base import repo_paths
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.turns.put_aside import PutAside
-from synapse_git.changes.work import separation
-from synapse_git.changes.work.checkout_work import Blob
+from synapse_git.changes.uncommitted import separation
+from synapse_git.changes.uncommitted.checkout_work import Blob
 from synapse_git.history.lines import line_matching, line_owners
 from synapse_git.history.lines.line_matching import Hunk
 from synapse_git.history.lines.line_owners import Line
@@ -116,7 +116,7 @@ class FileVersions:
 
     def check_out(self, versions: Iterable[VersionRef]) -> None:
         """Have Git convert those that are its own. Without this, `load` gives them as Git stores them."""
-        from synapse_git.changes.work import worktree_files  # slow to load, and `diff` seldom needs it
+        from synapse_git.changes.uncommitted import worktree_files  # slow to load, and `diff` seldom needs it
 
         waiting = {version for version in versions if version.in_git}
         waiting = {version for version in waiting if self._content(version) is not None}

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 
-from synapse_git.changes.work.checkout_work import Blob
+from synapse_git.changes.uncommitted.checkout_work import Blob
 from synapse_git.history.lines import line_matching
 
 

@@ -7,8 +7,8 @@ from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 from synapse_git.changes.turns.file_versions import FileStep, FileVersions
-from synapse_git.changes.work.checkout_work import Blob
-from synapse_git.changes.work.patches import Sides
+from synapse_git.changes.uncommitted.checkout_work import Blob
+from synapse_git.changes.uncommitted.patches import Sides
 from synapse_git.history.storage.store import Status
 
 

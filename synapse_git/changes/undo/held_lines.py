@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 
-from synapse_git.changes.work.checkout_work import Blob, FileWork, Work
+from synapse_git.changes.uncommitted.checkout_work import Blob, FileWork, Work
 from synapse_git.history.lines import import_owners, line_matching, line_owners
 from synapse_git.history.lines.line_matching import fingerprint, is_significant
 from synapse_git.history.lines.line_owners import Line

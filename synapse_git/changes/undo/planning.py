@@ -13,6 +13,7 @@ from itertools import islice
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.turns import review as turn_review
 from synapse_git.changes.turns.file_versions import FileVersions
+from synapse_git.changes.uncommitted.checkout_work import Work
 from synapse_git.changes.undo.check import plans
 from synapse_git.changes.undo.check.plans import Plan
 from synapse_git.changes.undo.choose import size_limit
@@ -26,7 +27,6 @@ from synapse_git.changes.undo.request import (
     KeptChange,
     UndoRequest,
 )
-from synapse_git.changes.work.checkout_work import Work
 from synapse_git.repo import refs
 
 _MAX_SEARCHED_TURNS = 20

@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from synapse_git.base.errors import CheckoutError
-from synapse_git.changes.dividing import unchecked
 from synapse_git.changes.plumbing import index
+from synapse_git.changes.separability import unchecked
+from synapse_git.changes.uncommitted.checkout_work import Work
 from synapse_git.changes.undo import planning
 from synapse_git.changes.undo.check import others_lines
 from synapse_git.changes.undo.check.plans import Plan
@@ -20,7 +21,6 @@ from synapse_git.changes.undo.request import (
     UndoResult,
 )
 from synapse_git.changes.undo.write import preparing, results, writing
-from synapse_git.changes.work.checkout_work import Work
 from synapse_git.history.recording.recorder import CauseOf, Recorder
 
 _LOCK_PATIENCE_S = 3.0

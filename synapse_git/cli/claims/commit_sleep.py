@@ -13,12 +13,12 @@ from synapse_git.agents.background_waits import WaitEnd
 from synapse_git.base import repo_paths
 from synapse_git.base.errors import HubUnreachable
 from synapse_git.changes.commit import joint
-from synapse_git.changes.work.checkout_work import Work, by
+from synapse_git.changes.uncommitted.checkout_work import Work, by
+from synapse_git.cli.commit import commit_wait_advice
+from synapse_git.cli.commit.commit_wait import BeingJoined, Blocked, CommitWait, Progress, Waiting
 from synapse_git.cli.common import holder_waits, output, work_access
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.own_writer import take_handed
-from synapse_git.cli.review import commit_wait_advice
-from synapse_git.cli.review.commit_wait import BeingJoined, Blocked, CommitWait, Progress, Waiting
 from synapse_git.client import claiming
 from synapse_git.client.commit_requests import CommitRequest, JointResult
 from synapse_git.languages import parsers

@@ -20,7 +20,7 @@ from websockets.sync.connection import Connection
 from synapse_git.base import layout, repo_paths, texts
 from synapse_git.base.constants import CLIENT_DEADLINE_SECONDS, IDENTITY_CLOSE_CODE, NAME_OWNED_CLOSE_CODE
 from synapse_git.base.errors import CheckoutError, HubUnreachable, Refused, UsageError
-from synapse_git.changes.work import earlier_work
+from synapse_git.changes.uncommitted import earlier_work
 from synapse_git.cli.common import output
 from synapse_git.cli.common.command import Group, text
 from synapse_git.cli.common.context import Context

@@ -9,7 +9,7 @@ from contextlib import contextmanager, suppress
 from synapse_git.base import repo_paths
 from synapse_git.base.constants import MINIMUM_TTL_SECONDS
 from synapse_git.base.errors import SynapseError
-from synapse_git.changes.work.checkout_work import by
+from synapse_git.changes.uncommitted.checkout_work import by
 from synapse_git.cli.common import own_claims, work_access
 from synapse_git.cli.common.context import Context
 from synapse_git.client import claiming

@@ -7,7 +7,7 @@ import time
 from synapse_git.base import files
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.plumbing import index_lock
-from synapse_git.changes.work.checkout_work import Work
+from synapse_git.changes.uncommitted.checkout_work import Work
 from synapse_git.cli.common import output, work_access
 from synapse_git.cli.common.context import Context
 from synapse_git.repo.project_hooks import LONGEST_HOOKS_S

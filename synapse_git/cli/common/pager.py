@@ -10,7 +10,7 @@ import sys
 from collections.abc import Mapping
 from contextlib import suppress
 
-from synapse_git.changes.work import patches
+from synapse_git.changes.uncommitted import patches
 from synapse_git.cli.common import output
 from synapse_git.repo import git
 

@@ -7,13 +7,13 @@ from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
 from synapse_git.base import texts
-from synapse_git.changes.work.checkout_work import FileWork, by, names_of
+from synapse_git.changes.uncommitted.checkout_work import FileWork, by, names_of
 from synapse_git.cli.common import output, work_access
 from synapse_git.cli.common.context import Context
 from synapse_git.history.lines.writers import NOBODY
 
 if TYPE_CHECKING:
-    from synapse_git.changes.dividing.cuts import Dependency
+    from synapse_git.changes.separability.cuts import Dependency
 
 
 class DependencyGroup(NamedTuple):

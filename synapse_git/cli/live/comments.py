@@ -12,7 +12,7 @@ from synapse_git.agents.comment_delivery import Delivery, Recipient
 from synapse_git.agents.comments import Comment
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import UsageError
-from synapse_git.changes.work import line_writers
+from synapse_git.changes.uncommitted import line_writers
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.live import diff
 from synapse_git.cli.live.dialogs import Dialogs

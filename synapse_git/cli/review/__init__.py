@@ -1,1 +1,1 @@
-"""Commands to see, keep or take back the agents' work."""
+"""Commands to see the agents' work and respond to it: `diff`, `turns`, `seen`, `comment`, `allow` and `adopt`."""

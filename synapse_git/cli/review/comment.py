@@ -11,7 +11,7 @@ from synapse_git.agents.comment_delivery import Recipient
 from synapse_git.agents.comments import Comment
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import UsageError
-from synapse_git.changes.work import line_writers
+from synapse_git.changes.uncommitted import line_writers
 from synapse_git.cli.common import output, work_access
 from synapse_git.cli.common.command import command, complete_files, path, text
 from synapse_git.cli.common.context import Context

@@ -10,8 +10,8 @@ from typing import NamedTuple
 from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import UsageError
-from synapse_git.changes.work import line_writers
-from synapse_git.changes.work.line_writers import LineWriter
+from synapse_git.changes.uncommitted import line_writers
+from synapse_git.changes.uncommitted.line_writers import LineWriter
 from synapse_git.cli.common import work_access
 from synapse_git.cli.common.context import Context
 from synapse_git.history.storage import location

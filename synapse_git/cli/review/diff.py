@@ -9,8 +9,8 @@ from typing import Any
 import click
 
 from synapse_git.base import repo_paths
-from synapse_git.changes.work import patches
-from synapse_git.changes.work.checkout_work import Counts, FileWork, Work, by, matches, names_of
+from synapse_git.changes.uncommitted import patches
+from synapse_git.changes.uncommitted.checkout_work import Counts, FileWork, Work, by, matches, names_of
 from synapse_git.cli.common import output, pager, turn_access, turn_names, work_access, writer_notes
 from synapse_git.cli.common.command import complete_files, text
 from synapse_git.cli.common.command_lines import CommandLine

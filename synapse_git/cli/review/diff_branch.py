@@ -8,8 +8,8 @@ from collections.abc import Callable, Sequence
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import UsageError
 from synapse_git.changes.turns import whereabouts
-from synapse_git.changes.work import patches
-from synapse_git.changes.work.checkout_work import Work
+from synapse_git.changes.uncommitted import patches
+from synapse_git.changes.uncommitted.checkout_work import Work
 from synapse_git.cli.common import output, pager, work_access
 from synapse_git.cli.common.context import Context
 from synapse_git.history.lines.writers import YOU

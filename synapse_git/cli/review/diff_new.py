@@ -10,8 +10,8 @@ from typing import Any, NamedTuple
 from synapse_git.base import texts
 from synapse_git.changes.turns import review as turn_review
 from synapse_git.changes.turns.review import TurnReview, TurnSummary
-from synapse_git.changes.work import patches
-from synapse_git.changes.work.checkout_work import Work, is_called
+from synapse_git.changes.uncommitted import patches
+from synapse_git.changes.uncommitted.checkout_work import Work, is_called
 from synapse_git.cli.common import output, pager, turn_access, work_access
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.review import diff_turn

@@ -10,8 +10,8 @@ from synapse_git.base import repo_paths
 from synapse_git.base.errors import UsageError
 from synapse_git.changes.turns import review as turn_review
 from synapse_git.changes.turns.review import TurnReview, TurnSummary
-from synapse_git.changes.work import patches
-from synapse_git.changes.work.checkout_work import Work
+from synapse_git.changes.uncommitted import patches
+from synapse_git.changes.uncommitted.checkout_work import Work
 from synapse_git.cli.common import output, pager, turn_access, turn_names, work_access
 from synapse_git.cli.common.command_lines import CommandLine
 from synapse_git.cli.common.context import Context

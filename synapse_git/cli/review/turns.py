@@ -14,7 +14,7 @@ from synapse_git.base.errors import UsageError
 from synapse_git.changes.turns import review as turn_review
 from synapse_git.changes.turns.review import TurnReview, TurnSummary
 from synapse_git.changes.turns.undone import Extent, UndoneTurns
-from synapse_git.changes.work.checkout_work import Work, is_called
+from synapse_git.changes.uncommitted.checkout_work import Work, is_called
 from synapse_git.cli.common import output, turn_names, work_access
 from synapse_git.cli.common.command import complete_files, text
 from synapse_git.cli.common.command_lines import CommandLine
@@ -159,11 +159,11 @@ def _exists(context: Context, place: str) -> bool:
 
 
 def _at_places(context: Context, work: Work, recorded: Sequence[Turn], paths: Sequence[str]) -> list[Turn]:
-    from synapse_git.changes.undo_key import place_turns  # slow to load
-    from synapse_git.cli.review import undo_ranges
+    from synapse_git.changes.undo_stack import place_turns  # slow to load
+    from synapse_git.cli.review import line_ranges
 
     work_access.refresh_for_reading(context, work)
-    there, pathspecs, ranges = undo_ranges.parse_for_turns(context, work, paths, recorded)
+    there, pathspecs, ranges = line_ranges.parse_for_turns(context, work, paths, recorded)
     if ranges and there is not work:
         output.message(f"In the worktree {work_access.typed_path(there.tree.root)}:")
     found = place_turns.find(there, recorded, pathspecs, ranges)

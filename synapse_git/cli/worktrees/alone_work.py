@@ -6,10 +6,10 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from synapse_git.base import repo_paths, texts
-from synapse_git.changes.commit import adjustments, order, tied_doubts
+from synapse_git.changes.commit import adjustments, doubtful_changes, order
 from synapse_git.changes.commit import planning as commit_plan
 from synapse_git.changes.turns import whereabouts
-from synapse_git.changes.work.checkout_work import Work, by, names_of
+from synapse_git.changes.uncommitted.checkout_work import Work, by, names_of
 from synapse_git.cli.common import output, work_access, writer_notes
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.own_writer import own_writers, take_handed
@@ -49,7 +49,9 @@ def choose(context: Context, work: Work, writers: Sequence[str], *, clean: bool)
             tested = Tested(names, needed, is_complete=True)
             work_access.take_corrections(context, work, tested.writers)
     if any(owner.is_doubtful for file in work.files() for owner in file.owners):
-        tied_doubts.plan(work, commit_plan.CommitSpec(tested.writers))  # takes the doubtful changes that `commit` takes
+        doubtful_changes.plan(
+            work, commit_plan.CommitSpec(tested.writers)
+        )  # takes the doubtful changes that `commit` takes
     return tested
 
 

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from synapse_git.changes.commit.committing import Part
 from synapse_git.changes.plumbing import index, line_ends
-from synapse_git.changes.work.checkout_work import Blob
+from synapse_git.changes.uncommitted.checkout_work import Blob
 from synapse_git.history.lines.writers import Chosen
 from synapse_git.history.recording.checkout.working_tree import git_mode
 from synapse_git.isolation.files import mirror

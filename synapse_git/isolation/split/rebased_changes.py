@@ -6,7 +6,7 @@ import stat
 
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes.plumbing import file_merge, index, line_ends
-from synapse_git.changes.work.checkout_work import FileWork, Work
+from synapse_git.changes.uncommitted.checkout_work import FileWork, Work
 
 
 def content_on(commit: str, work: Work, file: FileWork, content: bytes | None) -> bytes | None:

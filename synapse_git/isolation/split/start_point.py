@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from synapse_git.base import texts
 from synapse_git.changes.commit import committing as commit
 from synapse_git.changes.plumbing import index
-from synapse_git.changes.work.checkout_work import Work, by
+from synapse_git.changes.uncommitted.checkout_work import Work, by
 from synapse_git.isolation.alone import own_changes
 from synapse_git.isolation.split import rebased_changes
 from synapse_git.isolation.split.moving import Obstacle

@@ -16,11 +16,11 @@ from synapse_git.base.errors import CheckoutError, HubUnreachable, Refused, Syna
 from synapse_git.base.interruptions import interruptible
 from synapse_git.changes.commit import adjustments, committing
 from synapse_git.changes.commit import planning as commit_plan
-from synapse_git.changes.dividing import unchecked
 from synapse_git.changes.plumbing import index
+from synapse_git.changes.separability import unchecked
+from synapse_git.changes.uncommitted.checkout_work import Work, by
 from synapse_git.changes.undo import planning as undo_plan
 from synapse_git.changes.undo import request as undo_request
-from synapse_git.changes.work.checkout_work import Work, by
 from synapse_git.client.caller import Caller
 from synapse_git.client.worktree_registry import WorktreeRegistry
 from synapse_git.history.storage import replacing

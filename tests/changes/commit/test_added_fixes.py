@@ -3,8 +3,8 @@
 import pytest
 
 from synapse_git.history.lines.writers import Writer
-from tests.changes.dividing.shared_files import plan
 from tests.changes.recorded import Recorded
+from tests.changes.separability.shared_files import plan
 
 BEN = Writer(("ben",))
 

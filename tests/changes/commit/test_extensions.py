@@ -2,12 +2,12 @@
 
 import pytest
 
-from synapse_git.changes.work.checkout_work import Work
+from synapse_git.changes.uncommitted.checkout_work import Work
 from synapse_git.history.lines import extensions, line_owners
 from synapse_git.history.lines.writers import Writer
 from synapse_hub.guard.calls.intent import edit_preview
-from tests.changes.dividing.shared_files import plan
 from tests.changes.recorded import Recorded
+from tests.changes.separability.shared_files import plan
 
 ANA, BEN, CY = (Writer((name,)) for name in ("ana", "ben", "cy"))
 

@@ -2,8 +2,8 @@
 
 import pytest
 
-from tests.changes.dividing.shared_files import plan
 from tests.changes.recorded import Recorded
+from tests.changes.separability.shared_files import plan
 
 HEAD = {
     "rules.py": "def apply(value):\n    return value\n\n\ndef other(rule):\n    return rule\n",

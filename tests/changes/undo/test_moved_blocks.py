@@ -5,7 +5,7 @@ import io
 import pytest
 
 from synapse_git.changes.undo.request import LineRange
-from synapse_git.cli.review import undo_patch
+from synapse_git.cli.undo import undo_patch
 from synapse_git.history.lines.writers import PERSON
 from synapse_git.history.storage import upkeep
 from tests.changes.recorded import Recorded, numbered

@@ -10,7 +10,7 @@ from synapse_git.agents import agent_tasks
 from synapse_git.agents.agent_tasks import AgentTask
 from synapse_git.agents.known_actors import KnownActors, WorkState
 from synapse_git.base.constants import HISTORY_RETENTION_SECONDS
-from synapse_git.changes.work import earlier_work
+from synapse_git.changes.uncommitted import earlier_work
 from synapse_git.history.recovery import dropped_stashes
 from synapse_git.history.storage import worktree_tips
 from synapse_git.history.storage.records import STAGED

@@ -11,9 +11,9 @@ from synapse_git.agents.prompt_keys import KeyOrder, PromptBlock
 from synapse_git.base.bounded import trim
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.turns import review
-from synapse_git.changes.undo_key import next_turn, standing_undos
-from synapse_git.changes.undo_key.turn_states import TurnState, TurnStates
-from synapse_git.changes.work.checkout_work import Work
+from synapse_git.changes.uncommitted.checkout_work import Work
+from synapse_git.changes.undo_stack import next_turn, standing_undos
+from synapse_git.changes.undo_stack.turn_states import TurnState, TurnStates
 from synapse_git.history.storage import turns, unrecorded_calls
 from synapse_git.history.storage.store import Store
 from synapse_git.repo import settings

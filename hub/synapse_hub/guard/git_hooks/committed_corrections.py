@@ -6,15 +6,15 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
-from synapse_git.changes.work import separation
-from synapse_git.changes.work.checkout_work import FileWork, Work
+from synapse_git.changes.uncommitted import separation
+from synapse_git.changes.uncommitted.checkout_work import FileWork, Work
 from synapse_git.history.lines import line_matching
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import index_entries
+from synapse_hub.guard.rules.model.check_context import CheckContext
 from synapse_hub.guard.rules.model.facts import Commit
 from synapse_hub.guard.rules.model.owners import PERSON
-from synapse_hub.guard.rules.model.scene import CheckContext
 
 _MAX_FILES = 20
 _MAX_RANGES = 10

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from contextlib import closing
 
 from synapse_git.base import repo_paths, texts
-from synapse_git.changes.work import earlier_work
+from synapse_git.changes.uncommitted import earlier_work
 from synapse_git.repo import guard_settings, operations, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.git_objects import GitObjects

@@ -13,9 +13,9 @@ from synapse_hub.guard.claims.proposed_change import ProposedChange
 from synapse_hub.guard.git_hooks import committed_corrections, refusal_context
 from synapse_hub.guard.git_hooks.inspection import Staged
 from synapse_hub.guard.rules.files import commit_lookups
+from synapse_hub.guard.rules.model.check_context import CheckContext
 from synapse_hub.guard.rules.model.facts import Commit, Finding, StagedFile
 from synapse_hub.guard.rules.model.owners import PERSON
-from synapse_hub.guard.rules.model.scene import CheckContext
 from synapse_hub.guard.rules.verdicts import objections
 from synapse_hub.guard.rules.wording import phrases
 from synapse_hub.guard.sessions.authors import Author

@@ -6,7 +6,7 @@ import time
 from collections.abc import Sequence
 
 from synapse_git.agents import agent_tasks
-from synapse_git.changes.work.adoption import AdoptRequest
+from synapse_git.changes.uncommitted.adoption import AdoptRequest
 from synapse_git.history import sharing
 from synapse_git.history.sharing import Shared
 from synapse_git.repo.checkout import Checkout

@@ -11,8 +11,8 @@ from synapse_git.agents.agent_names import session_of
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.claim_kinds import ClaimKind
 from synapse_git.changes.turns import whereabouts
-from synapse_git.changes.work.adoption import TakenOver
-from synapse_git.changes.work.checkout_work import Work, by, is_called
+from synapse_git.changes.uncommitted.adoption import TakenOver
+from synapse_git.changes.uncommitted.checkout_work import Work, by, is_called
 from synapse_git.history.storage import activity, makers, turn_ends
 from synapse_git.history.storage.store import Store
 from synapse_git.repo import guard_settings

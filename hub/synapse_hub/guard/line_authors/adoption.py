@@ -6,9 +6,9 @@ from collections.abc import Callable
 
 from synapse_git.agents.agent_names import session_of
 from synapse_git.base import texts
-from synapse_git.changes.work.adoption import AdoptRequest, AdoptResult
-from synapse_git.changes.work.checkout_work import by, matches
-from synapse_git.changes.work.relations import Viewpoint
+from synapse_git.changes.uncommitted.adoption import AdoptRequest, AdoptResult
+from synapse_git.changes.uncommitted.checkout_work import by, matches
+from synapse_git.changes.uncommitted.relations import Viewpoint
 from synapse_git.history.lines.writers import PERSON, YOU, Writer
 from synapse_git.history.recording import relabel
 from synapse_git.history.storage import activity

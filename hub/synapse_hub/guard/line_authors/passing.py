@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from synapse_git.agents.actor import Actor
 from synapse_git.agents.agent_names import session_of
-from synapse_git.changes.work.checkout_work import Work, is_called
+from synapse_git.changes.uncommitted.checkout_work import Work, is_called
 from synapse_git.history.lines.writers import Writer
 from synapse_git.history.recording import relabel
 from synapse_git.history.storage import turns

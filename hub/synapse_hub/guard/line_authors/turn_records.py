@@ -20,7 +20,7 @@ from synapse_git.agents.agent_tasks import AgentTask
 from synapse_git.base.bounded import trim
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.turns import review as turn_review
-from synapse_git.changes.work.checkout_work import is_called
+from synapse_git.changes.uncommitted.checkout_work import is_called
 from synapse_git.history.storage import location, makers, turn_ends, turns
 from synapse_git.history.storage.store import Store
 from synapse_git.repo import checkout, git, guard_settings

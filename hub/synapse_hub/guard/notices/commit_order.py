@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
-from synapse_git.changes.work.checkout_work import Work, by
+from synapse_git.changes.uncommitted.checkout_work import Work, by
 from synapse_git.client.commit_requests import CommitRequest
 from synapse_git.repo import refs
 from synapse_git.repo.checkout import Checkout

@@ -26,7 +26,7 @@ from synapse_hub.guard.line_authors.work_owners import WorkOwners
 from synapse_hub.guard.notices import excerpts
 from synapse_hub.guard.notices.conflict_quotes import ConflictQuotes
 from synapse_hub.guard.sessions.registry import Sessions
-from synapse_hub.work_services.conflict_watch import ConflictWatch
+from synapse_hub.history_services.conflict_watch import ConflictWatch
 
 _KEY = "conflict "
 _MAX_SIDES = 3

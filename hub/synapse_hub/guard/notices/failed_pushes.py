@@ -8,7 +8,7 @@ from synapse_git.agents import rights
 from synapse_git.agents.rights import Relation
 from synapse_git.base import texts
 from synapse_git.base.errors import CheckoutError
-from synapse_git.changes.work.checkout_work import names_of
+from synapse_git.changes.uncommitted.checkout_work import names_of
 from synapse_git.history.lines.writers import YOU
 from synapse_git.repo import commit_lists, operations, project_hooks, refs
 from synapse_git.repo.checkout import Checkout
@@ -16,7 +16,7 @@ from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.intent.call_intent import Intent
 from synapse_hub.guard.git_hooks.push_check import PUSH_HAS_RUN
 from synapse_hub.guard.notices import worktree_notices
-from synapse_hub.guard.rules.model.scene import CheckContext, NewContext
+from synapse_hub.guard.rules.model.check_context import CheckContext, NewContext
 from synapse_hub.guard.rules.wording import phrases
 from synapse_hub.guard.sessions.registry import Sessions
 

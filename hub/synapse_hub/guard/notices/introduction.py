@@ -11,7 +11,7 @@ from functools import partial
 from synapse_git.agents import agent_tasks
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.claim_kinds import ClaimKind
-from synapse_git.changes.work.checkout_work import names_of
+from synapse_git.changes.uncommitted.checkout_work import names_of
 from synapse_git.history.storage import turns
 from synapse_git.history.storage.store import FileSet
 from synapse_git.repo import settings

@@ -11,8 +11,8 @@ from msgspec.structs import replace
 
 from synapse_git.agents.agent_names import session_of
 from synapse_git.base import package_managers, repo_paths, texts
-from synapse_git.changes.work import moves, separation
-from synapse_git.changes.work.checkout_work import by
+from synapse_git.changes.uncommitted import moves, separation
+from synapse_git.changes.uncommitted.checkout_work import by
 from synapse_git.history import sharing
 from synapse_git.history.attribution.file_writers import EDIT
 from synapse_git.history.lines import extensions, import_owners, line_matching, line_owners, line_refactorings

@@ -31,8 +31,8 @@ from synapse_hub.guard.calls.intent.call_intent import Intent
 from synapse_hub.guard.line_authors import branch_logs
 from synapse_hub.guard.notices import commit_loss_reports
 from synapse_hub.guard.rules.head import commit_owners
+from synapse_hub.guard.rules.model.check_context import CheckContext, NewContext
 from synapse_hub.guard.rules.model.owners import OWN
-from synapse_hub.guard.rules.model.scene import CheckContext, NewContext
 from synapse_hub.guard.rules.wording import shown_ids
 from synapse_hub.guard.sessions.authors import Author
 from synapse_hub.guard.sessions.registry import Sessions

@@ -14,8 +14,8 @@ from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.records.watched_pulls import WatchedPull
 from synapse_hub.guard.line_authors.git_operation import open_merges
 from synapse_hub.guard.rules.branches import pull_lookups
+from synapse_hub.guard.rules.model.check_context import CheckContext, NewContext
 from synapse_hub.guard.rules.model.owners import OWN
-from synapse_hub.guard.rules.model.scene import CheckContext, NewContext
 from synapse_hub.guard.rules.wording import advice, phrases
 from synapse_hub.guard.sessions.notices import Notices
 

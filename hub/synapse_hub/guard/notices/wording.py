@@ -9,7 +9,7 @@ from typing import assert_never
 from synapse_git.base import repo_paths, texts
 from synapse_git.changes.turns import undo_reversals
 from synapse_git.changes.turns.file_versions import FileVersions
-from synapse_git.changes.undo_key import reasons, standing_undos
+from synapse_git.changes.undo_stack import reasons, standing_undos
 from synapse_git.history.recording.by_git import committed_lines
 from synapse_git.history.recording.recorder import Recorder
 from synapse_git.history.storage import turns

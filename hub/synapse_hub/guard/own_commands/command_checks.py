@@ -9,10 +9,10 @@ from typing import Literal
 from synapse_git.agents import agent_names
 from synapse_git.agents.rights import Relation
 from synapse_git.base.claim_kinds import ClaimKind
+from synapse_git.changes.uncommitted.adoption import AdoptRequest
+from synapse_git.changes.uncommitted.checkout_work import Work
 from synapse_git.changes.undo.held_lines import Targets
 from synapse_git.changes.undo.request import UndoRequest
-from synapse_git.changes.work.adoption import AdoptRequest
-from synapse_git.changes.work.checkout_work import Work
 from synapse_git.history.lines.writers import Writer
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts.changed_paths import Paths, in_tree

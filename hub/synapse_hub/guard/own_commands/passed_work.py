@@ -9,11 +9,11 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping, Sequence
 
+from synapse_git.changes.uncommitted.checkout_work import FileWork, Work
+from synapse_git.changes.uncommitted.relations import Viewpoint
 from synapse_git.changes.undo import held_lines
 from synapse_git.changes.undo.held_lines import Targets
 from synapse_git.changes.undo.request import UndoRequest
-from synapse_git.changes.work.checkout_work import FileWork, Work
-from synapse_git.changes.work.relations import Viewpoint
 from synapse_git.history.lines.writers import Writer
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.claims.line_claims import LineClaims

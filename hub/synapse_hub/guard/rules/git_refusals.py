@@ -11,8 +11,8 @@ from synapse_git.base import repo_paths
 from synapse_git.repo import git, operations, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules.model import pathspecs
+from synapse_hub.guard.rules.model.check_context import CheckContext, listed_paths
 from synapse_hub.guard.rules.model.facts import Correction
-from synapse_hub.guard.rules.model.scene import CheckContext, listed_paths
 from synapse_hub.shell.model.effects import (
     Commits,
     Configures,

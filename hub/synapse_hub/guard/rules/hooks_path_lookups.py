@@ -11,8 +11,8 @@ from synapse_git.agents.consent import ApprovalItem
 from synapse_git.base import layout, repo_paths, texts
 from synapse_git.repo import project_hooks
 from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.rules.model.check_context import CheckContext
 from synapse_hub.guard.rules.model.facts import Fact, Question, Setting
-from synapse_hub.guard.rules.model.scene import CheckContext
 from synapse_hub.shell.model.effects import Configures
 
 _SCOPES = ("system", "global", "local", "worktree")

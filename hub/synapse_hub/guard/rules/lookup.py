@@ -27,6 +27,7 @@ from synapse_hub.guard.rules.files import (
     replaced_ignored,
 )
 from synapse_hub.guard.rules.head import unbranched_commits
+from synapse_hub.guard.rules.model.check_context import CheckContext
 from synapse_hub.guard.rules.model.facts import (
     DroppedCommits,
     Fact,
@@ -38,7 +39,6 @@ from synapse_hub.guard.rules.model.facts import (
     Setting,
     Stash,
 )
-from synapse_hub.guard.rules.model.scene import CheckContext
 from synapse_hub.guard.rules.stash import stash_lookups, stash_states
 from synapse_hub.shell.model.effects import (
     Administers,

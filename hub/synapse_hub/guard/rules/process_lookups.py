@@ -13,8 +13,8 @@ from synapse_git.agents.agent_names import session_of
 from synapse_git.agents.programs import program_of
 from synapse_git.base import processes
 from synapse_git.client.hook_protocol import AGENT_HOOK
+from synapse_hub.guard.rules.model.check_context import CheckContext
 from synapse_hub.guard.rules.model.facts import ForeignProcess, SignalledProcesses
-from synapse_hub.guard.rules.model.scene import CheckContext
 from synapse_hub.shell.model.effects import Signals
 from synapse_hub.shell.processes import process_search
 

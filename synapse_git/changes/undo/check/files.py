@@ -8,14 +8,14 @@ from collections.abc import Collection, Iterator, Mapping
 from synapse_git.base import repo_paths, sqlite_files
 from synapse_git.changes.plumbing import filters, index
 from synapse_git.changes.turns.file_versions import MISSING, FileVersions
+from synapse_git.changes.uncommitted import hidden_content
+from synapse_git.changes.uncommitted.checkout_work import Work
 from synapse_git.changes.undo.choose.trails import Trail
 from synapse_git.changes.undo.model.drafts import Draft
 from synapse_git.changes.undo.model.steps import present_version
 from synapse_git.changes.undo.request import (
     KeptChange,
 )
-from synapse_git.changes.work import hidden_content
-from synapse_git.changes.work.checkout_work import Work
 from synapse_git.history.lines import conflict_markers, line_matching
 from synapse_git.history.recovery import databases
 from synapse_git.repo import git_confinement

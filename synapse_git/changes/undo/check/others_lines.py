@@ -9,10 +9,10 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from functools import cache
 
+from synapse_git.changes.uncommitted.checkout_work import FileWork, Work, names_of
 from synapse_git.changes.undo.model.drafts import Draft
 from synapse_git.changes.undo.model.steps import UndoStep
 from synapse_git.changes.undo.request import KeptChange, UndoRequest
-from synapse_git.changes.work.checkout_work import FileWork, Work, names_of
 from synapse_git.history.lines import import_owners, line_matching
 from synapse_git.history.lines.line_matching import fingerprint, is_significant
 from synapse_git.history.lines.line_owners import Line

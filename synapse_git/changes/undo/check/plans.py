@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
-from synapse_git.changes.dividing.cuts import Cut
-from synapse_git.changes.dividing.divide import breaks_syntax
+from synapse_git.changes.separability.cuts import Cut
+from synapse_git.changes.separability.divide import breaks_syntax
+from synapse_git.changes.uncommitted.checkout_work import Work
 from synapse_git.changes.undo.check import files, others_lines
-from synapse_git.changes.undo.check.ties import DependencyFinder
+from synapse_git.changes.undo.check.dependent_changes import DependencyFinder
 from synapse_git.changes.undo.choose import doubts, trails
 from synapse_git.changes.undo.choose.choice import Choice
 from synapse_git.changes.undo.choose.trails import Trail
@@ -21,7 +22,6 @@ from synapse_git.changes.undo.request import (
     Offer,
     Updated,
 )
-from synapse_git.changes.work.checkout_work import Work
 
 
 class Plan(NamedTuple):

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from synapse_git.changes.work.checkout_work import Work, by
+from synapse_git.changes.uncommitted.checkout_work import Work, by
 from synapse_git.history.lines.writers import NOBODY, YOU, Writer, Writers
 from synapse_git.history.storage import activity
 from synapse_git.history.storage.store import Stored

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from synapse_git.changes.uncommitted.checkout_work import Work, matches, names_of
 from synapse_git.changes.undo.choose.turn_choice import ChosenTurns
 from synapse_git.changes.undo.request import KeptChange, UndoRequest
-from synapse_git.changes.work.checkout_work import Work, matches, names_of
 from synapse_git.history.lines.writers import YOU, explain_doubt
 
 

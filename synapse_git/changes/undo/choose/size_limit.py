@@ -8,12 +8,12 @@ from collections.abc import Iterator, Mapping
 from synapse_git.base import repo_paths
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes.turns.file_versions import FileStep, FileVersions, VersionRef
+from synapse_git.changes.uncommitted.checkout_work import Work, matches
 from synapse_git.changes.undo.choose import trails
 from synapse_git.changes.undo.choose.choice import Choice
 from synapse_git.changes.undo.choose.turn_choice import ChosenTurns
 from synapse_git.changes.undo.model.steps import present_version
 from synapse_git.changes.undo.request import MAX_CHANGED_LINES, KeptChange, UndoRequest
-from synapse_git.changes.work.checkout_work import Work, matches
 
 
 def obstacles(work: Work, choice: Choice) -> list[KeptChange]:

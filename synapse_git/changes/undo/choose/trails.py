@@ -9,9 +9,9 @@ import math
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
+from synapse_git.changes.uncommitted.checkout_work import Work
+from synapse_git.changes.uncommitted.separation import OwnerFilter
 from synapse_git.changes.undo.choose.turn_choice import ChosenTurns
-from synapse_git.changes.work.checkout_work import Work
-from synapse_git.changes.work.separation import OwnerFilter
 from synapse_git.history.storage import activity
 from synapse_git.history.storage.records import Entry, EntryKind
 from synapse_git.history.storage.store import Stored

@@ -12,9 +12,9 @@ from synapse_git.changes.turns import changed_databases, undo_reversals
 from synapse_git.changes.turns import review as turn_review
 from synapse_git.changes.turns.chosen_turns import TurnWork
 from synapse_git.changes.turns.file_versions import FileVersions
+from synapse_git.changes.uncommitted.checkout_work import Work, names_of
 from synapse_git.changes.undo.choose.adopted_entries import AdoptedEntries
 from synapse_git.changes.undo.request import KeptChange, UndoRequest
-from synapse_git.changes.work.checkout_work import Work, names_of
 from synapse_git.history.lines.writers import NOBODY, PERSON, YOU, Writer, Writers
 from synapse_git.history.storage import turns
 from synapse_git.history.storage.records import EntryKind

@@ -12,10 +12,10 @@ from itertools import groupby
 from synapse_git.changes.plumbing import file_merge
 from synapse_git.changes.turns.file_versions import MISSING, Write
 from synapse_git.changes.turns.footprints import Footprint
+from synapse_git.changes.uncommitted.checkout_work import Blob
 from synapse_git.changes.undo.choose.turn_choice import LATER
 from synapse_git.changes.undo.model import hunks
 from synapse_git.changes.undo.model.parts import FilePart
-from synapse_git.changes.work.checkout_work import Blob
 from synapse_git.history.lines import line_matching, line_owners
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import Writers

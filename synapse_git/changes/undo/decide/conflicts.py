@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
+from synapse_git.changes.uncommitted.checkout_work import names_of
 from synapse_git.changes.undo.choose.choice import Choice
 from synapse_git.changes.undo.model.parts import FilePart
 from synapse_git.changes.undo.model.steps import ONE_PIECE
 from synapse_git.changes.undo.request import KeptChange
-from synapse_git.changes.work.checkout_work import names_of
 from synapse_git.history.lines import line_owners
 from synapse_git.history.lines.writers import Writers
 

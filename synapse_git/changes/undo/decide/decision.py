@@ -8,9 +8,12 @@ from dataclasses import replace
 from functools import cache
 from typing import NamedTuple
 
-from synapse_git.changes.dividing.cuts import Cut, Paths
-from synapse_git.changes.dividing.divide import divide
+from synapse_git.changes.separability.cuts import Cut, Paths
+from synapse_git.changes.separability.divide import divide
 from synapse_git.changes.turns.file_versions import MISSING
+from synapse_git.changes.uncommitted import separation, shared_imports
+from synapse_git.changes.uncommitted.checkout_work import Blob, Work
+from synapse_git.changes.uncommitted.separation import OwnerFilter, Remainder
 from synapse_git.changes.undo.choose.choice import Choice
 from synapse_git.changes.undo.choose.turn_choice import LATER
 from synapse_git.changes.undo.decide import by_merge, conflicts
@@ -18,9 +21,6 @@ from synapse_git.changes.undo.model import hunks
 from synapse_git.changes.undo.model.parts import EarlierVersion, FilePart
 from synapse_git.changes.undo.model.steps import TimeSpan, UndoStep
 from synapse_git.changes.undo.request import KeptChange
-from synapse_git.changes.work import separation, shared_imports
-from synapse_git.changes.work.checkout_work import Blob, Work
-from synapse_git.changes.work.separation import OwnerFilter, Remainder
 from synapse_git.history.lines import line_matching, line_owners
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.storage.file_owners import Owned

@@ -9,14 +9,14 @@ from itertools import pairwise
 
 from synapse_git.base import repo_paths
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
-from synapse_git.changes.dividing.cuts import Cut, Paths
+from synapse_git.changes.separability.cuts import Cut, Paths
 from synapse_git.changes.turns.file_versions import MISSING, FileVersions
+from synapse_git.changes.uncommitted.checkout_work import Blob, Work
+from synapse_git.changes.uncommitted.separation import OwnerFilter
 from synapse_git.changes.undo.model import hunks, steps
 from synapse_git.changes.undo.model.drafts import Draft
 from synapse_git.changes.undo.model.steps import UndoStep
 from synapse_git.changes.undo.request import CONTEXT_LINES, Offer
-from synapse_git.changes.work.checkout_work import Blob, Work
-from synapse_git.changes.work.separation import OwnerFilter
 from synapse_git.history.lines import line_matching, line_owners
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import Writers

@@ -7,11 +7,11 @@ from collections.abc import Collection
 from dataclasses import replace
 
 from synapse_git.changes.turns import changed_databases
+from synapse_git.changes.uncommitted.checkout_work import Work, matches
 from synapse_git.changes.undo.choose.turn_choice import ChosenTurns
 from synapse_git.changes.undo.model.drafts import Draft
 from synapse_git.changes.undo.model.steps import TimeSpan, UndoStep, load
 from synapse_git.changes.undo.request import KeptChange, Updated
-from synapse_git.changes.work.checkout_work import Work, matches
 from synapse_git.history.recovery import databases
 from synapse_git.history.storage import versions
 from synapse_git.history.storage.records import Entry, EntryKind

@@ -8,11 +8,11 @@ from dataclasses import replace
 
 from synapse_git.base import texts
 from synapse_git.base.errors import UsageError
+from synapse_git.changes.uncommitted.checkout_work import matches
 from synapse_git.changes.undo.decide.file_offers import FileOffers
 from synapse_git.changes.undo.decide.move_halves import MoveHalves
 from synapse_git.changes.undo.model.drafts import Draft
 from synapse_git.changes.undo.request import KeptChange, LineRange, Offer, UndoRequest
-from synapse_git.changes.work.checkout_work import matches
 
 _LINKED = "it exchanges names with another file. Choose both files"
 _SHOWN_PLACES = 10

@@ -8,11 +8,11 @@ from typing import NamedTuple
 
 from synapse_git.base import repo_paths
 from synapse_git.changes.turns.file_versions import MISSING, FileVersions, VersionRef
+from synapse_git.changes.uncommitted.checkout_work import Work
 from synapse_git.changes.undo.decide.decision import Decision
 from synapse_git.changes.undo.model.drafts import Draft
 from synapse_git.changes.undo.model.steps import TimeSpan, UndoStep, present_version
 from synapse_git.changes.undo.request import KeptChange
-from synapse_git.changes.work.checkout_work import Work
 
 
 class _Route(NamedTuple):

@@ -12,9 +12,9 @@ from typing import NamedTuple
 
 from synapse_git.changes.turns import file_versions
 from synapse_git.changes.turns.file_versions import Write
+from synapse_git.changes.uncommitted import separation
+from synapse_git.changes.uncommitted.checkout_work import Blob
 from synapse_git.changes.undo.model import steps
-from synapse_git.changes.work import separation
-from synapse_git.changes.work.checkout_work import Blob
 from synapse_git.history.lines import line_corrections, line_matching, line_owners
 from synapse_git.history.lines.line_matching import Hunk
 from synapse_git.history.lines.line_owners import Line

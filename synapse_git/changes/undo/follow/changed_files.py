@@ -10,8 +10,8 @@ from functools import cached_property
 from synapse_git.base import repo_paths
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.turns.file_versions import MAX_HEAD_MOVES, FileStep, FileVersions, VersionRef
+from synapse_git.changes.uncommitted.checkout_work import Work
 from synapse_git.changes.undo.model.steps import present_version
-from synapse_git.changes.work.checkout_work import Work
 from synapse_git.repo import commit_lists, refs
 
 

@@ -6,10 +6,10 @@ from collections.abc import Iterator, Sequence
 from itertools import islice
 from typing import NamedTuple
 
+from synapse_git.changes.uncommitted import separation
+from synapse_git.changes.uncommitted.checkout_work import FileWork, Work
+from synapse_git.changes.uncommitted.separation import OwnerFilter
 from synapse_git.changes.undo.model.parts import Outdated
-from synapse_git.changes.work import separation
-from synapse_git.changes.work.checkout_work import FileWork, Work
-from synapse_git.changes.work.separation import OwnerFilter
 from synapse_git.history.lines import line_matching
 from synapse_git.history.lines.line_owners import Line, head_texts
 from synapse_git.history.lines.writers import NOBODY

@@ -15,11 +15,11 @@ from typing import NamedTuple
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.turns.file_versions import MISSING, FileStep, FileVersions, VersionRef
+from synapse_git.changes.uncommitted.checkout_work import Work
 from synapse_git.changes.undo.choose.turn_choice import ChosenTurns
 from synapse_git.changes.undo.follow import round_trips
 from synapse_git.changes.undo.follow.changed_files import ChangedFiles
 from synapse_git.changes.undo.model.steps import present_version
-from synapse_git.changes.work.checkout_work import Work
 from synapse_git.history.lines import same_file
 from synapse_git.history.storage.records import REDO_CALL, UNDO_CALL, Entry, EntryKind
 from synapse_git.history.storage.store import Stored

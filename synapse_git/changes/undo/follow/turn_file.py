@@ -6,9 +6,11 @@ from collections.abc import Collection, Sequence
 from dataclasses import replace
 from itertools import dropwhile, groupby, takewhile
 
-from synapse_git.changes.dividing.cuts import Paths
+from synapse_git.changes.separability.cuts import Paths
 from synapse_git.changes.turns import file_versions
 from synapse_git.changes.turns.file_versions import MISSING, FileStep, FileVersions, VersionRef, Write
+from synapse_git.changes.uncommitted import hidden_content
+from synapse_git.changes.uncommitted.checkout_work import Blob, Work, names_of
 from synapse_git.changes.undo.choose.choice import Choice
 from synapse_git.changes.undo.choose.turn_choice import LATER, PUT_ASIDE, UNDO, ChosenTurns
 from synapse_git.changes.undo.follow.lineages import Lineage
@@ -18,8 +20,6 @@ from synapse_git.changes.undo.model import added_layout
 from synapse_git.changes.undo.model.parts import EarlierVersion, FilePart, Outdated, Timeline
 from synapse_git.changes.undo.model.steps import TimeSpan, present_version
 from synapse_git.changes.undo.request import KeptChange, LineRange
-from synapse_git.changes.work import hidden_content
-from synapse_git.changes.work.checkout_work import Blob, Work, names_of
 from synapse_git.history.lines import line_matching, line_owners, line_refactorings
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import NOBODY, Writers

@@ -6,12 +6,12 @@ import os
 
 from synapse_git.changes.plumbing import filters
 from synapse_git.changes.turns.file_versions import FileVersions
+from synapse_git.changes.uncommitted.checkout_work import Work, matches
 from synapse_git.changes.undo.choose.choice import Choice
 from synapse_git.changes.undo.choose.turn_choice import ChosenTurns
 from synapse_git.changes.undo.follow.lineages import Lineage, Lineages
 from synapse_git.changes.undo.follow.turn_file import TurnFile
 from synapse_git.changes.undo.model.parts import FilePart
-from synapse_git.changes.work.checkout_work import Work, matches
 from synapse_git.history.storage.store import Stored
 
 

@@ -9,10 +9,10 @@ from typing import NamedTuple
 from synapse_git.changes.turns import file_versions, undo_reversals
 from synapse_git.changes.turns.file_versions import FileStep, FileVersions, VersionRef, Write
 from synapse_git.changes.turns.footprints import Footprint
+from synapse_git.changes.uncommitted.checkout_work import Blob
 from synapse_git.changes.undo.choose.turn_choice import LATER, PUT_ASIDE, ChosenTurns
 from synapse_git.changes.undo.follow import amendments
 from synapse_git.changes.undo.follow.amendments import Amended
-from synapse_git.changes.work.checkout_work import Blob
 from synapse_git.history.lines import line_matching
 from synapse_git.history.storage.records import Entry, EntryKind, Move
 

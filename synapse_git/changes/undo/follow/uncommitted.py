@@ -10,10 +10,10 @@ from itertools import dropwhile, groupby
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.turns import file_versions, undo_reversals
 from synapse_git.changes.turns.file_versions import MISSING, FileStep, FileVersions, VersionRef
+from synapse_git.changes.uncommitted.checkout_work import Work
 from synapse_git.changes.undo.choose.turn_choice import UNDO, ChosenTurns
 from synapse_git.changes.undo.follow.lineages import Lineage
 from synapse_git.changes.undo.request import KeptChange
-from synapse_git.changes.work.checkout_work import Work
 from synapse_git.history.lines import line_matching, line_owners
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.storage.records import Entry, EntryKind

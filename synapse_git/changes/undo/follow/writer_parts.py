@@ -7,9 +7,11 @@ from dataclasses import replace
 
 import msgspec
 
-from synapse_git.changes.dividing import file_cuts
-from synapse_git.changes.dividing.cuts import Paths
+from synapse_git.changes.separability import file_cuts
+from synapse_git.changes.separability.cuts import Paths
 from synapse_git.changes.turns.file_versions import MISSING, FileVersions
+from synapse_git.changes.uncommitted.checkout_work import Blob, FileWork, Work, matches, names_of
+from synapse_git.changes.uncommitted.separation import OwnerFilter
 from synapse_git.changes.undo.choose.choice import Choice
 from synapse_git.changes.undo.follow import last_writes
 from synapse_git.changes.undo.follow.writer_versions import WriterVersions
@@ -17,8 +19,6 @@ from synapse_git.changes.undo.model import hunks
 from synapse_git.changes.undo.model.parts import EarlierVersion, FilePart
 from synapse_git.changes.undo.model.steps import ONE_PIECE, UndoStep, present_version
 from synapse_git.changes.undo.request import KeptChange
-from synapse_git.changes.work.checkout_work import Blob, FileWork, Work, matches, names_of
-from synapse_git.changes.work.separation import OwnerFilter
 from synapse_git.history.lines import line_owners
 from synapse_git.history.lines.writers import NOBODY
 from synapse_git.history.storage.file_owners import Owned

@@ -13,6 +13,7 @@ from typing import NamedTuple
 
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.turns.file_versions import MISSING, FileVersions, VersionRef
+from synapse_git.changes.uncommitted.checkout_work import Blob, FileWork, Work
 from synapse_git.changes.undo.choose import trails
 from synapse_git.changes.undo.choose.choice import Choice
 from synapse_git.changes.undo.choose.trails import Trail
@@ -21,7 +22,6 @@ from synapse_git.changes.undo.follow.last_writes import LastWrites
 from synapse_git.changes.undo.model import hunks, steps
 from synapse_git.changes.undo.model.parts import EarlierVersion
 from synapse_git.changes.undo.model.steps import TimeSpan
-from synapse_git.changes.work.checkout_work import Blob, FileWork, Work
 from synapse_git.history.lines import line_matching, line_owners
 from synapse_git.history.lines.writers import NOBODY, Writers, names
 from synapse_git.history.storage.file_owners import Owned

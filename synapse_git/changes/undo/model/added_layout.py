@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from itertools import groupby
 
-from synapse_git.changes.work import separation
-from synapse_git.changes.work.separation import OwnerFilter
+from synapse_git.changes.uncommitted import separation
+from synapse_git.changes.uncommitted.separation import OwnerFilter
 from synapse_git.history.lines import line_owners
 from synapse_git.history.lines.line_matching import equal_pairs, indentation, strings, unwrapped
 from synapse_git.history.lines.line_owners import Line

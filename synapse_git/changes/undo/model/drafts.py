@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from synapse_git.changes.dividing.cuts import Cut
+from synapse_git.changes.separability.cuts import Cut
 from synapse_git.changes.undo.model.parts import FilePart
 from synapse_git.changes.undo.model.steps import TimeSpan, UndoStep
 from synapse_git.changes.undo.request import KeptChange, Offer, Updated

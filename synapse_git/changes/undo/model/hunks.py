@@ -6,10 +6,10 @@ from collections.abc import Callable, Sequence
 
 from msgspec.structs import replace
 
-from synapse_git.changes.dividing.cuts import Cut, Paths
+from synapse_git.changes.separability.cuts import Cut, Paths
+from synapse_git.changes.uncommitted import separation
+from synapse_git.changes.uncommitted.separation import OwnerFilter
 from synapse_git.changes.undo.model import added_layout
-from synapse_git.changes.work import separation
-from synapse_git.changes.work.separation import OwnerFilter
 from synapse_git.history.lines import line_matching, line_owners
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.line_touch_ups import TouchUp

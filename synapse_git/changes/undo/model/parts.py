@@ -6,11 +6,11 @@ from collections.abc import Sequence
 from dataclasses import KW_ONLY, dataclass
 from typing import NamedTuple
 
-from synapse_git.changes.dividing.cuts import Paths
+from synapse_git.changes.separability.cuts import Paths
 from synapse_git.changes.turns.file_versions import MISSING, Write
+from synapse_git.changes.uncommitted.checkout_work import Blob
 from synapse_git.changes.undo.model.steps import TimeSpan, UndoStep
 from synapse_git.changes.undo.request import KeptChange, LineRange
-from synapse_git.changes.work.checkout_work import Blob
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import NOBODY, Writers
 from synapse_git.history.storage.file_owners import Owned

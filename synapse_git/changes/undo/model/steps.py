@@ -6,10 +6,10 @@ import stat
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from synapse_git.changes.dividing.cuts import Cut
 from synapse_git.changes.plumbing.index import file_at
+from synapse_git.changes.separability.cuts import Cut
 from synapse_git.changes.turns.file_versions import VersionRef
-from synapse_git.changes.work.checkout_work import Blob, Work
+from synapse_git.changes.uncommitted.checkout_work import Blob, Work
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.recording.checkout.working_tree import git_mode
 from synapse_git.history.storage.file_owners import Owned

@@ -12,10 +12,10 @@ from synapse_git.base import repo_paths
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.turns.file_versions import MISSING, FileVersions
+from synapse_git.changes.uncommitted import separation
+from synapse_git.changes.uncommitted.checkout_work import Blob, Work
 from synapse_git.changes.undo.choose.trails import Trail
 from synapse_git.changes.undo.model.steps import present_version
-from synapse_git.changes.work import separation
-from synapse_git.changes.work.checkout_work import Blob, Work
 from synapse_git.history.lines import line_matching, line_owners, same_file
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.recording.checkout.reading import has_content

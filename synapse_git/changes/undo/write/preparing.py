@@ -8,14 +8,14 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from synapse_git.changes.plumbing import index
+from synapse_git.changes.uncommitted import worktree_files
+from synapse_git.changes.uncommitted.checkout_work import Blob, FileWork, Work
 from synapse_git.changes.undo.check.plans import Plan
 from synapse_git.changes.undo.model.steps import UndoStep, is_kept
 from synapse_git.changes.undo.request import (
     KeptChange,
     UndoRequest,
 )
-from synapse_git.changes.work import worktree_files
-from synapse_git.changes.work.checkout_work import Blob, FileWork, Work
 from synapse_git.history.recording.checkout.working_tree import git_mode
 from synapse_git.history.recording.recorder import CauseOf, Recorder
 from synapse_git.history.recovery import backups

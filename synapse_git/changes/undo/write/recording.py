@@ -8,9 +8,10 @@ from itertools import groupby
 
 from msgspec.structs import replace
 
-from synapse_git.changes.dividing.cuts import Paths
 from synapse_git.changes.plumbing import index
+from synapse_git.changes.separability.cuts import Paths
 from synapse_git.changes.turns import file_versions
+from synapse_git.changes.uncommitted.checkout_work import FileWork, Work
 from synapse_git.changes.undo.choose.choice import stripper
 from synapse_git.changes.undo.model import hunks
 from synapse_git.changes.undo.model import steps as undo_steps
@@ -18,7 +19,6 @@ from synapse_git.changes.undo.model.steps import UndoStep
 from synapse_git.changes.undo.request import (
     UndoRequest,
 )
-from synapse_git.changes.work.checkout_work import FileWork, Work
 from synapse_git.history.lines import import_owners, line_matching, line_owners
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import PERSON, Cause, Writer

@@ -6,6 +6,8 @@ import os
 from collections.abc import Sequence
 
 from synapse_git.changes.plumbing import index
+from synapse_git.changes.uncommitted import patches
+from synapse_git.changes.uncommitted.checkout_work import Work, names_of
 from synapse_git.changes.undo.check.plans import Plan
 from synapse_git.changes.undo.model import steps as undo_steps
 from synapse_git.changes.undo.model.steps import UndoStep, is_kept
@@ -15,8 +17,6 @@ from synapse_git.changes.undo.request import (
     Result,
 )
 from synapse_git.changes.undo.write.preparing import FileWrite
-from synapse_git.changes.work import patches
-from synapse_git.changes.work.checkout_work import Work, names_of
 from synapse_git.history.recording.checkout.reading import has_content
 from synapse_git.history.storage.records import Copy
 from synapse_git.repo import refs

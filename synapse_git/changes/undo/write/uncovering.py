@@ -7,7 +7,7 @@ from collections.abc import Collection
 
 from synapse_git.base import repo_paths
 from synapse_git.changes.plumbing import index
-from synapse_git.changes.work.checkout_work import Work
+from synapse_git.changes.uncommitted.checkout_work import Work
 from synapse_git.history.lines.writers import PERSON, Cause
 from synapse_git.history.recording import relabel
 from synapse_git.history.recording.checkout.reading import Reading

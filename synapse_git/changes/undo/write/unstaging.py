@@ -10,15 +10,15 @@ from msgspec.structs import replace
 from synapse_git.base import repo_paths
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes.plumbing import index
+from synapse_git.changes.uncommitted import separation, staged_versions, worktree_files
+from synapse_git.changes.uncommitted.checkout_work import Blob, FileWork, Work
+from synapse_git.changes.uncommitted.separation import OwnerFilter
 from synapse_git.changes.undo.choose.choice import stripper
 from synapse_git.changes.undo.choose.trails import Trail
 from synapse_git.changes.undo.model import hunks
 from synapse_git.changes.undo.model.steps import UndoStep
 from synapse_git.changes.undo.request import UndoRequest
 from synapse_git.changes.undo.write.moved_entries import MovedEntries
-from synapse_git.changes.work import separation, staged_versions, worktree_files
-from synapse_git.changes.work.checkout_work import Blob, FileWork, Work
-from synapse_git.changes.work.separation import OwnerFilter
 from synapse_git.history.lines import line_matching
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import Writers

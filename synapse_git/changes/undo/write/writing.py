@@ -7,6 +7,8 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
+from synapse_git.changes.uncommitted import worktree_files
+from synapse_git.changes.uncommitted.checkout_work import Work
 from synapse_git.changes.undo.check.plans import Plan
 from synapse_git.changes.undo.model import steps as undo_steps
 from synapse_git.changes.undo.model.steps import UndoStep
@@ -17,8 +19,6 @@ from synapse_git.changes.undo.request import (
 from synapse_git.changes.undo.write import recording, uncovering
 from synapse_git.changes.undo.write.preparing import FileWrite, Prepared, failed
 from synapse_git.changes.undo.write.unstaging import Unstaging
-from synapse_git.changes.work import worktree_files
-from synapse_git.changes.work.checkout_work import Work
 from synapse_git.history.recording.recorder import CauseOf, Recorder
 from synapse_git.history.storage.replacing import PathSnapshot, Replacer
 

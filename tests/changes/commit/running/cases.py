@@ -9,7 +9,7 @@ from itertools import chain
 from synapse_git.base.libgit2 import pygit2
 from synapse_git.changes.commit import planning
 from synapse_git.changes.commit.order import Trials
-from synapse_git.changes.work.checkout_work import Work
+from synapse_git.changes.uncommitted.checkout_work import Work
 from synapse_git.history.lines.writers import Cause, Writer
 from tests.changes.commit.running import feature_sources, sources
 from tests.changes.commit.running.features import Features

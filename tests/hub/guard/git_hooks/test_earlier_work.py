@@ -4,7 +4,7 @@ from contextlib import closing
 
 import pytest
 
-from synapse_git.changes.work import earlier_work
+from synapse_git.changes.uncommitted import earlier_work
 from synapse_git.repo import checkout
 from synapse_git.repo.git_objects import GitObjects
 from tests.hub.guard.commanding import box, repo, sh, way

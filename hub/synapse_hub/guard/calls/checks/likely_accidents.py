@@ -7,8 +7,8 @@ from collections.abc import Iterable
 from synapse_git.agents.rights import Relation, Verb
 from synapse_hub.guard.denial import Explanation
 from synapse_hub.guard.rules import enforcement
+from synapse_hub.guard.rules.model.check_context import CheckContext
 from synapse_hub.guard.rules.model.facts import DroppedCommits, Finding, MainAmend
-from synapse_hub.guard.rules.model.scene import CheckContext
 from synapse_hub.guard.rules.verdicts.objections import Harm, Objection
 from synapse_hub.guard.rules.wording import reasons
 

@@ -9,9 +9,9 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import Literal
 
+from synapse_git.changes.uncommitted import moves
+from synapse_git.changes.uncommitted.checkout_work import Work, by
 from synapse_git.changes.undo.request import UndoRequest
-from synapse_git.changes.work import moves
-from synapse_git.changes.work.checkout_work import Work, by
 from synapse_git.history.lines.writers import YOU
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts.changed_paths import in_tree
@@ -19,9 +19,9 @@ from synapse_hub.guard.calls.checks import claim_findings
 from synapse_hub.guard.rules.commands import own_commands
 from synapse_hub.guard.rules.commands.own_commands import OwnCall
 from synapse_hub.guard.rules.model import owners, pathspecs
+from synapse_hub.guard.rules.model.check_context import CheckContext
 from synapse_hub.guard.rules.model.facts import Finding, NamedWork
 from synapse_hub.guard.rules.model.owners import OWN
-from synapse_hub.guard.rules.model.scene import CheckContext
 from synapse_hub.shell.model.command import ShellCommand, Word
 from synapse_hub.shell.model.options import all_values, arguments
 

@@ -15,7 +15,7 @@ from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls.checks.unnamed_worktrees import verdict_on_removal
 from synapse_hub.guard.denial import Denied, Explanation
 from synapse_hub.guard.rules.commands import forge_effects
-from synapse_hub.guard.rules.model.scene import CheckContext
+from synapse_hub.guard.rules.model.check_context import CheckContext
 from synapse_hub.guard.rules.wording.explanations import KEEP_THE_BRANCH
 from synapse_hub.shell.git import forge_commands
 from synapse_hub.shell.model.command import ShellCommand

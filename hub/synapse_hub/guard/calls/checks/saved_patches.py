@@ -17,9 +17,9 @@ from synapse_git.repo import git
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules.files import file_lookups
 from synapse_hub.guard.rules.model import pathspecs
+from synapse_hub.guard.rules.model.check_context import CheckContext
 from synapse_hub.guard.rules.model.facts import File, Finding, Loss
 from synapse_hub.guard.rules.model.owners import OWN, PERSON
-from synapse_hub.guard.rules.model.scene import CheckContext
 from synapse_hub.shell.files import reversed_patches
 from synapse_hub.shell.files.reversed_patches import Application
 from synapse_hub.shell.model.command import ShellCommand, joined

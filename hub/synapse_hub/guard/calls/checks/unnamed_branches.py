@@ -11,8 +11,8 @@ from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls.checks import gone_branches
 from synapse_hub.guard.line_authors import branch_logs
 from synapse_hub.guard.rules.branches import branch_drops, rev_lists
+from synapse_hub.guard.rules.model.check_context import CheckContext
 from synapse_hub.guard.rules.model.facts import Finding, UnnamedTargets
-from synapse_hub.guard.rules.model.scene import CheckContext
 from synapse_hub.guard.rules.model.tips import UNKNOWN_TIP
 from synapse_hub.shell.files.programs import git_verb
 from synapse_hub.shell.git.git_words import GitWords, invocation

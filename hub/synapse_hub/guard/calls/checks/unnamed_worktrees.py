@@ -8,8 +8,8 @@ from fnmatch import fnmatchcase
 
 from synapse_git.agents.rights import Permission
 from synapse_hub.guard.rules.files import file_lookups
+from synapse_hub.guard.rules.model.check_context import CheckContext
 from synapse_hub.guard.rules.model.facts import Finding, UnnamedTargets
-from synapse_hub.guard.rules.model.scene import CheckContext
 from synapse_hub.guard.rules.verdicts import objections
 from synapse_hub.guard.rules.verdicts.decision import decide
 from synapse_hub.shell.files.programs import git_verb

@@ -6,8 +6,8 @@ import re
 from contextlib import suppress
 
 from synapse_git.base.errors import CheckoutError
-from synapse_git.changes.work import index_only
-from synapse_git.changes.work.checkout_work import Work
+from synapse_git.changes.uncommitted import index_only
+from synapse_git.changes.uncommitted.checkout_work import Work
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.intent.call_intent import Intent

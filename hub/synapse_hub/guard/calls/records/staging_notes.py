@@ -11,7 +11,7 @@ from synapse_git.base import repo_paths
 from synapse_git.repo import refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules.model import pathspecs
-from synapse_hub.guard.rules.model.scene import CheckContext
+from synapse_hub.guard.rules.model.check_context import CheckContext
 from synapse_hub.shell.model.effects import EVERYTHING, Commits, Rewinds, Stages, Step, Unstages
 
 # The Git commands of a command line, each with its checkout.

@@ -9,8 +9,8 @@ from synapse_git.agents import rights
 from synapse_git.base import files
 from synapse_git.repo import refs
 from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.rules.model.check_context import CheckContext
 from synapse_hub.guard.rules.model.facts import Finding, HeadMove
-from synapse_hub.guard.rules.model.scene import CheckContext
 
 
 class WatchedPull(NamedTuple):

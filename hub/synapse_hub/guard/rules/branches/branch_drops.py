@@ -16,10 +16,10 @@ from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.commit_lists import Commit
 from synapse_hub.guard.rules.branches import rev_lists
 from synapse_hub.guard.rules.head import commit_owners, named_commits, unbranched_commits
+from synapse_hub.guard.rules.model.check_context import CheckContext
 from synapse_hub.guard.rules.model.facts import DroppedCommits, Fact
 from synapse_hub.guard.rules.model.line_refs import LineRefs
 from synapse_hub.guard.rules.model.owners import Owner
-from synapse_hub.guard.rules.model.scene import CheckContext
 from synapse_hub.guard.rules.model.tips import Tip
 from synapse_hub.shell.model.effects import CutsOut, Keeps, Rewrites
 

@@ -13,10 +13,10 @@ from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules.branches import push_rewrites, rev_lists
 from synapse_hub.guard.rules.commands.resolve import setting
 from synapse_hub.guard.rules.head import commit_owners, named_commits
+from synapse_hub.guard.rules.model.check_context import CheckContext
 from synapse_hub.guard.rules.model.facts import DroppedCommits, Fact, ForcedPermanentBranch
 from synapse_hub.guard.rules.model.line_refs import LineRefs
 from synapse_hub.guard.rules.model.owners import OWN, Owner
-from synapse_hub.guard.rules.model.scene import CheckContext
 from synapse_hub.shell.model.effects import ForcePushes, Unknown
 
 

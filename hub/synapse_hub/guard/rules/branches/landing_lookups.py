@@ -18,8 +18,8 @@ from synapse_git.landing.model.outcome import NotLanded
 from synapse_git.landing.stages import certain_failures, landing_question, permission, pull_plan
 from synapse_git.repo import git, guard_settings, mainlines, operations, remotes
 from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.rules.model.check_context import CheckContext
 from synapse_hub.guard.rules.model.facts import Landing
-from synapse_hub.guard.rules.model.scene import CheckContext
 from synapse_hub.shell.model.effects import Effect, Lands, Merges, MovesBranch, MovesHead, Rewinds, Step, Unknown
 
 

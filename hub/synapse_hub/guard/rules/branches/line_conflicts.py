@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterator
 from functools import partial
 
 from synapse_git.base.errors import CheckoutError
-from synapse_git.changes.work.checkout_work import Work, by
+from synapse_git.changes.uncommitted.checkout_work import Work, by
 from synapse_git.merging.trial_merge import CommitFile
 from synapse_git.repo import partial_clones
 from synapse_git.repo.checkout import Checkout
@@ -14,7 +14,7 @@ from synapse_git.repo.git_objects import GITLINK
 from synapse_hub.checkouts import merge_conflicts
 from synapse_hub.guard.rules.files import file_lookups
 from synapse_hub.guard.rules.model import pathspecs
-from synapse_hub.guard.rules.model.scene import CheckContext, listed_paths
+from synapse_hub.guard.rules.model.check_context import CheckContext, listed_paths
 from synapse_hub.shell.model.effects import OWN_COMMIT, Commits, Discards, Merges, Stages
 
 

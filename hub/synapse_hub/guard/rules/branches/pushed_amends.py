@@ -12,9 +12,9 @@ from synapse_git.repo import ancestry, git, mainlines, operations, remotes
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules.commands.own_commands import COMMIT
 from synapse_hub.guard.rules.head import named_commits
+from synapse_hub.guard.rules.model.check_context import CheckContext
 from synapse_hub.guard.rules.model.facts import MainAmend, PushedAmend
 from synapse_hub.guard.rules.model.owners import OWN
-from synapse_hub.guard.rules.model.scene import CheckContext
 from synapse_hub.shell.model.effects import Effect, ForcePushes, Lands, Merges, MovesHead, Step
 
 

@@ -14,8 +14,8 @@ from synapse_git.repo.unseen_worktrees import Unseen
 from synapse_hub.checkouts import changed_paths
 from synapse_hub.guard.line_authors.git_operation import open_merges, rebase_key
 from synapse_hub.guard.line_authors.named_paths import resolved
+from synapse_hub.guard.rules.model.check_context import CheckContext
 from synapse_hub.guard.rules.model.facts import Damage, Fact, Operation, PrunedWorktree
-from synapse_hub.guard.rules.model.scene import CheckContext
 from synapse_hub.shell.model.effects import GivesUp, PrunesWorktrees
 
 # Where agents find our hooks in a checkout. Git ignores these files, so it cleans them away.

@@ -13,7 +13,7 @@ from fnmatch import fnmatchcase
 from synapse_git.base import layout, repo_paths
 from synapse_git.repo import git
 from synapse_hub.guard.rules.files.git_dir_lookups import unlinked
-from synapse_hub.guard.rules.model.scene import CheckContext
+from synapse_hub.guard.rules.model.check_context import CheckContext
 from synapse_hub.shell.model.command import joined
 from synapse_hub.shell.model.effects import Cleans, Discards, Effect, Removes, Stages, Step, Writes
 

@@ -12,8 +12,8 @@ from contextlib import suppress
 from synapse_git.base import deadlines, layout, repo_paths
 from synapse_git.history.storage import selection
 from synapse_hub.guard.rules.files import git_dir_lookups, outside_folders
+from synapse_hub.guard.rules.model.check_context import CheckContext
 from synapse_hub.guard.rules.model.facts import RemovedFolders, RemovedRepositories
-from synapse_hub.guard.rules.model.scene import CheckContext
 from synapse_hub.shell.model.effects import Removes, Writes
 
 # Limits on the search. It goes breadth first, since repositories mostly lie near the top.

@@ -12,7 +12,7 @@ from synapse_git.base import deadlines, file_system, layout, repo_paths
 from synapse_git.history.storage import selection
 from synapse_git.history.storage.selection import RecordingRules
 from synapse_git.repo import config_places, git_config, settings, setup_scope
-from synapse_hub.guard.rules.model.scene import CheckContext
+from synapse_hub.guard.rules.model.check_context import CheckContext
 
 _MAX_SEARCH_S = 0.5
 # In addition to the dependency and rebuildable directories of `selection`.

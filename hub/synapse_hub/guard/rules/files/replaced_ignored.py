@@ -8,8 +8,8 @@ from collections.abc import Iterator
 from synapse_git.base import repo_paths
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules.files import file_lookups, git_dir_lookups, incoming_files
+from synapse_hub.guard.rules.model.check_context import CheckContext
 from synapse_hub.guard.rules.model.facts import Loss
-from synapse_hub.guard.rules.model.scene import CheckContext
 from synapse_hub.shell.model.effects import Removes, Step
 
 

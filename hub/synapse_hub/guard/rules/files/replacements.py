@@ -14,9 +14,9 @@ from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import NOBODY, Writers
 from synapse_git.history.storage.records import FileState
 from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.rules.model.check_context import CheckContext
 from synapse_hub.guard.rules.model.facts import File
 from synapse_hub.guard.rules.model.owners import OWN
-from synapse_hub.guard.rules.model.scene import CheckContext
 from synapse_hub.shell.model.effects import Writes
 
 

@@ -18,8 +18,8 @@ from synapse_git.repo import checkout, git, refs, uncommitted
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.git_objects import GITLINK
 from synapse_hub.checkouts import changed_paths
+from synapse_hub.guard.rules.model.check_context import listed_paths
 from synapse_hub.guard.rules.model.facts import Place, StrayEntries
-from synapse_hub.guard.rules.model.scene import listed_paths
 
 _LIST_IGNORED = ("ls-files", "-z", "--ignored", "--exclude-standard")
 _PROBE = "synapse-git-probe"

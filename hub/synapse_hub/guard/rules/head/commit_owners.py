@@ -11,8 +11,8 @@ from synapse_git.merging import dropped_commits
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.commit_lists import Commit
 from synapse_hub.guard.line_authors import branch_logs
+from synapse_hub.guard.rules.model.check_context import CheckContext
 from synapse_hub.guard.rules.model.owners import OWN, Owner
-from synapse_hub.guard.rules.model.scene import CheckContext
 
 
 def of_dropped(

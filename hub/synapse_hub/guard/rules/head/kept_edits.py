@@ -14,8 +14,8 @@ from synapse_git.repo import git
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.line_authors import prompts
 from synapse_hub.guard.rules.head import autostashes, written_files
+from synapse_hub.guard.rules.model.check_context import CheckContext
 from synapse_hub.guard.rules.model.facts import Return
-from synapse_hub.guard.rules.model.scene import CheckContext
 from synapse_hub.shell.model.effects import Discards, MovesHead, Removes, Step, TakesStash, Writes
 
 _NEWEST_ENTRY = ("stash@{0}", "refs/stash@{0}")

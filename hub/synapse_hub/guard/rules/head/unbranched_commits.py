@@ -12,9 +12,9 @@ from synapse_hub.checkouts.head_moves import ReflogMessage
 from synapse_hub.guard.line_authors.authorship import rebase_step_key
 from synapse_hub.guard.line_authors.git_operation import rebase_key
 from synapse_hub.guard.rules.head import commit_owners, named_commits
+from synapse_hub.guard.rules.model.check_context import CheckContext
 from synapse_hub.guard.rules.model.facts import DroppedCommits, Fact
 from synapse_hub.guard.rules.model.owners import OWN
-from synapse_hub.guard.rules.model.scene import CheckContext
 
 _MAX_LOG_ENTRIES = 1000
 

@@ -13,7 +13,7 @@ import psutil
 from synapse_git.agents import rights
 from synapse_git.base import file_system, files, process_table
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.guard.rules.model.scene import CheckContext
+from synapse_hub.guard.rules.model.check_context import CheckContext
 
 # A job that opens its file anew for each line counts as writing it for so long after the last one.
 _LONGEST_PAUSE_S = 30.0

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field, replace
 
 from synapse_git.agents import agent_names
 from synapse_git.agents.rights import Relation
-from synapse_git.changes.work.relations import Viewpoint
+from synapse_git.changes.uncommitted.relations import Viewpoint
 from synapse_git.history.lines.writers import YOU, Writer, sessions_of
 
 

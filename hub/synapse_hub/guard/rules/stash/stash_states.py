@@ -13,7 +13,7 @@ from synapse_git.repo import git, refs, uncommitted
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules.files import file_lookups
 from synapse_hub.guard.rules.model import pathspecs
-from synapse_hub.guard.rules.model.scene import CheckContext, listed_paths
+from synapse_hub.guard.rules.model.check_context import CheckContext, listed_paths
 from synapse_hub.shell.model.effects import (
     UNKNOWN_REVISION,
     Cleans,

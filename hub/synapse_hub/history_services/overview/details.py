@@ -1,0 +1,179 @@
+"""What the overview reads from disk: the agents' tasks and questions, and each checkout's branch, work and losses."""
+
+from __future__ import annotations
+
+import hashlib
+import os
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import closing
+from dataclasses import dataclass, field, replace
+from functools import partial
+from typing import NamedTuple
+
+from synapse_git.agents import agent_names, agent_states, pending_calls
+from synapse_git.agents.agent_states import AgentStates
+from synapse_git.agents.known_actors import KnownActors
+from synapse_git.agents.pending_calls import PendingCall
+from synapse_git.base import layout, os_paths
+from synapse_git.base.errors import SynapseError
+from synapse_git.changes.uncommitted import summary as work_summary
+from synapse_git.changes.uncommitted.summary import Summary
+from synapse_git.history.lines.writers import YOU
+from synapse_git.history.recovery import losses
+from synapse_git.history.storage import location
+from synapse_git.history.storage.store import Store
+from synapse_git.protocol.overview import LossRow
+from synapse_git.views import branch_states, happenings, lost_commits
+from synapse_git.views.branch_states import BranchState
+from synapse_git.views.happenings import Happening
+from synapse_git.views.reader import Reader
+from synapse_hub.core.events import WorktreeRegistered
+from synapse_hub.history_services.overview.refreshed import Refreshed, StampedReader
+from synapse_hub.service.shown_paths import shown_paths
+
+_MAX_LOSSES = 20
+_MAX_HAPPENINGS = 200
+
+
+class Location(NamedTuple):
+    """Of a worktree. ``repository``: the shared git dir."""
+
+    root: str
+    repository: str
+
+
+@dataclass(frozen=True)
+class CheckoutDetails:
+    """``work``: by writer. ``losses``: newest first. ``problem``: why the history cannot be read.
+
+    ``slow``: its work has not been read yet.
+    """
+
+    work: Mapping[str, Summary] = field(default_factory=dict)
+    losses: tuple[LossRow, ...] = ()
+    asking: tuple[PendingCall, ...] = ()
+    problem: str = ""
+    gone: bool = False
+    slow: bool = False
+    branch: BranchState | None = None
+
+    @property
+    def matters(self) -> bool:
+        """Is there something to show even if nobody is at work there?"""
+        is_ahead = self.branch is not None and self.branch.ahead and not self.gone
+        return bool(self.losses or self.asking or self.work.keys() - {YOU} or is_ahead)
+
+
+@dataclass(frozen=True)
+class Details:
+    """``checkouts``, ``locations``: by worktree id. ``happenings``: by repository.
+
+    ``person``: the name under which the person claims.
+    """
+
+    checkouts: Mapping[str, CheckoutDetails] = field(default_factory=dict)
+    locations: Mapping[str, Location] = field(default_factory=dict)
+    happenings: Mapping[str, Sequence[Happening]] = field(default_factory=dict)
+    agents: AgentStates = field(default_factory=AgentStates)
+    person: str = ""
+
+    def of(self, worktree: str) -> CheckoutDetails:
+        return self.checkouts.get(worktree) or CheckoutDetails()
+
+
+class DetailReader:
+    """Blocks, so call it in a thread, one at a time. It waits only briefly for a checkout that is slow."""
+
+    def __init__(self, env: Mapping[str, str], actors: Callable[[], KnownActors]) -> None:
+        self._env = env
+        self._actors = actors
+        self._branches = Refreshed[str, dict[str, BranchState]]()
+        self._happenings = Refreshed[str, list[Happening]]()
+        self._checkouts = Refreshed[Location, CheckoutDetails]()
+
+    def read(self, entries: Iterable[WorktreeRegistered], *, at_once: bool) -> Details:
+        """``at_once``: also read what was read a moment ago."""
+        person = agent_names.person(self._env)
+        locations = {entry.worktree: Location(os_paths.from_wire(entry.root), entry.repository) for entry in entries}
+        repositories = {place.repository for place in locations.values()} - {""}
+        branches = self._branches.get(
+            {repository: _branches(repository) for repository in repositories}, at_once=at_once
+        )
+        known = set(locations.values())
+        for repository, states in branches.items():
+            others = (place for root in states if (place := Location(root, repository)) not in known)
+            locations |= {f"dir:{hashlib.sha256(os.fsencode(place.root)).hexdigest()[:20]}": place for place in others}
+        checkouts = self._checkouts.get({place: self._checkout(place) for place in locations.values()}, at_once=at_once)
+        happened = self._happenings.get(
+            {repository: self._happened(repository, Reader(person)) for repository in repositories}, at_once=at_once
+        )
+        roots = [place.root for place in locations.values()]
+        calls = [(call.worktree(roots), call) for call in pending_calls.awaited(self._env)]
+        details = {
+            worktree: replace(
+                checkouts.get(place, CheckoutDetails(slow=True)),
+                asking=tuple(call for root, call in calls if root == place.root),
+                branch=branches.get(place.repository, {}).get(place.root),
+            )
+            for worktree, place in locations.items()
+        }
+        return Details(details, locations, happened, agent_states.read(self._env, self._actors()), person)
+
+    def _checkout(self, place: Location) -> StampedReader[CheckoutDetails]:
+        def stamp() -> object:
+            return os.path.lexists(f"{place.root}/.git"), location.stamp(location.folder(self._env, place.repository))
+
+        return StampedReader(stamp, partial(_from_history, self._env, place))
+
+    def _happened(self, repository: str, reader: Reader) -> StampedReader[list[Happening]]:
+        def read() -> list[Happening]:
+            is_guarded = layout.has_guard(repository)
+            return happenings.read(self._env, repository, reader)[-_MAX_HAPPENINGS:] if is_guarded else []
+
+        return StampedReader(partial(happenings.stamp, self._env, repository), read)
+
+
+def _branches(repository: str) -> StampedReader[dict[str, BranchState]]:
+    """The hub starts Git only in guarded repositories."""
+    return StampedReader(
+        lambda: layout.has_guard(repository) and branch_states.stamp(repository),
+        lambda: branch_states.read(repository) if layout.has_guard(repository) else {},
+    )
+
+
+def _from_history(env: Mapping[str, str], place: Location) -> CheckoutDetails:
+    if not os.path.lexists(f"{place.root}/.git"):
+        return CheckoutDetails(gone=True)
+    folder, root = location.folder(env, place.repository), os.path.realpath(place.root)
+    if not place.repository or not location.exists(folder):
+        return CheckoutDetails()
+    try:
+        with closing(Store(folder)) as store:
+            lost = [_loss(one) for one in losses.recent(store) if one.root == root]
+            lost += [_lost_commits(one) for one in lost_commits.recent(store) if one.root == root]
+            lost.sort(key=lambda loss: loss.at, reverse=True)
+            return CheckoutDetails(work_summary.by_writer(store, root), tuple(lost[:_MAX_LOSSES]))
+    except (SynapseError, OSError) as error:
+        return CheckoutDetails(problem=str(error))
+
+
+def _lost_commits(loss: lost_commits.LostCommits) -> LossRow:
+    return LossRow(
+        at=int(loss.at),
+        by=loss.agent,
+        of=[name or YOU for name in loss.owners],
+        paths=shown_paths([loss.ref]),
+        total=1,
+        fix=loss.way_back(),
+    )
+
+
+def _loss(loss: losses.Loss) -> LossRow:
+    return LossRow(
+        at=int(loss.at),
+        by=loss.writer.name,
+        of=[name or YOU for name in loss.victims],
+        paths=shown_paths(loss.paths),
+        total=len(loss.paths),
+        fix=loss.way_back(),
+    )

@@ -1,0 +1,250 @@
+"""The overview's list of worktrees, each with its agents, as one snapshot of the hub."""
+
+from __future__ import annotations
+
+import os
+import time
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from itertools import chain, islice
+
+import msgspec
+
+from synapse_git.agents import agent_names
+from synapse_git.base import hub_process, texts
+from synapse_git.base.repo_paths import covers, from_bytes, from_wire, show, to_wire, upwards
+from synapse_git.changes.uncommitted.summary import Summary
+from synapse_git.history.lines.writers import YOU
+from synapse_git.merging import wording
+from synapse_git.protocol.conflict import Conflict
+from synapse_git.protocol.items import Item, Kind
+from synapse_git.protocol.overview import Agent, Ask, ChangedFile, ClaimRow, OverviewRow, PlaceConflict, Work
+from synapse_git.protocol.rows import Wait
+from synapse_git.protocol.worktrees import RunningWait
+from synapse_git.views import conflict_items, needs_you, other_sides, worktree_rows
+from synapse_git.views.branch_states import BranchState
+from synapse_hub.core.claim import Claim, TreeKey
+from synapse_hub.history_services.overview.day import DayTimeline
+from synapse_hub.history_services.overview.details import CheckoutDetails, Details
+from synapse_hub.service.checkout_memory import CheckoutMemory
+from synapse_hub.service.shown_paths import SHOWN_PATHS
+from synapse_hub.team.lease_cache import LeaseCache
+from synapse_hub.writer import Hub
+
+_RECENT_EDITS = 300
+
+
+def clock_ahead(hub: Hub) -> int:
+    """How far the wall clock is ahead of the lease clock. Rounded, so that an unchanged view stays the same."""
+    return round(time.time() - hub.now())
+
+
+class Places:
+    """Builds the worktrees of one snapshot, on the event loop."""
+
+    def __init__(
+        self,
+        hub: Hub,
+        leases: LeaseCache,
+        checkouts: CheckoutMemory,
+        day: DayTimeline,
+        details: Details,
+        items: Sequence[Item],
+        waits: Sequence[RunningWait],
+    ) -> None:
+        self._items = items
+        self._state = hub.state
+        self._now = hub.now()
+        self._ahead = clock_ahead(hub)
+        self._leases = leases
+        self._checkouts = checkouts
+        self._conflicts = conflict_items.by_worktree(checkouts.predicted)
+        self._day = day
+        self._details = details
+        self._seen = dict(checkouts.present(time.time()))
+        self._waits = [
+            msgspec.structs.replace(wait, agent=self._name(wait.agent), holder=self._name(wait.holder))
+            for wait in waits
+            if wait.task or details.agents.of(wait.agent).state != "ended"  # a waiting claim can outlast its session
+        ]
+
+    def listed(self, only: str = "") -> list[OverviewRow]:
+        """List the worktrees, the most urgent first. ``only``: the id of one worktree."""
+        places: defaultdict[TreeKey, dict[str, list[Claim]]] = defaultdict(dict)
+        for claim in self._claims(only):
+            if not claim.revoked and not claim.owner.startswith(agent_names.PROOF):
+                places[self._shown_in(claim)].setdefault(self._name(claim.owner), []).append(claim)
+        for worktree, agent in self._others():
+            shown = worktree in self._state.worktrees and not self._details.of(worktree).gone
+            if shown and only in ("", worktree) and not agent.startswith(agent_names.PROOF):
+                places["", worktree].setdefault(agent, [])
+        for worktree in self._with_siblings({worktree for _, worktree in places}):
+            writers = places["", worktree]
+            for writer in self._details.of(worktree).work:
+                writers.setdefault(writer, [])
+        order = sorted(places, key=lambda tree: (_for_display(self._root(tree[1])) or "~~", tree))
+        names = worktree_rows.short_names({self._root(worktree) for _, worktree in order} - {""})
+        return worktree_rows.by_urgency(self._worktree(tree, places[tree], names) for tree in order)
+
+    def _shown_in(self, claim: Claim) -> TreeKey:
+        """A shared claim is shown under the worktree in which it was typed, if that is on this machine."""
+        if not claim.worktree and claim.origin in self._state.worktrees and not self._details.of(claim.origin).gone:
+            return ("", claim.origin)
+        return claim.tree
+
+    def _with_siblings(self, in_use: Collection[str]) -> list[str]:
+        """All worktrees of each repository in which there is something to see."""
+        locations, of = self._details.locations, self._details.of
+        shown = []
+        for worktree, location in locations.items():
+            if worktree in in_use or of(worktree).matters or location.root in self._conflicts:
+                shown.append(worktree)
+        repositories = {locations[worktree].repository for worktree in shown} - {""}
+        siblings = (worktree for worktree, location in locations.items() if location.repository in repositories)
+        return [*shown, *(worktree for worktree in siblings if of(worktree).branch and not of(worktree).gone)]
+
+    def _claims(self, only: str) -> Iterable[Claim]:
+        if only:
+            return self._state.live_in(("", only), self._now)
+        elsewhere = (claim for _, claim in self._leases.own(self._now))
+        return (claim for claim in chain(self._state.claims.values(), elsewhere) if claim.live(self._now))
+
+    def _others(self) -> Iterable[tuple[str, str]]:
+        """The worktrees and names of those who are shown even without a claim."""
+        for (_, worktree), agents in self._seen.items():
+            # The person's lines are in the row `you`, so that name would only add an empty one.
+            for agent in agents:
+                if agent != self._details.person and not self._details.agents.of(agent).is_hidden:
+                    yield worktree, agent
+        yield from ((wait.worktree, wait.agent) for wait in self._waits)
+        for worktree, details in self._details.checkouts.items():
+            yield from ((worktree, call.agent) for call in details.asking)
+        ids = {location.root: worktree for worktree, location in self._details.locations.items()}
+        for item in self._items:
+            if item.root in ids and item.kind in (Kind.QUESTION, Kind.ERROR):
+                yield ids[item.root], item.agent
+
+    def _worktree(self, tree: TreeKey, held: dict[str, list[Claim]], names: Mapping[str, str]) -> OverviewRow:
+        namespace, worktree = tree
+        entry = self._state.worktrees.get(worktree)
+        details = self._details.of(worktree)
+        edits = self._checkouts.activity(("", worktree)).latest(_RECENT_EDITS) if worktree else {}
+        location, root = self._details.locations.get(worktree), self._root(worktree)
+        known_branch = self._checkouts.branches.get(worktree, entry.branch) if entry else ""
+        branch = details.branch or BranchState(known_branch)
+        repository = location.repository if location else entry.repository if entry else ""
+        conflicts = self._conflicts.get(root, [])
+        agents = []
+        for name, claims in held.items():
+            agents.append(self._with_claims(self._agent(name, tree, details), claims, edits.get(name, ())))
+        place = OverviewRow(
+            worktree=worktree,
+            root=to_wire(root),
+            repository=repository,
+            name=names.get(root) or f"shared: {self._project_name(namespace)}",
+            place=_for_display(root),
+            project=namespace,
+            lost=self._checkouts.watched(worktree).lost,
+            losses=details.losses,
+            problem=details.problem,
+            slow=details.slow,
+            conflicts=[_conflict(one, names) for one in conflicts if one.files and not one.theirs.is_remote],
+            other_sides=other_sides.listed(conflicts),
+            agents=worktree_rows.agents_by_urgency(agents),
+        )
+        rivals = [conflict_items.rival(conflict) for conflict in conflicts if conflict.files]
+        breaks = any(conflict.breaks for conflict in conflicts)
+        has_losses = any(item.kind is Kind.LOSS and item.root == root for item in self._items)
+        return worktree_rows.with_branch(place, branch, conflicts=rivals, losses=has_losses, breaks=breaks)
+
+    def _with_claims(self, agent: Agent, claims: Sequence[Claim], edits: Iterable[str]) -> Agent:
+        """Add its claims to an agent. ``edits``: what it edited, the latest first."""
+        if not claims:
+            return agent
+        paths = {from_wire(path): None for claim in claims for path in claim.paths}
+        # What was committed since is not claimed any more.
+        edited = [path for path in edits if any(above in paths for above in upwards(path))]
+        begun = (self._day.held[one.key].begun if one.key in self._day.held else one.granted_at for one in claims)
+        return msgspec.structs.replace(
+            agent,
+            since=int(min(begun) + self._ahead),
+            files=len(paths),
+            everything=any(not claim.paths for claim in claims),
+            paths=[show(path) for path in islice(dict.fromkeys([*edited, *paths]), SHOWN_PATHS)],
+            tasks=[self._task(claim) for claim in claims],
+        )
+
+    def _task(self, claim: Claim) -> ClaimRow:
+        paths = [show(from_wire(path)) for path in islice(claim.paths, SHOWN_PATHS)]
+        return ClaimRow(claim.task_id, texts.said(claim.note), claim.owner, self._title(claim), paths, len(claim.paths))
+
+    def _title(self, claim: Claim) -> str:
+        """``login (review), until 14:30:00``."""
+        has_status = claim.status != "claimed"
+        if not texts.is_chosen(claim.task_id) and not has_status and not claim.process:
+            return ""
+        name = texts.task(claim.task_id).removeprefix("task ")
+        if has_status:
+            name += f" ({texts.said(claim.status)})"
+        end = "its command ends" if claim.process else texts.moment(claim.lease_expires_at + self._ahead)
+        return f"{name}, until {end}"
+
+    def _project_name(self, namespace: str) -> str:
+        """A team has a name. A project without one is called after its repository's directory."""
+        for entry in self._state.worktrees.values():
+            if entry.namespace == namespace and namespace.startswith("local:"):
+                return texts.said(os.path.basename(entry.repository.removesuffix("/.git")))
+        return texts.said(namespace)
+
+    def _agent(self, name: str, tree: TreeKey, details: CheckoutDetails) -> Agent:
+        state = self._details.agents.of(name)
+        mailbox = self._details.person if name == YOU else name
+        waits, wanted = [], set()
+        for wait in self._waits:
+            if wait.agent == name:
+                waits.append(Wait(holder=wait.holder, paths=wait.paths, since=wait.since))
+            if wait.holder == name:
+                wanted.add(wait.agent)
+        agent = Agent(
+            name=name,
+            prompt=state.first_prompt,
+            task=state.task,
+            state=state.state,
+            work=_work(details.work.get(name, Summary())),
+            seen=int(self._seen.get(tree, {}).get(name, 0.0)) // 60 * 60 or None,
+            waits=waits,
+            wanted=sorted(wanted),
+            asks=[Ask(call.id, int(call.at)) for call in details.asking if call.agent == name],
+            messages=sum(not message.notice for message in self._state.mail.box(mailbox)),
+        )
+        return needs_you.with_needs(agent, self._items, self._root(tree[1]))
+
+    def _root(self, worktree: str) -> str:
+        if entry := self._state.worktrees.get(worktree):
+            return from_wire(entry.root)
+        location = self._details.locations.get(worktree)
+        return from_bytes(os.fsencode(location.root)) if location else ""
+
+    def _name(self, agent: str) -> str:
+        """The person has one row, for claims and lines alike."""
+        return YOU if agent == self._details.person else agent
+
+
+def _for_display(root: str) -> str:
+    home = hub_process.home(os.environ)
+    return root and show(f"~{root.removeprefix(home)}" if covers(home, root) else root)
+
+
+def _conflict(conflict: Conflict, names: Mapping[str, str]) -> PlaceConflict:
+    place = name = conflict_items.base_name(conflict)
+    if root := conflict_items.root_of(conflict.theirs):
+        place, name = _for_display(root), names.get(root) or wording.name(conflict.theirs)
+    paths = [wording.path_of(clash) for clash in conflict.certain[:SHOWN_PATHS]]
+    return PlaceConflict(place=place, name=name, paths=paths, since=int(conflict.since))
+
+
+def _work(summary: Summary) -> Work:
+    if not summary.files:
+        return Work()
+    first = [ChangedFile(show(file.path), file.added, file.removed) for file in summary.files[:SHOWN_PATHS]]
+    return Work(len(summary.files), summary.added, summary.removed, summary.files[0].at, first)

@@ -1,0 +1,146 @@
+"""What the page says about an undo. The reasons and the questions are those of the command."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.changes.turns import review as turn_review
+from synapse_git.changes.uncommitted.checkout_work import Work
+from synapse_git.changes.undo.request import UndoRequest, UndoResult
+from synapse_git.changes.undo_stack import reasons, ways_on
+from synapse_git.changes.undo_stack.ways_on import UndoOption, UndoOptions
+from synapse_git.history.lines.writers import YOU
+from synapse_git.protocol.actions import ActionReply
+from synapse_hub.history_services.page.targets import UndoTarget
+
+_MAX_REASONS = 6
+_MAX_STAKES = 12
+
+
+def result(work: Work, target: UndoTarget, request: UndoRequest, outcome: UndoResult) -> ActionReply:
+    """Describe what an undo did. ``request``: the one that ran, which after a question is not that of ``target``."""
+    if not outcome.done:
+        return ActionReply("refused", "Nothing was undone", _reasons(request, outcome))
+    what = _changes(work, request, outcome)
+    if outcome.changes:
+        text, details = f"Undid the change at {_places(outcome)}", [f"It was a part of {what}."]
+    elif request.pathspecs:
+        text, details = (
+            f"Undid the changes in {files(ways_on.changed_paths(outcome))}",
+            [f"They were a part of {what}."],
+        )
+    elif request.only_sure:
+        text, details = f"Undid a part of {what}", [files(ways_on.changed_paths(outcome))]
+    else:
+        text, details = f"Undid {what}", [files(ways_on.changed_paths(outcome))]
+    return ActionReply("done", text, [*details, *_remarks(target, request, outcome)], redo=outcome.id)
+
+
+def refusal(work: Work, target: UndoTarget, plan: UndoResult, found: UndoOptions) -> ActionReply:
+    """Explain what is in the way of an undo, for a refusal or above a question."""
+    request = target.request
+    what = _changes(work, request, plan)
+    if target.file:
+        what = f"this part of {what}"
+    if ways_on.is_too_large(plan):
+        command = _command(target, "undo", request.writer, *map(str, plan.turns), "--dry-run")
+        listing = ("Nothing was changed. To list the folders:", command)
+        return ActionReply("refused", f"Cannot undo {what}", [reasons.TOO_LARGE], commands=[listing])
+    stakes = [(_place(line.path, line.line), line.text) for line in found.at_stake[:_MAX_STAKES]]
+    if more := len(found.at_stake) - len(stakes):
+        stakes.append((f"and {more} more", ""))
+    commands = []
+    if found.comment and found.at_stake:
+        first = found.at_stake[0]
+        words = ["comment", "--to", request.writer, f"./{first.path}:{first.line}", found.comment]
+        commands.append(("Or ask the agent to take it out:", _command(target, *words)))
+    details = _reasons(request, plan)
+    if found.alone:
+        details.append("The changes may only be neighbours. Check the patch before you undo this turn alone.")
+    if way_to_ask(found) or found.alone:
+        return ActionReply("refused", what[0].upper() + what[1:], details, stakes=stakes, commands=commands)
+    details.append("Nothing was changed. You can take it out in your editor.")
+    details += [f"{way.advice}." for way in found.ways]
+    return ActionReply("refused", f"Cannot undo {what}", details, stakes=stakes, commands=commands)
+
+
+def way_to_ask(found: UndoOptions) -> UndoOption | None:
+    """Choose the undo that a yes runs.
+
+    A first step would undo another agent's changes, and not those that were clicked.
+    """
+    return next((way for way in found.ways if not way.is_first_step), None)
+
+
+def tied_changes(plan: UndoResult) -> ActionReply:
+    """Explain that a hunk can only be undone together with others."""
+    return ActionReply("refused", "This change is tied to another", [f"The undo would change {_places(plan)}."])
+
+
+def files(paths: Sequence[str]) -> str:
+    """Name the first few paths, for display."""
+    return texts.few([*map(repo_paths.show, paths)])
+
+
+def _changes(work: Work, request: UndoRequest, outcome: UndoResult) -> str:
+    if outcome.turns:
+        turns = [turn_review.find(work.store, request.writer, number) for number in outcome.turns]
+        return reasons.all_quoted(turns, request.writer)
+    if request.writer == YOU:
+        return "your uncommitted changes"
+    return f"the uncommitted changes of {texts.said(request.writer)}"
+
+
+def _remarks(target: UndoTarget, request: UndoRequest, outcome: UndoResult) -> list[str]:
+    """All that the person might not expect of an undo that has worked."""
+    remarks = [f"Not undone: {reason}" for reason in _reasons(request, outcome)]
+    # After the undo of one hunk, this command would take the file's other hunks too.
+    if request.turn and not outcome.changes and any(place.why == "doubtful" for place in outcome.left):
+        words = ["undo", request.writer, "--turn", str(request.turn), "--with-doubtful"]
+        if request.pathspecs:
+            words += ["--", *request.pathspecs]
+        remarks.append(f"To undo that too: {_command(target, *words)}")
+    if ignored := [file.path for file in outcome.ignored]:
+        remarks.append(f"Not undone, since Git ignores it and others may have written it too: {files(ignored)}.")
+    remarks += reasons.about_new_ignored(outcome)
+    if unstaged := [file.path for file in outcome.unstaged]:
+        remarks.append(f"The index had other lines of {files(unstaged)}. synapse-git recover has that version.")
+    if any(file.committed for file in outcome.done):
+        remarks.append("No commit was changed. The undo is an uncommitted change.")
+    if outcome.unchecked:
+        from synapse_git.changes.separability import unchecked  # slow to load
+
+        remarks.append(f"Note: {unchecked.note(outcome.unchecked)}")
+    for root in target.other_roots:
+        remarks.append(f"The turn has also changed files in {repo_paths.show(root)}. “Undo the rest” takes those.")
+    return remarks
+
+
+def _reasons(request: UndoRequest, outcome: UndoResult) -> list[str]:
+    """One row for each reason, with its places."""
+    places_by_reason: dict[str, list[str]] = {}
+    dependents = set()
+    for left in outcome.left:
+        if left.why == "built_on":  # one edit often depends on a change in several ways, and the first says enough
+            dependent = left.path, *left.writers, *left.turns
+            if dependent in dependents:
+                continue
+            dependents.add(dependent)
+        places_by_reason.setdefault(reasons.why(left, request.writer), []).append(_place(left.path, left.line))
+    rows = [f"{texts.few(places)}: {reason}." for reason, places in places_by_reason.items()]
+    if len(rows) > _MAX_REASONS:
+        return [*rows[:_MAX_REASONS], f"And {len(rows) - _MAX_REASONS} more."]
+    return rows
+
+
+def _place(path: str, line: int) -> str:
+    return f"{repo_paths.show(path)}:{line}" if line else repo_paths.show(path)
+
+
+def _places(outcome: UndoResult) -> str:
+    return texts.few([change.place for change in outcome.changes])
+
+
+def _command(target: UndoTarget, *words: str) -> str:
+    return " ".join(map(texts.shell, ("synapse-git", "-C", target.root, *words)))

@@ -1,0 +1,140 @@
+"""Carry out `undo` and `redo` in the hub, which records the checkout and so has to hold its lock meanwhile."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
+from functools import partial
+from typing import NamedTuple
+
+from synapse_git.base.errors import CheckoutError
+from synapse_git.changes.uncommitted.checkout_work import Work
+from synapse_git.changes.undo import undoing as undo
+from synapse_git.changes.undo.held_lines import Targets
+from synapse_git.changes.undo.request import UndoRequest, UndoResult
+from synapse_git.changes.undo_stack import reasons, redoing, standing_undos
+from synapse_git.changes.undo_stack.redo_request import Redone, RedoRequest
+from synapse_git.history.recording.recorder import CauseOf, RecordedChange, Recorder
+from synapse_git.history.storage import activity
+from synapse_git.history.storage.store import Store
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.history_services import undo_memory
+from synapse_hub.watch.histories import Histories
+
+
+class Undoing(NamedTuple):
+    """The hub's service for undo and redo.
+
+    ``checkout_at``: opens the checkout with that root. ``after``: is told of each undo, with the time before it.
+    ``check_claims``: raises `Rejected` unless the agent may edit those files.
+    ``check_removal``: the same, unless its command may remove the person's lines from them.
+    ``check_undo``, ``check_redo``: the same, unless it may take the lines that the planned writes take.
+    ``after_redo``: is told of the changes that a redo has recorded.
+    """
+
+    histories: Histories
+    checkout_at: Callable[[str], Checkout]
+    after: Callable[[Checkout, UndoRequest, UndoResult, float], None]
+    check_claims: Callable[[str, Checkout, Sequence[str]], None]
+    check_removal: Callable[[str, Checkout, str, Sequence[str]], None]
+    check_undo: Callable[[Checkout, UndoRequest, Work, Targets], None]
+    check_redo: Callable[[Checkout, UndoRequest, Work, Targets], None]
+    after_redo: Callable[[Checkout, Sequence[RecordedChange]], None]
+
+    def undo(
+        self,
+        root: str,
+        request: UndoRequest,
+        check: Callable[[Work], None] | None = None,
+        accepts: Callable[[UndoResult], bool] | None = None,
+    ) -> UndoResult:
+        """Check and carry out an undo, and log it. Not for the event loop. Raises: Rejected, SynapseError.
+
+        ``check``: sees the checkout as the undo will, and stops it by raising. ``accepts``: see `undo.undo`.
+        """
+        here, began = self.checkout_at(root), time.time()
+        with undo_memory.reporting_shortage() as before_writing:
+            if request.actor and request.committed and not (request.dry_run or request.lists_changes):
+                with self._recording(here, "undo") as (recorder, cause_of):
+                    planned = undo.undo(recorder, request._replace(dry_run=True), cause_of)
+                self.check_claims(request.actor, here, [file.path for file in (planned.preview or planned).done])
+            require_yes = partial(self.check_removal, request.actor, here, "undo --force") if request.actor else None
+            with self._recording(here, "undo") as (recorder, cause_of):
+                if check:
+                    check(Work.of(recorder))
+                outcome = undo.undo(
+                    recorder,
+                    request,
+                    cause_of,
+                    require_yes,
+                    accepts,
+                    check_targets=partial(self.check_undo, here, request),
+                    before_writing=before_writing,
+                )
+            if outcome.done:
+                _log_undo(recorder.store, request, outcome)
+            self.after(here, request, outcome, began)
+        return outcome
+
+    def redo(self, root: str, request: RedoRequest) -> Redone:
+        """Check and carry out a redo, and log it. Not for the event loop. Raises: Rejected, SynapseError."""
+        here = self.checkout_at(root)
+        with undo_memory.reporting_shortage() as before_writing:
+            with self._recording(here, "redo") as (recorder, _):
+                standing = standing_undos.named(standing_undos.find(recorder.store, recorder.id), request.id)
+            # This may ask the owner of a team's project, so no lock is held.
+            if request.actor and not request.dry_run:
+                self.check_claims(request.actor, here, standing.paths)
+            require_yes = partial(self.check_removal, request.actor, here, "redo") if request.actor else None
+            check_targets = partial(
+                self.check_redo, here, UndoRequest(standing.writer, request.actor, dry_run=request.dry_run)
+            )
+            with self._recording(here, "redo") as (recorder, cause_of):
+                redone, changes = redoing.redo(
+                    recorder, request, cause_of, require_yes, check_targets=check_targets, before_writing=before_writing
+                )
+            if changes:
+                action, part = activity.ActivityKind.RECOVERY, _turns_in_words(standing.turns)
+                activity.record(recorder.store, action, request.actor, redone.paths, writer=standing.writer, part=part)
+                self.after_redo(here, changes)
+        return redone
+
+    @contextmanager
+    def _recording(self, here: Checkout, action: str) -> Iterator[tuple[Recorder, CauseOf]]:
+        """Lock the checkout, and bring its record up to date."""
+        if not here.outer.installed():
+            raise CheckoutError(f"{here.root} has no guard. Install it: synapse-git install")
+        history = self.histories.of(here)
+        watched = history.checkout(here)
+        with watched.lock:
+            watched.sync(thorough=True)
+            watched.check_stamps()
+            try:
+                yield watched.recorder, partial(history.cause_of, watched)
+            except OSError as error:
+                raise CheckoutError(f"the {action} has failed: {error}") from error
+            finally:
+                watched.version += 1
+                watched.wake()
+
+
+def _log_undo(store: Store, request: UndoRequest, outcome: UndoResult) -> None:
+    has_rest = request.only_sure or any(place.why != "doubtful" for place in outcome.left)
+    whole_turns = () if request.pathspecs or outcome.changes or has_rest else tuple(outcome.turns)
+    part = _turns_in_words(outcome.turns)
+    if part and outcome.changes:
+        part += " (a part)"
+    activity.record(
+        store,
+        activity.ActivityKind.UNDO,
+        request.actor,
+        [file.path for file in outcome.done],
+        writer=request.writer,
+        part=part,
+        whole_turns=whole_turns,
+    )
+
+
+def _turns_in_words(numbers: Sequence[int]) -> str:
+    return reasons.numbered(numbers) if numbers else ""

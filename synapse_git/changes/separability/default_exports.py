@@ -1,0 +1,54 @@
+"""The result may not import a default export that it leaves out. No word links the two, so `names` misses it."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+
+from synapse_git.base import repo_paths
+from synapse_git.changes.separability import names
+from synapse_git.changes.separability.cuts import Cut, Dependency
+from synapse_git.history.recording.checkout.working_tree import WorkingTree
+from synapse_git.languages import parsers
+
+_EXPORT = re.compile(rb"\bexport\s+default\b|\bdefault\s*[,}]|\bmodule\.exports\b")
+_IMPORT = re.compile(
+    rb"""^[ \t]*(?:import\s+(?:type\s+)?(?!type\b)[\w$]+|(?:import|export)\s*\{[^}]*?\bdefault\b)"""
+    rb"""[^;"']*?\bfrom\s*["']([^"']+)""",
+    re.MULTILINE,
+)
+
+
+def ties(tree: WorkingTree, cuts: Sequence[Cut]) -> Iterator[Dependency]:
+    """Find the new imports of such an export. ``cuts``: as for `divide`. Raises: CheckoutError."""
+    scripts = [cut for cut in cuts if parsers.family(cut.path) == "JavaScript" and cut.paths.result]
+    exporters = {cut.path: lines for cut in scripts if (lines := _left_out_exports(cut))}
+    if not exporters:
+        return
+    from synapse_git.changes.separability.imports import CutImports  # slow to load
+
+    imports = CutImports(tree, cuts)
+    for cut in scripts:
+        for index, module in _added_imports(cut):
+            for supplier in imports.suppliers(cut, module, "default") or ():
+                if supplier.path in exporters:
+                    _, left_out = supplier.sides(exporters[supplier.path])
+                    detail = f"it uses the default export of {repo_paths.show(supplier.path)}, which would be missing"
+                    yield Dependency(
+                        cut.path, cut.line_number(index), "name", cut.lines[index].added_by, left_out, detail
+                    )
+
+
+def _left_out_exports(cut: Cut) -> list[int]:
+    left_out = (index for index in cut.whole.indexes if not cut.selection.kept[index])
+    return [index for index in left_out if _EXPORT.search(cut.lines[index].text)]
+
+
+def _added_imports(cut: Cut) -> Iterator[tuple[int, str]]:
+    """Find the default imports with an added line. Give the index of that line, and the module."""
+    added = set(names.added_code(cut))
+    for found in _IMPORT.finditer(cut.content) if added else ():
+        first_row = cut.content.count(b"\n", 0, found.start())
+        indexes = cut.result.indexes[first_row : first_row + found[0].count(b"\n") + 1]
+        if new := added.intersection(indexes):
+            yield min(new), found[1].decode(errors="replace")

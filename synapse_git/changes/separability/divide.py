@@ -1,0 +1,126 @@
+"""The one decision on whether some changes can stand without the others.
+
+`commit`, `undo`, `split`, `alone` and `diff` all ask it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from synapse_git.base import package_managers
+from synapse_git.changes.separability import (
+    default_exports,
+    divided_lock_files,
+    git_merge,
+    layout,
+    moved_blocks,
+    moved_code,
+    names,
+    touching,
+    undeclared_packages,
+)
+from synapse_git.changes.separability.cuts import Cut, Dependency
+from synapse_git.changes.separability.earlier_versions import EarlierVersions
+from synapse_git.changes.uncommitted import separation
+from synapse_git.changes.uncommitted.checkout_work import Work
+from synapse_git.languages import parsers
+
+_UNPARSED = "the changes touch, and no parser can check one without the other in this file"
+
+
+def divide(work: Work, cuts: Sequence[Cut]) -> list[Dependency]:
+    """Why the results of ``cuts`` must not be written, sorted by place. Empty if they may. Raises: CheckoutError.
+
+    ``cuts``: the changed text files, also those that stay whole or are left out whole, since they may define a name.
+    """
+    dependencies: list[Dependency] = []
+    for cut in cuts:
+        if cut.is_divided and not cut.is_earlier:
+            dependencies += _in_one_file(work, cut)
+    dependencies += names.ties(work.tree, cuts)
+    dependencies += default_exports.ties(work.tree, cuts)
+    dependencies += undeclared_packages.ties(cuts)
+    dependencies += divided_lock_files.to_manifests(work, cuts)
+    dependencies = moved_code.added_to(dependencies, cuts)
+    return sorted(
+        dict.fromkeys(dependencies), key=lambda dependency: (dependency.path, dependency.line, dependency.detail)
+    )
+
+
+def _in_one_file(work: Work, cut: Cut) -> list[Dependency]:
+    kept, left_out = cut.sides(range(len(cut.lines)))
+    versions = EarlierVersions(work, cut)
+    if package_managers.is_lock_file(cut.path) and (dependencies := divided_lock_files.between_installs(cut, versions)):
+        # `--force` overrides these dependencies, but never a syntax error.
+        return [*dependencies, *_by_syntax(cut)]
+    git_agrees = git_merge.agrees(work.tree, cut)
+    # Changes that Git merges cleanly do not touch.
+    if not git_agrees and (dependencies := _by_units(cut, versions)):
+        return dependencies
+    if (dependencies := [*moved_blocks.ties(cut)]) and not versions.include_result:
+        return dependencies
+    if dependencies := _by_syntax(cut):
+        return dependencies
+    if git_agrees is False and not versions.include_result:
+        return [Dependency(cut.path, 0, "unverified", kept, left_out, "Git's three-way merge divides it differently")]
+    if git_agrees is None and cut.lacks_parser and not versions.include_result:
+        return _without_parser(cut, versions)
+    return []
+
+
+def _by_syntax(cut: Cut) -> list[Dependency]:
+    if not breaks_syntax(cut):
+        return []
+    detail = f"the result would not be valid {parsers.language(cut.path)}"
+    return [Dependency(cut.path, _first_shared_line(cut), "syntax", *cut.sides(range(len(cut.lines))), detail)]
+
+
+def _by_units(cut: Cut, versions: EarlierVersions) -> list[Dependency]:
+    dependencies = {}
+    for block, dependency in touching.ties(cut):
+        if dependency.reason == "rewrite" or not layout.is_all_that_stays(cut, block):
+            dependencies[block] = dependency
+    new = versions.new_places(block for block, dependency in dependencies.items() if dependency.reason != "rewrite")
+    return [dependency for block, dependency in dependencies.items() if dependency.reason == "rewrite" or block in new]
+
+
+def _without_parser(cut: Cut, versions: EarlierVersions) -> list[Dependency]:
+    """Tie the changes that touch, unless the file once had their place as the result has it."""
+    blocks = _shared_blocks(cut)
+    if not blocks:  # Git has a conflict all the same, as among repeated lines
+        runs = list(separation.blocks(cut.lines))
+        blocks = [range(runs[0].start, runs[-1].stop)]
+    dependencies = []
+    for block in versions.new_places(block for block in blocks if _is_mixed(cut, block)):
+        if layout.is_all_that_stays(cut, block):
+            continue
+        kept, left_out = versions.out_of_order(*cut.sides(block))
+        dependencies.append(Dependency(cut.path, cut.line_number(block.start), "unparsed", kept, left_out, _UNPARSED))
+    return dependencies
+
+
+def _is_mixed(cut: Cut, block: range) -> bool:
+    """Does the result differ there both from the base and from the whole file?"""
+    for version in (cut.base, cut.whole):
+        if all((index in version.rows) == cut.selection.kept[index] for index in block):
+            return False
+    return True
+
+
+def breaks_syntax(cut: Cut) -> bool:
+    """Has the result a syntax error in lines that have none in the base or in the whole file?"""
+    if not parsers.language(cut.path) or not cut.result.errors:
+        return False
+    broken = set[int]().union(*cut.base.errors, *cut.whole.errors)
+    return any(broken.isdisjoint(error) for error in cut.result.errors)
+
+
+def _shared_blocks(cut: Cut) -> list[range]:
+    """The runs of changed lines in which changes of both sides touch."""
+    return [block for block in separation.blocks(cut.lines) if all(cut.sides(block))]
+
+
+def _first_shared_line(cut: Cut) -> int:
+    """Where changes of both sides first touch; 0 if they do nowhere."""
+    blocks = _shared_blocks(cut)
+    return cut.line_number(blocks[0].start) if blocks else 0

@@ -1,0 +1,155 @@
+"""A divided lock file must still install: it needs every entry that it refers to, and must fit its manifests."""
+
+from __future__ import annotations
+
+import posixpath
+import re
+from collections import Counter
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import TypeVar
+
+from synapse_git.base import package_managers, repo_paths, texts
+from synapse_git.changes.separability import undeclared_packages
+from synapse_git.changes.separability.cuts import Cut, CutVersion, Dependency
+from synapse_git.changes.separability.earlier_versions import EarlierVersions
+from synapse_git.changes.uncommitted.checkout_work import Work
+from synapse_git.history.lines.line_order import overlap
+from synapse_git.history.lines.line_owners import is_changed
+from synapse_git.history.lines.writers import Writers
+from synapse_git.languages.packages import declared, lock_entries
+from synapse_git.languages.packages.lock_entries import PROJECT, Entries
+
+_Key = TypeVar("_Key")
+
+
+def between_installs(cut: Cut, versions: EarlierVersions) -> list[Dependency]:
+    """Tie the installs in a divided lock file, unless they are known to be unrelated."""
+    if cut.content in (cut.base.content, cut.whole.content) or versions.include_result:
+        return []
+    base, result, whole = (lock_entries.read(cut.path, one.content) for one in (cut.base, cut.result, cut.whole))
+    if base is None or result is None or whole is None or base.keys() | whole.keys() == {PROJECT}:
+        detail = "this lock file holds together only as an install has left it"
+    elif shared := _shared_packages(base, result, whole):
+        detail = f"both installs need or change {texts.few([*map(texts.said, sorted(shared))])}"
+    else:
+        return []
+    return [Dependency(cut.path, 0, "needs", *versions.out_of_order(*_sides(cut)), detail)]
+
+
+def _shared_packages(base: Entries, result: Entries, whole: Entries) -> set[str]:
+    kept, left_out = _differing(base, result), _differing(result, whole)
+    needed = lock_entries.names_in(_lines_only_in(result, base))
+    # An uninstall also prunes what only an earlier uninstall has made unused. The result still has that user.
+    still_needed = lock_entries.names_in(_lines_only_in(result, whole))
+    shared = (kept | needed) & left_out
+    shared |= kept & still_needed & base.keys()
+    return shared - {PROJECT}
+
+
+def _differing(first: Mapping[_Key, object], second: Mapping[_Key, object]) -> set[_Key]:
+    return {name for name in first.keys() | second.keys() if first.get(name) != second.get(name)}
+
+
+def _lines_only_in(entries: Entries, other: Entries) -> Iterator[str]:
+    for name, lines in entries.items():
+        if lines != other.get(name):
+            yield from Counter(lines) - Counter(other.get(name, ()))
+
+
+def to_manifests(work: Work, cuts: Sequence[Cut]) -> Iterator[Dependency]:
+    """Tie a declaration and another writer's install of it to each other, and an install to earlier settings."""
+    locks = [cut for cut in cuts if package_managers.is_lock_file(cut.path) and cut.paths.result]
+    for manifest in cuts:
+        covering = [lock for lock in locks if package_managers.is_manifest_of(manifest.path, lock.path)]
+        if not covering:
+            continue
+        lock = max(covering, key=lambda cut: len(posixpath.dirname(cut.path)))
+        versions = (manifest.base, manifest.result, manifest.whole)
+        base, result, whole = (declared.packages(manifest.path, version.content) for version in versions)
+        if base is None or result is None or whole is None:
+            continue
+        kept, left_out = _differing(base, result), _differing(result, whole)
+        if manifest.may_depend and lock.content != lock.whole.content:
+            yield from _not_locked(manifest, lock, (kept | _overridden(manifest, lock)) - left_out)
+        if lock.may_depend and lock.content != lock.base.content:
+            yield from _not_declared(work, manifest, lock, left_out - kept)
+            yield from _without_setting(work, manifest, lock, left_out)
+
+
+def _overridden(manifest: Cut, lock: Cut) -> set[str]:
+    """Find the locked packages that a change of a setting names, if that change stays."""
+    base, result = (declared.settings(manifest.path, one.content) for one in (manifest.base, manifest.result))
+    if base is None or result is None or base == result:
+        return set()
+    locked = lock_entries.read(lock.path, lock.whole.content) or {}
+    named = {key for keys in _differing(base, result) for key in keys}
+    return (named & locked.keys()) - {PROJECT}
+
+
+def _not_locked(manifest: Cut, lock: Cut, packages: Iterable[str]) -> Iterator[Dependency]:
+    """Find a declaration that stays, while its change of the lock file is left out."""
+    kept_installers, installers = _sides(lock)
+    for package in sorted(packages):
+        declarers, _ = undeclared_packages.declarers(manifest, package)
+        locked = _mentions(lock.result, package)
+        if not declarers or (locked and overlap(declarers, kept_installers)):
+            continue
+        if locked == _mentions(lock.base, package) != _mentions(lock.whole, package):
+            detail = f"it changes the package {texts.said(package)}, and {repo_paths.show(lock.path)} would lack that"
+            yield Dependency(manifest.path, 0, "needs", declarers, installers, detail)
+            return
+
+
+def _not_declared(work: Work, manifest: Cut, lock: Cut, packages: Iterable[str]) -> Iterator[Dependency]:
+    """Find a declaration that is left out, while an install that stays has locked it."""
+    installers, left_out_installers = _sides(lock)
+    for package in sorted(packages) if installers else ():
+        _, declarers = undeclared_packages.declarers(manifest, package)
+        if not declarers or overlap(declarers, left_out_installers):
+            continue
+        if _mentions(lock.result, package) == _mentions(lock.base, package):
+            continue
+        # Before the declaration, the install can have had the package only as a dependency of another.
+        if EarlierVersions(work, manifest).last_write(declarers) < EarlierVersions(work, lock).last_write(installers):
+            detail = f"it locks a change of {texts.said(package)} that {repo_paths.show(manifest.path)} would lack"
+            yield Dependency(lock.path, 0, "needs", installers, declarers, detail)
+            return
+
+
+def _without_setting(work: Work, manifest: Cut, lock: Cut, left_out_packages: set[str]) -> Iterator[Dependency]:
+    """Find a setting that is left out, such as an override, while an install that stays has read it."""
+    installers, _ = _sides(lock)
+    if not installers or manifest.content == manifest.whole.content or not _is_in_workspace(manifest, lock):
+        return
+    installed_at = EarlierVersions(work, lock).last_write(installers)
+    contents = (manifest.content, EarlierVersions(work, manifest).content_at(installed_at), manifest.whole.content)
+    result, installed, whole = (declared.settings(manifest.path, content) for content in contents)
+    if result is None or installed is None or whole is None:
+        return
+    for keys in sorted(_differing(result, installed) & _differing(result, whole)):
+        # An install writes some settings of its own package, such as uv's sources. They go with its declaration.
+        if left_out_packages.isdisjoint(keys):
+            _, setters = undeclared_packages.declarers(manifest, keys[-1])
+            setting = texts.said(".".join(keys))
+            detail = f"it may lock a change of {setting} that {repo_paths.show(manifest.path)} would lack"
+            yield Dependency(lock.path, 0, "needs", installers, setters or _sides(manifest)[1], detail)
+            return
+
+
+def _is_in_workspace(manifest: Cut, lock: Cut) -> bool:
+    """Is the manifest beside the lock file, or in a folder that this names? A test's fixture is neither."""
+    folder = posixpath.dirname(manifest.path)
+    if folder == posixpath.dirname(lock.path):
+        return True
+    return repo_paths.to_bytes(posixpath.basename(folder)) in lock.content
+
+
+def _mentions(lock: CutVersion, package: str) -> list[str]:
+    """Find the places that name ``package``, each with the version that follows it."""
+    name = re.escape(declared.normalized(package))
+    text = declared.normalized(lock.content.decode(errors="replace"))
+    return re.findall(rf"""{name}(?<![\w-]{name})(?![\w/-])[^,\n]*(?:,?\s*"?(?:version|specifier)[^,\n]*)?""", text)
+
+
+def _sides(cut: Cut) -> tuple[Writers, Writers]:
+    return cut.sides(index for index, line in enumerate(cut.lines) if is_changed(line))

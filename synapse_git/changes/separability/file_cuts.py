@@ -1,0 +1,68 @@
+"""What `commit` and `undo` have in common when they describe a recorded file to `divide`."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Sequence
+from functools import lru_cache
+
+from synapse_git.base import package_managers
+from synapse_git.changes.separability.cuts import Dependency, Paths
+from synapse_git.changes.uncommitted.checkout_work import FileWork, Work
+from synapse_git.history.lines.line_owners import Line
+from synapse_git.history.lines.writers import NOBODY, Writers
+from synapse_git.history.recording.checkout.reading import has_content
+from synapse_git.languages import file_kinds, parsers
+from synapse_git.languages.packages import declared, imported
+
+_INSTALLS = "manifests and lock files"
+
+
+def relevant(files: Sequence[FileWork], asked: Collection[str]) -> Iterator[FileWork]:
+    """Those of ``files`` that were asked for, and the others that may share a name, a package or a move with them.
+
+    A renamed file that is compared with its old version is there only once, under its new name.
+    """
+    groups = set[str]().union(*map(_groups, asked))
+    writers = NOBODY.union(*(file.owners for file in files if file.path in asked))
+    wanted = []
+    for file in files:
+        if file.path in asked or file.owners & writers or groups & _groups(file.path):
+            wanted.append(file)
+    old_names = {file.origin.file.path for file in wanted if file.origin}
+    return (file for file in wanted if file.path not in old_names)
+
+
+@lru_cache(4096)
+def _groups(path: str) -> frozenset[str]:
+    """Name the groups of files that this one may need, or that may need it."""
+    if package_managers.is_lock_file(path):
+        return frozenset({_INSTALLS})
+    groups = {imported.ecosystem(path), declared.ecosystem(path)}
+    if package_managers.is_manifest(path):
+        groups.add(_INSTALLS)
+    if not parsers.language(path):
+        groups.add(file_kinds.unparsed_family(path))
+    return frozenset(groups - {""})
+
+
+def lines_of(work: Work, file: FileWork) -> Sequence[Line] | None:
+    """None for a file that is one piece. Those of a deleted file are all removed."""
+    if file.mode:
+        return file.divisible_lines
+    return [Line(text, NOBODY, file.owners) for text in work.lines_in_head(file)]
+
+
+def paths_of(file: FileWork) -> Paths:
+    """For a result that has the file where it is now."""
+    base = file.origin.file.path if file.origin else file.path
+    now = file.path if file.mode else ""
+    return Paths(base if file.original else "", now, now)
+
+
+def damage(file: FileWork, kept: Writers, left_out: Writers) -> Dependency | None:
+    """For a text file whose recorded lines do not add up to HEAD's version."""
+    original = b"".join(line.text for line in file.owned.lines or () if not line.added_by)
+    fits = has_content(file.original, original) if file.original else not original
+    if fits:
+        return None
+    return Dependency(file.path, 0, "unverified", kept, left_out, "its line owners do not fit the committed version")

@@ -1,0 +1,42 @@
+"""What Git's three-way merge makes of a division. It compares texts, and knows no owners."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from synapse_git.changes.plumbing import file_merge
+from synapse_git.changes.separability.cuts import Cut
+from synapse_git.changes.uncommitted import json_commas
+from synapse_git.history.lines import line_matching
+from synapse_git.history.recording.checkout.working_tree import WorkingTree
+
+
+def agrees(tree: WorkingTree, cut: Cut) -> bool | None:
+    """Does Git get the result too, if it reverts what is left out? None if it meets a conflict.
+
+    Raises: CheckoutError.
+    """
+    start, left_out, whole = [], [], []
+    for line, is_kept in zip(cut.lines, cut.selection.kept, strict=True):
+        is_present = not line.removed_by
+        if line.added_by and not (is_kept or is_present or cut.stays(line.added_by)):
+            is_in_start, is_in_left_out = False, cut.stays(line.removed_by)
+        elif is_kept == is_present:
+            is_in_start = is_in_left_out = not line.added_by
+        else:  # a line that one writer added and the other has removed is a common start, like a line of HEAD
+            is_in_start, is_in_left_out = is_kept, is_present
+        if is_in_start:
+            start.append(line.text)
+        if is_in_left_out:
+            left_out.append(line.text)
+        if is_present:
+            whole.append(line.text)
+
+    def comparable(texts: Sequence[bytes]) -> bytes:
+        stripped = json_commas.stripped([*map(line_matching.without_end, texts)], cut.whole.content)
+        return b"".join(text + b"\n" for text in stripped)
+
+    merged = file_merge.merge(tree, base=comparable(left_out), ours=comparable(whole), theirs=comparable(start))
+    if merged is None:
+        return None
+    return merged == comparable(line_matching.split(cut.content))

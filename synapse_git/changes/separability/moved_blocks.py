@@ -1,0 +1,51 @@
+"""Changes in a block whose first line has moved. Pure.
+
+Among similar functions, a diff can take a moved one for renamed, and leave its lines to the one that took its place.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator
+
+from synapse_git.changes.separability.cuts import Cut, CutVersion, Dependency
+from synapse_git.history.lines.line_matching import is_significant
+
+MOVED = "one change is inside of code that the other has moved"
+
+
+def ties(cut: Cut) -> Iterator[Dependency]:
+    """For each changed line of the result that is outside of its block, although the result has that block."""
+    for origin in (cut.base, cut.whole):
+        moved = _moved(cut, origin)
+        for index in origin.indexes if moved else ():
+            line = cut.lines[index]
+            if not ((line.added_by or line.removed_by) and index in cut.result.rows and is_significant(line.text)):
+                continue
+            for opener in _enclosing(origin, index):
+                if opener in moved and moved[opener] not in _enclosing(cut.result, index):
+                    kept, left_out = cut.sides([index, opener])
+                    if kept and left_out:
+                        yield Dependency(cut.path, cut.line_number(opener), "move", kept, left_out, MOVED)
+
+
+def _moved(cut: Cut, origin: CutVersion) -> dict[int, int]:
+    """For each line that the result lacks, the one that it has with the same text. Repeated texts are left out."""
+    unique = _unique(cut, cut.result)
+    return {index: unique[text] for text, index in _unique(cut, origin).items() if unique.get(text, index) != index}
+
+
+def _unique(cut: Cut, version: CutVersion) -> dict[bytes, int]:
+    counts = Counter(cut.lines[index].text for index in version.indexes)
+    indexes = {cut.lines[index].text: index for index in version.indexes}
+    return {text: index for text, index in indexes.items() if counts[text] == 1 and is_significant(text)}
+
+
+def _enclosing(version: CutVersion, index: int) -> list[int]:
+    """The indexes of the line's anchor, of that one's anchor, and so on."""
+    found: list[int] = []
+    anchor = version.source.anchor(version.rows[index])
+    while anchor and anchor.row >= 0 and version.indexes[anchor.row] not in found:
+        found.append(version.indexes[anchor.row])
+        anchor = version.source.anchor(anchor.row)
+    return found

@@ -1,0 +1,126 @@
+"""Find new lines that use a word which only a left-out rename has brought into the code. Pure.
+
+This needs no parser. So it also covers other languages, and names in strings, such as the keys of a dictionary.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from synapse_git.base import texts
+from synapse_git.changes.separability.cuts import Cut, CutVersion, Dependency
+from synapse_git.changes.uncommitted import separation
+from synapse_git.history.lines import line_touch_ups
+from synapse_git.history.lines.line_owners import Line
+from synapse_git.history.lines.line_touch_ups import Swap, names_in
+from synapse_git.history.lines.writers import Writers
+from synapse_git.languages import parsers
+from synapse_git.languages.source import Mention, Role
+
+_COMMENT = re.compile(rb"(^|\s)(#|//|--) .*|^\s*(/?\*|\"\"\").*")
+
+
+class _Rename(NamedTuple):
+    """``is_of_member``: it has renamed the definition of a method or a field."""
+
+    writers: Writers
+    is_of_member: bool
+
+
+def ties(cuts: Sequence[Cut]) -> Iterator[Dependency]:
+    """At most one for each file."""
+    code = [cut for cut in cuts if cut.lacks_parser or parsers.family(cut.path)]
+    renames = _left_out_renames(code)
+    for cut in code:
+        if renames and not cut.is_earlier and (dependency := next(_uses(cut, renames), None)):
+            yield dependency
+
+
+def _left_out_renames(cuts: Sequence[Cut]) -> dict[Swap, _Rename]:
+    """The swaps that replace a word everywhere, in several places, by one that is new to these files.
+
+    The name of a member is new even if a local variable or a parameter has had it.
+    """
+    pairs = [pair for cut in cuts for pair in _left_out_edits(cut)]
+    repeated = line_touch_ups.repeated_swaps((old.text, new.text) for old, new in pairs)
+    if not repeated:
+        return {}
+    before = names_in(b" ".join(cut.base.content for cut in cuts))
+    now = names_in(b" ".join(cut.whole.content for cut in cuts))
+    written = names_in(b" ".join(cut.lines[index].text for cut in cuts for index in _new_lines(cut)))
+    renames = {}
+    for swap in sorted(repeated):
+        if swap.old in now or swap.new not in written or line_touch_ups.is_keyword_swap(swap):
+            continue
+        is_of_member = any(_member_definitions(cut.base, swap.old) for cut in cuts)
+        if swap.new not in before or (is_of_member and all(_is_only_local(cut.base, swap.new) for cut in cuts)):
+            writers = next(new.added_by for _, new in pairs if swap.new in new.text)
+            renames[swap] = _Rename(writers, is_of_member)
+    return renames
+
+
+def _new_lines(cut: Cut) -> Iterator[int]:
+    for index in cut.result.indexes:
+        writers = cut.lines[index].added_by
+        if writers and cut.stays(writers):
+            yield index
+
+
+def _mentions(version: CutVersion, word: bytes) -> list[Mention]:
+    return list(version.source.mentions([word.decode()])) if word in version.content else []
+
+
+def _is_only_local(version: CutVersion, word: bytes) -> bool:
+    return not any(mention.role in (Role.OFFERS, Role.REACHES) for mention in _mentions(version, word))
+
+
+def _member_definitions(version: CutVersion, word: bytes) -> set[int]:
+    """The indexes of the lines that define a method or a field of this name."""
+    mentions = [mention for mention in _mentions(version, word) if mention.name == word.decode()]
+    offered = {mention.row for mention in mentions if mention.role is Role.OFFERS}
+    at_top = {mention.row for mention in mentions if mention.role is Role.BINDS and not mention.scopes}
+    return {version.indexes[row] for row in offered - at_top}
+
+
+def _left_out_edits(cut: Cut) -> Iterator[tuple[Line, Line]]:
+    """Pair the lines that only the result has with those that replace them."""
+    for block in separation.blocks(cut.lines):
+        old, new = [], []
+        for index in block:
+            line, is_kept = cut.lines[index], cut.selection.kept[index]
+            if line.removed_by and is_kept:
+                old.append(line)
+            elif not line.removed_by and not is_kept:
+                new.append(line)
+        yield from zip(old, new, strict=False)
+
+
+def _uses(cut: Cut, renames: dict[Swap, _Rename]) -> Iterator[Dependency]:
+    for index in _new_lines(cut):
+        line = cut.lines[index]
+        words = names_in(_COMMENT.sub(b"", line.text))
+        for swap, rename in renames.items():
+            if swap.new in words and _follows_rename(cut, index, swap.new, rename):
+                old, new = texts.said(swap.old.decode()), texts.said(swap.new.decode())
+                detail = f"it uses {new}, which would still be called {old}"
+                yield Dependency(cut.path, cut.line_number(index), "name", line.added_by, rename.writers, detail)
+
+
+def _follows_rename(cut: Cut, index: int, word: bytes, rename: _Rename) -> bool:
+    """Does ``word`` in this line mean the renamed thing?"""
+    line = cut.lines[index]
+    if cut.lacks_parser or _is_key_or_member(cut, line, word):
+        return True
+    if re.match(rb"\s*(async )?def test", line.text):  # pytest finds a fixture by the name of a parameter
+        return not rename.is_of_member
+    # It overrides the member, or implements it.
+    return rename.is_of_member and index in _member_definitions(cut.result, word)
+
+
+def _is_key_or_member(cut: Cut, line: Line, word: bytes) -> bool:
+    """Is it a key, a keyword or a member that the result does not define? `names` knows more about variables."""
+    if not re.search(rb"""['"]%b['"]|\.%b\b|[(,{]\s*%b[=:]""" % ((re.escape(word),) * 3), line.text):
+        return False
+    return not any(mention.role is Role.OFFERS for mention in cut.result.source.mentions([word.decode()]))

@@ -1,0 +1,70 @@
+"""The result may not import a package whose declaration it leaves out. Pure."""
+
+from __future__ import annotations
+
+import posixpath
+from collections.abc import Iterator, Sequence
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.changes.separability import names
+from synapse_git.changes.separability.cuts import Cut, Dependency
+from synapse_git.history.lines.writers import Writers
+from synapse_git.languages.packages import declared, imported, lock_entries
+
+
+def ties(cuts: Sequence[Cut]) -> Iterator[Dependency]:
+    """Find the new imports of packages that only left-out changes declare. ``cuts``: as for `divide`."""
+    manifests = [cut for cut in cuts if declared.ecosystem(cut.path)]
+    incomplete = [cut for cut in manifests if cut.content != cut.whole.content]
+    if not incomplete:
+        return
+    kept = {cut.path: declared.packages(cut.path, cut.content) or {} for cut in manifests}
+    for manifest in incomplete:
+        for package in _left_out_packages(manifest):
+            still_declaring = [other for other in manifests if package in kept[other.path]]
+            for cut in cuts:
+                if _serves(manifest, cut) and not any(_serves(other, cut) for other in still_declaring):
+                    yield from _first_import(cut, manifest, package)
+
+
+def declarers(manifest: Cut, package: str) -> tuple[Writers, Writers]:
+    """Who has changed the lines that name ``package``: those whose changes are in the result, and the others."""
+    naming = []
+    for index, line in enumerate(manifest.lines):
+        if package in lock_entries.names_in([line.text.decode(errors="replace")]):
+            naming.append(index)
+    sides = manifest.sides(naming)
+    # The name may stand in an unchanged heading.
+    return sides if any(sides) else manifest.sides(range(len(manifest.lines)))
+
+
+def _left_out_packages(manifest: Cut) -> list[str]:
+    result = declared.packages(manifest.path, manifest.content)
+    whole = declared.packages(manifest.path, manifest.whole.content)
+    # Without any manifest, the project gets its packages in some other way.
+    if result is None or whole is None or not manifest.paths.result:
+        return []
+    return sorted(whole.keys() - result.keys())
+
+
+def _serves(manifest: Cut, cut: Cut) -> bool:
+    """Does the code of ``cut`` get its packages from this manifest?"""
+    project = posixpath.dirname(manifest.path)
+    if posixpath.basename(project) in ("requirements", "gradle"):
+        project = posixpath.dirname(project)
+    is_inside = cut.path.startswith(posixpath.join(project, ""))
+    return is_inside and imported.ecosystem(cut.path) == declared.ecosystem(manifest.path)
+
+
+def _first_import(cut: Cut, manifest: Cut, package: str) -> Iterator[Dependency]:
+    pattern = imported.pattern(imported.ecosystem(cut.path), package)
+    if pattern.search(cut.base.content):
+        return  # it has worked without the declaration, as a dependency of another package
+    for index in names.added_code(cut):
+        line = cut.lines[index]
+        if pattern.search(line.text):
+            detail = f"it imports {texts.said(package)}, which {repo_paths.show(manifest.path)} would lack"
+            yield Dependency(
+                cut.path, cut.line_number(index), "needs", line.added_by, declarers(manifest, package)[1], detail
+            )
+            return

@@ -1,0 +1,587 @@
+"""The uncommitted work in one checkout, by writer, as the edit history has it. Reading it changes nothing."""
+
+from __future__ import annotations
+
+import glob
+import os
+import stat
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from fnmatch import fnmatchcase
+from functools import cache, cached_property, partial
+from itertools import groupby
+from typing import TYPE_CHECKING, NamedTuple
+
+from msgspec.structs import replace
+
+from synapse_git.agents import agent_names
+from synapse_git.base import repo_paths
+from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
+from synapse_git.changes.plumbing import filters
+from synapse_git.changes.uncommitted import (
+    json_commas,
+    moved_lines,
+    pending_renames,
+    renames,
+    replaced_lines,
+    separation,
+)
+from synapse_git.changes.uncommitted.lock_versions import LockVersions
+from synapse_git.changes.uncommitted.other_files import OtherFile, OtherFiles
+from synapse_git.history.lines import line_matching, same_file
+from synapse_git.history.lines.line_owners import Line
+from synapse_git.history.lines.writers import NOBODY, PERSON, YOU, Chosen, Writer, Writers, sessions_of
+from synapse_git.history.recording.checkout.working_tree import WorkingTree, git_mode
+from synapse_git.history.storage.file_owners import EXISTS, Owned, Ownership, Run
+from synapse_git.history.storage.records import FileState
+from synapse_git.history.storage.store import FileSet, Store
+from synapse_git.repo import git_config, refs, settings
+from synapse_git.repo.git_objects import GITLINK, TreeEntry
+
+if TYPE_CHECKING:
+    from synapse_git.changes.uncommitted.relations import Viewpoint
+    from synapse_git.history.recording.recorder import Recorder
+
+GIT = "git"
+"""The name for the untouched result of a merge, pick or rebase in progress."""
+REGULAR = 0o100644
+EXECUTABLE = 0o100755
+
+
+def by(*names: str) -> Chosen:
+    """Selects the changes of these writers: `YOU`, `GIT`, or an agent with its subagents.
+
+    An uncertain change is selected only with all of its candidates, or by its name from `names_of`.
+    """
+
+    def chosen(writer: Writer) -> bool:
+        if writer.how == "git":
+            return GIT in names
+        called = [any(is_called(agent, name) for name in names) for agent in writer.candidates]
+        return (all(called) or _name_of(writer) in names) if writer.is_uncertain else any(called)
+
+    return chosen
+
+
+def is_called(agent: str, name: str) -> bool:
+    """Check whether ``agent`` is ``name`` or one of its subagents."""
+    return agent == name or agent_names.acts_for(name, agent)
+
+
+def names_of(writers: Iterable[Writer]) -> list[str]:
+    """The names that `by` takes, sorted, with the person last. A subagent counts as its session.
+
+    An uncertain writer has a name of its own: ``claude-1 or claude-2``, or ``claude-1 or you``.
+    """
+    return sorted({*map(_name_of, writers)}, key=lambda name: (name == YOU, len(name), name))
+
+
+def _name_of(writer: Writer) -> str:
+    if writer.how == "git":
+        return GIT
+    return replace(writer, agents=tuple(sessions_of(writer.agents))).name
+
+
+def _taken(writer: Writer, names: Sequence[str]) -> Writer:
+    """An uncertain ``writer`` as its first candidate among ``names``, if it has one."""
+    candidates = [agent for agent in writer.candidates if any(is_called(agent, name) for name in names)]
+    if not candidates or not writer.is_uncertain:
+        return writer
+    return PERSON if candidates[0] == YOU else replace(writer, agents=(candidates[0],), doubt="")
+
+
+def matches(path: str, pathspecs: Collection[str]) -> bool:
+    """Is ``path`` one of these, below one, or matched by one's wildcards? An empty list stands for all."""
+    return not pathspecs or any(repo_paths.covers(one, path) or fnmatchcase(path, one) for one in pathspecs)
+
+
+class Blob(NamedTuple):
+    """A version of a file. ``mode``: Git's, 0 for none. ``content``: None if it has to be read from the worktree."""
+
+    mode: int
+    content: bytes | None
+
+
+class TakenDoubt(NamedTuple):
+    """A file's doubtful changes count as those of ``agent``. ``only_adjacent``: only where they touch its own."""
+
+    agent: str
+    only_adjacent: bool
+
+    def applied_to(self, ownership: Ownership) -> Ownership:
+        """Give the agent its doubtful lines; with ``only_adjacent``, just those in a block with its own changes."""
+        taken = ownership.relabelled(lambda writer: _taken(writer, [self.agent]) if writer.is_doubtful else writer)
+        if not self.only_adjacent or ownership.runs is None or taken.runs is None:
+            return taken
+        runs: list[Run] = []
+        for _, group in groupby(ownership.runs, lambda run: bool(run.added_by or run.removed_by)):
+            block = tuple(group)
+            if any(map(by(self.agent), Ownership(block).owners)):
+                block = taken.runs[len(runs) : len(runs) + len(block)]
+            runs += block
+        return replace(ownership, runs=tuple(runs))
+
+
+class Counts(NamedTuple):
+    """The size of a change: its files, and its added and removed lines."""
+
+    files: int
+    added: int
+    removed: int
+
+
+class Origin(NamedTuple):
+    """The deleted ``file`` that a new one was renamed from. ``head``: its lines in HEAD."""
+
+    file: FileWork
+    head: Sequence[bytes]
+
+
+class OwnLines(NamedTuple):
+    """Some writers' part of a text file. ``imports``: the names of others that go along, each with its writers.
+
+    ``is_earlier``: it is a lock file as their install left it.
+    """
+
+    selection: separation.KeptLines
+    imports: Mapping[str, Writers]
+    is_earlier: bool = False
+
+
+class FileWork:
+    """A file that differs from HEAD. ``mode``: the one that Git would record, 0 if the file is deleted.
+
+    ``load`` gives a blob of the history, ``deleted`` the deleted text files of the checkout, and ``filtered`` the
+    paths that have a clean filter. ``removed`` gives the lines of HEAD that each changed file has lost, by path.
+    ``other_files``: as `Work.other_files`.
+    """
+
+    def __init__(
+        self,
+        path: str,
+        state: FileState,
+        mode: int,
+        load: Callable[[str], bytes | None],
+        deleted: Callable[[], Sequence[Origin]],
+        filtered: Callable[[], Collection[str]],
+        removed: Callable[[], dict[str, list[Line]]],
+        other_files: OtherFiles,
+        lock_versions: LockVersions | None = None,
+    ) -> None:
+        self.path = path
+        self.state = state
+        self.mode = mode
+        self.load = load
+        self._deleted = deleted
+        self._filtered = filtered
+        self._removed = removed
+        self._other_files = other_files
+        self._lock_versions = lock_versions
+
+    @cached_property
+    def base(self) -> TreeEntry | None:
+        """What HEAD has."""
+        return _base(self.state)
+
+    @cached_property
+    def content(self) -> bytes | None:
+        """As Git would store it. None if the file is deleted or large, or the history has no copy."""
+        copy = self.state.copy
+        is_readable = copy.blob and not self.state.pending and copy.size <= HISTORY_MAX_FILE_BYTES
+        return self.load(self.state.stored or copy.blob) if is_readable else None
+
+    @cached_property
+    def is_filtered(self) -> bool:
+        """Does Git store something else than the user sees, line ends aside? Then the file is one piece.
+
+        That is so with a clean filter, and where ``ident`` or ``working-tree-encoding`` change the content.
+        """
+        if not stat.S_ISREG(self.mode):
+            return False
+        if self.state.stored and self.content is not None:
+            seen = self.load(self.state.copy.blob) or b""
+            if seen.replace(b"\r\n", b"\n") != self.content.replace(b"\r\n", b"\n"):
+                return True
+        return self.path in self._filtered()
+
+    @property
+    def divisible_lines(self) -> list[Line] | None:
+        """The file's lines with their owners. None for a file that is one piece."""
+        return None if self.owned.lines is None or self.is_filtered else self.owned.lines
+
+    @property
+    def original(self) -> TreeEntry | None:
+        """What HEAD has, for a renamed file under its old name."""
+        return self.origin.file.base if self.origin else self.base
+
+    @cached_property
+    def owned(self) -> Owned:
+        """Against HEAD's version of its `origin`, if it has one. The rename is then a change to the whole."""
+        return self.against(self.origin) if self.origin else self._recorded
+
+    def against(self, origin: Origin) -> Owned:
+        """Work out a renamed file's line owners, relative to the file that it came from."""
+        old, lines = origin.file, self._recorded.lines or ()
+        return Owned(renames.against(lines, origin.head, old.owners, old.state.ownership.removals), old.owners)
+
+    @cached_property
+    def origin(self) -> Origin | None:
+        """Known only for a renamed text file that several have written. No other needs it to be divided."""
+        return self.renamed_from if not self.base and len(names_of(self.owners)) > 1 else None
+
+    @cached_property
+    def renamed_from(self) -> Origin | None:
+        """As `origin`, for any number of writers. It reads all deleted files."""
+        if self.base or (lines := self._recorded.lines) is None:
+            return None
+
+        def share(origin: Origin) -> float:
+            return same_file.likeness(origin.head, renames.moved_texts(lines, origin.file.owners))
+
+        best = max(self._deleted(), key=share, default=None)
+        return best if best and share(best) and not self.is_filtered else None
+
+    @cached_property
+    def _recorded(self) -> Owned:
+        ownership = self.state.ownership
+        content = None if ownership.runs is None else self.content
+        owned = ownership.with_text(None if content is None else line_matching.split(content))
+        if owned.lines is None:
+            return owned
+        return owned._replace(lines=moved_lines.marked(owned.lines, self._removed_elsewhere))
+
+    def _removed_elsewhere(self) -> list[list[Line]]:
+        return [lines for path, lines in self._removed().items() if path != self.path]
+
+    def runs(self, chosen: Chosen) -> Sequence[Run]:
+        """Its line owners as `only` shows them. The content is read only if one writer has replaced another's line."""
+        runs = self.state.ownership.runs or ()
+        if any(run.added_by and run.removed_by for run in runs) and (lines := self._recorded.lines):
+            return Ownership.of(Owned(separation.as_shown(lines, chosen))).runs or ()
+        return runs
+
+    @cached_property
+    def owners(self) -> Writers:
+        """A deletion is its writer's alone, also if others had removed lines before."""
+        ownership = self.state.ownership
+        deleters = (hunk.owners for hunk in ownership.removals if EXISTS in hunk.removed)
+        return NOBODY.union(*deleters) or ownership.owners
+
+    def has_only_retractions(self, chosen: Chosen) -> bool:
+        """Have the chosen writers only deleted others' uncommitted lines? Then their patch lacks this file."""
+        if self.base and self.base.mode != self.mode:
+            return False
+        has_retracted = False
+        for run in self.state.ownership.runs or ():
+            has_removed = any(map(chosen, run.removed_by))
+            if any(map(chosen, run.added_by)) or (has_removed and not run.added_by):
+                return False
+            has_retracted |= has_removed
+        return has_retracted
+
+    def others(self, chosen: Chosen) -> Writers:
+        """Return the file's writers that are not chosen."""
+        return frozenset(one for one in self.owners if not chosen(one))
+
+    def writers_touched_up_by(self, chosen: Chosen) -> Writers:
+        """Return the others in whose added lines the chosen writers have renamed or reformatted something."""
+        writers: Writers = frozenset()
+        for run in self.state.ownership.runs or ():
+            if run.removed_by or not run.touch_up or any(map(chosen, run.added_by)):
+                continue
+            for touch_up in run.touch_up.with_earlier():
+                if not touch_up.committed and any(map(chosen, touch_up.by)):
+                    writers |= run.added_by
+        return writers
+
+    def only(self, chosen: Chosen) -> Blob:
+        """HEAD's version with the chosen writers' changes, or the whole file if it is one piece."""
+        if not self.others(chosen) or (lines := self.divisible_lines) is None:
+            return Blob(self.mode, self.content)
+        return self.part(chosen, self._with_imports(lines, chosen).selection.texts)
+
+    def to_commit(self, lines: Sequence[Line], chosen: Chosen) -> OwnLines:
+        """Select the chosen writers' ``lines`` as they wrote them, with the imports that they need."""
+        as_written = pending_renames.left_out(lines, chosen, self._other_files)
+        if as_written is lines:
+            return self._with_imports(lines, chosen)
+        return self._with_imports(as_written, chosen, set(as_written).difference(lines))
+
+    def _with_imports(self, lines: Sequence[Line], chosen: Chosen, needed: Collection[Line] = ()) -> OwnLines:
+        if not self.others(chosen) or not any(map(chosen, self.owners)):
+            return OwnLines(separation.to_commit(lines, chosen, needed), {})
+        if self._lock_versions and (installed := self._lock_versions.as_left(self.path, self.state, lines, chosen)):
+            return OwnLines(installed, {}, is_earlier=True)
+        from synapse_git.changes.uncommitted import shared_imports  # slow to load
+
+        def staying(owners: Writers) -> Writers:
+            return frozenset(filter(chosen, owners))
+
+        shared = shared_imports.share(self.path, lines, staying, self._other_files)
+        return OwnLines(separation.to_commit(shared.lines, chosen, {*needed, *shared.restored}), shared.taken)
+
+    def renamers_in(self, content: bytes, chosen: Chosen) -> Writers:
+        """The others whose uncommitted renames this version has in the chosen writers' lines."""
+        lines = self.owned.lines or ()
+        renamed = set(pending_renames.left_out(lines, chosen, self._other_files)).difference(lines)
+        texts = set(line_matching.split(content))
+        return NOBODY.union(*(line.added_by for line in renamed if not line.removed_by and line.text in texts))
+
+    def is_shared(self, chosen: Chosen) -> bool:
+        """Have others than the chosen writers changed the file, if only by touching up their lines?"""
+        return bool(self.others(chosen) or self.writers_touched_up_by(lambda writer: not chosen(writer)))
+
+    def part(self, chosen: Chosen, texts: Sequence[bytes]) -> Blob:
+        """A version that has the lines ``texts``, and a new mode if that is a change of the chosen writers."""
+        whole = self.owned.whole
+        mode = self.mode if not whole or any(map(chosen, whole)) else self.earlier_mode
+        return Blob(mode, separation.join(json_commas.mended(texts, self.content or b"")))
+
+    def place_for(self, chosen: Chosen) -> FileWork:
+        """The file that has `only` the chosen writers' changes: the origin, if the rename is not one of them."""
+        return self.origin.file if self.origin and not any(map(chosen, self.owned.whole)) else self
+
+    @property
+    def earlier_mode(self) -> int:
+        """The mode of a text file before anybody changed it."""
+        return self.original.mode if self.original else REGULAR
+
+    def others_in(self, mode: int, content: bytes | None, chosen: Chosen) -> Writers:
+        """The other writers whose changes are in this version, such as a staged one. In doubt, all of them."""
+        others = self.others(chosen)
+        lines, whole = self.owned.lines, self.owned.whole
+        if not others or lines is None or content is None:
+            return others
+        if Blob(mode, content) == self.part(chosen, separation.to_commit(lines, chosen).texts):
+            return NOBODY
+        if Blob(mode, content) == self.part(chosen, self.to_commit(lines, chosen).selection.texts):
+            return NOBODY
+        changes = {*separation.writers_in(separation.align(lines, line_matching.split(content)))}
+        changes |= {whole} if whole and mode != self.earlier_mode else set()
+        return NOBODY.union(*(owners or others for owners in changes if not any(map(chosen, owners))))
+
+
+class Work:
+    """Ignored and hidden files are left out. Every method may raise `CheckoutError`."""
+
+    def __init__(self, store: Store, worktree: int, tree: WorkingTree) -> None:
+        self.store = store
+        self.worktree = worktree
+        self.tree = tree
+        self._takers: dict[str, Sequence[str]] = {}
+        self._takes_doubtful = True
+        self.taken_doubts: dict[str, TakenDoubt] = {}
+        self.corrected_agents: Chosen | None = None
+        self._uncorrected_agents: Chosen | None = None
+        self.corrected_paths: set[str] = set()
+        self._handed: Viewpoint | None = None
+
+    @classmethod
+    def of(cls, recorder: Recorder) -> Work:
+        """Open the work in the recorder's checkout."""
+        return cls(recorder.store, recorder.id, recorder.tree)
+
+    def files(self, pathspecs: Collection[str] = ()) -> list[FileWork]:
+        """Sorted by path. ``pathspecs``: see `matches`."""
+        states = self.store.files(self.worktree, FileSet.NOT_IGNORED)
+        return self._visible({path: states[path] for path in sorted(states) if matches(path, pathspecs)})
+
+    def file(self, path: str) -> FileWork | None:
+        """Return the uncommitted work in a file. None if it is unchanged, ignored or hidden."""
+        state = self.store.file(self.worktree, path)
+        return next(iter(self._visible({path: state})), None) if state and not state.ignored else None
+
+    def lines(self) -> dict[str, Sequence[Line]]:
+        """The line owners of all text files, by path."""
+        return {file.path: file.owned.lines for file in self.files() if file.owned.lines}
+
+    def other_files(self) -> list[OtherFile]:
+        """List all changed files, as the division of one of them sees the rest."""
+
+        def lines_of(file: FileWork) -> Sequence[Line]:
+            if file.mode:
+                return file.owned.lines or ()
+            return [Line(text, NOBODY, file.owners) for text in self.lines_in_head(file)]
+
+        return [OtherFile(file.path, file.owners, not file.base, partial(lines_of, file)) for file in self.files()]
+
+    def take_uncertain(self, names: Sequence[str], paths: Iterable[str], *, with_doubtful: bool = True) -> None:
+        """These writers have named ``paths``, which gives them the uncertain lines there. Nothing is stored."""
+        self._takers |= dict.fromkeys(paths, names)
+        self._takes_doubtful = with_doubtful
+
+    def take_handed(self, handed: Viewpoint) -> None:
+        """Count passed lines as their successor's. Nothing is stored."""
+        self._handed = handed
+
+    def take_corrections(self, chosen: Chosen) -> None:
+        """Count the person's corrections of the chosen agents' lines as theirs. Nothing is stored.
+
+        `corrected_paths` collects the files in which that has made a difference, as they are read.
+        """
+        self.corrected_agents = chosen
+
+    def leave_corrections(self, chosen: Chosen) -> None:
+        """Count the lines that the person has replaced among the chosen agents' changes again. Nothing is stored."""
+        self._uncorrected_agents = chosen
+
+    def uncertain(self, names: Sequence[str], pathspecs: Collection[str] = ()) -> dict[str, list[str]]:
+        """The paths with changes that `by` leaves out although they may be theirs, by uncertain writer."""
+        chosen = by(*names)
+        paths: dict[str, list[str]] = {}
+        for file in self.files(pathspecs):
+            for name in names_of(owner for owner in file.others(chosen) if _taken(owner, names) != owner):
+                paths.setdefault(name, []).append(file.path)
+        return paths
+
+    def count(self, file: FileWork, chosen: Chosen) -> tuple[int, int]:
+        """The lines that the chosen writers have added and removed. A binary file has none."""
+        if not file.mode:
+            return 0, len(self.lines_in_head(file))
+        added = removed = 0
+        for run in file.runs(chosen):
+            if any(map(chosen, run.removed_by)):
+                removed += 0 if run.added_by else run.count
+            elif any(map(chosen, run.added_by)):
+                added += run.count
+        return added, removed
+
+    def submodules_with(self, chosen: Chosen) -> list[str]:
+        """The paths of the submodules in which the chosen writers have changes."""
+        roots = {one.root: one.id for one in self.store.worktrees_with_files()}
+        found = []
+        for path in self.tree.submodules():
+            inner = (number for root, number in roots.items() if repo_paths.covers(self.tree.full(path), root))
+            states = (state for number in inner for state in self.store.files(number, FileSet.NOT_IGNORED).values())
+            if any(chosen(owner) for state in states for owner in state.ownership.owners):
+                found.append(path)
+        return found
+
+    def lines_in_head(self, file: FileWork) -> list[bytes]:
+        """HEAD's version of the file. Empty for a file that is binary or large."""
+        if not file.base or not stat.S_ISREG(file.base.mode):
+            return []
+        content = self.tree.objects.read(file.base.id, HISTORY_MAX_FILE_BYTES) or b""
+        return [] if b"\0" in content else line_matching.split(content)
+
+    def is_hidden(self, path: str) -> bool:
+        """Check whether Git hides the file's changes, by ``assume-unchanged`` or ``skip-worktree``."""
+        return path in self.tree.hidden_paths()
+
+    def is_as_recorded(self, path: str, state: FileState | None) -> bool:
+        """Has nobody written the file since it had this state? Without a state there is nothing to compare."""
+        if state is None or state.copy.mode == GITLINK:
+            return True
+        if self.tree.is_alias(path):
+            return not state.copy.mode
+        try:
+            found = os.lstat(self.tree.full(path))
+        except OSError:
+            return not state.copy.mode
+        if not state.copy.mode:
+            return stat.S_ISDIR(found.st_mode)
+        stamp = state.stamp
+        return (found.st_mtime_ns, found.st_ctime_ns, found.st_ino) == (
+            stamp.modified_ns,
+            stamp.changed_ns,
+            stamp.inode,
+        )
+
+    @property
+    def records_modes(self) -> bool:
+        """Does Git take the executable bit from the file system?"""
+        return self._supports["filemode"]
+
+    def _visible(self, states: dict[str, FileState]) -> list[FileWork]:
+        hidden = self.tree.hidden_paths() if any(state.base for state in states.values()) else frozenset()
+        deleted = cache(self._deleted)
+        others = cache(self.other_files)
+        filtered = cache(lambda: filters.with_clean_filter(self.tree.root, states))
+        removed = cache(self._removed_from_head)
+        load = self.store.blobs.get
+        locks = LockVersions(self.store, self.worktree, others)
+        return [
+            FileWork(
+                path, self._as_taken(path, state), self._mode(state), load, deleted, filtered, removed, others, locks
+            )
+            for path, state in states.items()
+            if path not in hidden and not self._is_nobodys(path, state)
+        ]
+
+    def _as_taken(self, path: str, state: FileState) -> FileState:
+        if self._uncorrected_agents:
+            entries = self.store.entries_of(self.worktree, path)
+            ownership = replaced_lines.added_to(state, self._uncorrected_agents, self.store, entries)
+            state = replace(state, ownership=ownership)
+        if self._handed and any(map(self._handed.successor, state.ownership.owners)):
+            state = replace(state, ownership=state.ownership.relabelled(self._handed.writer))
+        state = self._relabelled(path, state)
+        if doubt := self.taken_doubts.get(path):
+            state = replace(state, ownership=doubt.applied_to(state.ownership))
+        if self.corrected_agents is None:
+            return state
+        ownership = state.ownership.with_corrections_given_to(self.corrected_agents)
+        if state.ownership.has_corrections_of(self.corrected_agents):
+            self.corrected_paths.add(path)
+        return replace(state, ownership=ownership)
+
+    def _relabelled(self, path: str, state: FileState) -> FileState:
+        names = self._takers.get(path) or self._takers.get(glob.escape(path))
+        if not names:
+            return state
+
+        def taken(writer: Writer) -> Writer:
+            return _taken(writer, names) if self._takes_doubtful or not writer.is_doubtful else writer
+
+        return replace(state, ownership=state.ownership.relabelled(taken))
+
+    def _deleted(self) -> list[Origin]:
+        states = self.store.files(self.worktree, FileSet.WITHOUT_BLOB_NOT_IGNORED)
+        gone = self._visible({path: state for path, state in states.items() if not state.copy.mode})
+        return [Origin(file, texts) for file in gone if (texts := self.lines_in_head(file))]
+
+    def _removed_from_head(self) -> dict[str, list[Line]]:
+        removed = {}
+        for file in self.files():
+            if file.mode:
+                removed[file.path] = moved_lines.removed_from_head(file.state.ownership)
+            else:
+                removed[file.path] = [Line(text, NOBODY, file.owners) for text in self.lines_in_head(file)]
+        return removed
+
+    def _is_nobodys(self, path: str, state: FileState) -> bool:
+        """Is it a sandbox's placeholder, or a repository such as a worktree inside this one?"""
+        if state.base:
+            return False
+        # Git does not see a file in a submodule that is not checked out. Committing it would delete the submodule.
+        if path.startswith(self._submodule_prefixes):
+            return True
+        return state.copy.is_mount_point or (state.copy.mode == GITLINK and path not in self.tree.submodules())
+
+    def _mode(self, state: FileState) -> int:
+        mode, base = git_mode(state.copy.mode), _base(state)
+        earlier = base.mode if base else REGULAR
+        if mode == earlier or not stat.S_ISREG(mode):
+            return mode
+        if stat.S_ISLNK(earlier):
+            return mode if self._supports["symlinks"] else earlier
+        return mode if self._supports["filemode"] or not stat.S_ISREG(earlier) else earlier
+
+    @cached_property
+    def _submodule_prefixes(self) -> tuple[str, ...]:
+        prefixes = []
+        for path in self.tree.declared_submodules():
+            entry = self.tree.objects.entry(refs.head(self.tree.git_dir), path)
+            if entry and entry.mode == GITLINK:
+                prefixes.append(f"{path}/")
+        return tuple(prefixes)
+
+    @cached_property
+    def _supports(self) -> dict[str, bool]:
+        config = git_config.cached(self.tree.git_dir)
+        entries = {key: config.last(f"core.{key}") for key in ("filemode", "symlinks")}
+        return {key: entry is None or bool(settings.boolean(entry.value)) for key, entry in entries.items()}
+
+
+def _base(state: FileState) -> TreeEntry | None:
+    mode, _, object_id = state.base.partition(" ")
+    return TreeEntry(int(mode, 8), object_id) if object_id else None

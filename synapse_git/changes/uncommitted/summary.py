@@ -1,0 +1,111 @@
+"""Each writer's uncommitted work in a checkout, as the views show it. Ignored and hidden files are left out."""
+
+from __future__ import annotations
+
+import os
+from collections import defaultdict
+from collections.abc import Collection, Iterator, Sequence
+from contextlib import closing, contextmanager
+from typing import NamedTuple
+
+from synapse_git.agents.known_actors import KnownActors
+from synapse_git.changes.uncommitted import patches
+from synapse_git.changes.uncommitted.checkout_work import FileWork, Origin, Work, by, names_of
+from synapse_git.changes.uncommitted.relations import Viewpoint
+from synapse_git.history.lines.line_owners import Line
+from synapse_git.history.lines.writers import Chosen
+from synapse_git.history.recording.checkout.working_tree import WorkingTree
+from synapse_git.history.storage.store import Store
+from synapse_git.repo import checkout
+from synapse_git.repo.git_objects import GitObjects
+
+_MAX_COMPARISONS = 200
+
+
+class ChangedFile(NamedTuple):
+    """``at``: when anybody last changed it, in Unix seconds."""
+
+    path: str
+    added: int
+    removed: int
+    at: float
+
+
+class Summary(NamedTuple):
+    """``files``: the one that changed last comes first."""
+
+    files: tuple[ChangedFile, ...] = ()
+
+    @property
+    def added(self) -> int:
+        return sum(file.added for file in self.files)
+
+    @property
+    def removed(self) -> int:
+        return sum(file.removed for file in self.files)
+
+
+def by_writer(store: Store, root: str) -> dict[str, Summary]:
+    """As last recorded. ``root``: with links resolved. Raises: CheckoutError."""
+    found = defaultdict[str, list[ChangedFile]](list)
+    with opened(store, root) as work:
+        if work is None:
+            return {}
+        files = sorted(work.files(), key=lambda file: -file.state.copy.at)
+        renamed = _renamed(files)
+        moved = {*renamed, *renamed.values()}
+        edited = _renamed_and_edited(files, besides=moved)
+        old_names = {*renamed.values(), *(origin.file.path for origin in edited.values())}
+        for file in (file for file in files if file.path not in old_names):
+            for name in names_of(file.owners):
+                if file.has_only_retractions(by(name)):
+                    continue
+                if origin := edited.get(file.path):
+                    added, removed = _count(file.against(origin).lines or (), by(name))
+                else:
+                    added, removed = (0, 0) if file.path in renamed else work.count(file, by(name))
+                found[name].append(ChangedFile(file.path, added, removed, file.state.copy.at))
+    return {name: Summary(tuple(files)) for name, files in found.items()}
+
+
+def _renamed(files: Sequence[FileWork]) -> dict[str, str]:
+    """The old path of each file that was moved unchanged, by its new path."""
+    deleted = {(file.base.id, *names_of(file.owners)): file.path for file in files if file.base and not file.mode}
+    found = {}
+    for file in (file for file in files if not file.base):
+        if old := deleted.pop((file.state.stored or file.state.copy.blob, *names_of(file.owners)), None):
+            found[file.path] = old
+    return found
+
+
+def _renamed_and_edited(files: Sequence[FileWork], besides: Collection[str]) -> dict[str, Origin]:
+    """By their new paths. Each new file is compared with each deleted one, so none is found if those are many."""
+    new = [file for file in files if not file.base and file.path not in besides]
+    if not 0 < len(new) * sum(not file.mode for file in files) <= _MAX_COMPARISONS:
+        return {}
+    return {file.path: file.renamed_from for file in new if file.renamed_from}
+
+
+def _count(lines: Sequence[Line], chosen: Chosen) -> tuple[int, int]:
+    added = sum(any(map(chosen, line.added_by)) for line in lines if not line.removed_by)
+    return added, sum(any(map(chosen, line.removed_by)) for line in lines if not line.added_by)
+
+
+def patch(store: Store, root: str, writer: str, options: Sequence[str] = patches.TO_READ) -> bytes:
+    """``options``: those of `git diff-tree`. Raises: CheckoutError."""
+    with opened(store, root) as work:
+        return patches.patch(work, work.files(), by(writer), options) if work else b""
+
+
+@contextmanager
+def opened(store: Store, root: str) -> Iterator[Work | None]:
+    """Open the work as the person sees it. None if the checkout was never recorded."""
+    known = store.worktree_at(root)
+    git_dir = checkout.at(root)
+    if known is None:
+        yield None
+        return
+    with closing(GitObjects(checkout.shared(git_dir))) as objects:
+        work = Work(store, known.id, WorkingTree(root, git_dir, objects))
+        work.take_handed(Viewpoint(KnownActors(os.environ)))
+        yield work

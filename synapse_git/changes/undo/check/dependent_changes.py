@@ -1,0 +1,206 @@
+"""Ask `divide` whether anything that stays depends on what is undone, and say who has built on it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from functools import cached_property
+
+import msgspec
+
+from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
+from synapse_git.changes.separability import file_cuts, names, needed_files
+from synapse_git.changes.separability.cuts import DOUBTS, Cut, Dependency, Paths
+from synapse_git.changes.separability.divide import divide
+from synapse_git.changes.turns.file_versions import MISSING, FileVersions, VersionRef
+from synapse_git.changes.uncommitted import separation
+from synapse_git.changes.uncommitted.checkout_work import FileWork, Work, names_of
+from synapse_git.changes.uncommitted.separation import KeptLines
+from synapse_git.changes.undo.choose.choice import Choice
+from synapse_git.changes.undo.choose.turn_choice import LATER, ChosenTurns
+from synapse_git.changes.undo.follow.changed_files import ChangedFiles
+from synapse_git.changes.undo.model import hunks
+from synapse_git.changes.undo.model.drafts import Draft
+from synapse_git.changes.undo.request import KeptChange
+from synapse_git.history.lines import line_owners
+from synapse_git.history.lines.writers import NOBODY, Writers
+from synapse_git.history.storage.records import EntryKind
+from synapse_git.languages import parsers
+
+_SHOWN_LINES = 6
+
+
+class DependencyFinder:
+    """Finds the changes that depend on one draft of an undo. Methods may raise `CheckoutError`."""
+
+    def __init__(self, work: Work, choice: Choice, draft: Draft) -> None:
+        self._work = work
+        self._choice = choice
+        self._draft = draft
+        self._versions = FileVersions(work.store, work.tree, HISTORY_MAX_FILE_BYTES)
+        self._began = choice.turns.start if choice.turns else _first_change(draft)
+        self._later = ChangedFiles(work, self._versions, self._began)
+        self._is_committed = any(step.is_committed for step in draft.steps.values())
+        self._involved = {*draft.steps, *draft.cuts}
+
+    def cuts(self) -> list[Cut]:
+        """What has to be checked: the files of the undo, and the other changed ones, which may use their names."""
+        if self._is_rewind():
+            return []
+        cuts = []
+        for path, cut in self._draft.cuts.items():
+            # A version from before the undone changes cannot depend on them, whatever names it uses.
+            span = self._draft.earlier.get(path)
+            is_older = span is not None and span.start <= self._began
+            cuts.append(replace(cut, may_depend=not is_older))
+        if self._is_committed:
+            return cuts + names.related(cuts, list(self._bystanders_by_diff()))
+        return [*cuts, *self._bystanders_by_owners()]
+
+    def conflicts(self, cuts: Sequence[Cut]) -> list[KeptChange]:
+        """List each dependent change, with the writers or turns that made it."""
+        by_path = {cut.path: cut for cut in cuts}
+        conflicts = []
+        dependencies = divide(self._work, cuts)
+        tied = {dependency.path for dependency in dependencies}
+        dependencies += [
+            dependency
+            for dependency in needed_files.ties(self._work, cuts, self._removed_files)
+            if dependency.path not in tied
+        ]
+        for dependency in dependencies:
+            if dependency.reason not in DOUBTS or not self._choice.request.ignores_names:
+                conflicts.append(self._conflict(dependency, by_path[dependency.path]))
+        return conflicts
+
+    @cached_property
+    def _removed_files(self) -> list[FileWork]:
+        """The uncommitted new files that the undo deletes."""
+        deleted = {path for path, step in self._draft.steps.items() if step.deletes}
+        return [file for file in self._work.files() if file.path in deleted and not file.base] if deleted else []
+
+    def _is_rewind(self) -> bool:
+        """Does the whole checkout go back to a state that it has really had? Then nothing can have been built on."""
+        draft = self._draft
+        if draft.is_narrowed or not self._involved <= draft.earlier.keys():
+            return False
+        if not draft.earlier:
+            return True
+        moment = _first_change(draft)
+        if any(span.start > moment for span in draft.earlier.values()):
+            return False
+        if self._is_committed:
+            return all(change.after.path in draft.steps for change in self._later.files)
+        return all(file.path in draft.steps or self._is_as_at(file, moment) for file in self._work.files())
+
+    def _is_as_at(self, file: FileWork, moment: float) -> bool:
+        """Did the file have its present content then? An undo of later turns may have brought that back."""
+        copy = file.state.copy
+        if copy.at <= moment:
+            return True
+        then = None
+        for stored in self._work.store.entries_of(self._work.worktree, file.path):
+            if stored.entry.at < moment:
+                break
+            then = stored.entry.before
+        return then is not None and (then.mode, then.blob) == (copy.mode, copy.blob)
+
+    def _bystanders_by_owners(self) -> Iterator[Cut]:
+        strip = self._choice.strip
+        files = self._work.files()
+        staying = (file for file in files if file.path not in self._involved)
+        users = needed_files.possible_users(staying, self._removed_files)
+        for file in file_cuts.relevant(files, {*self._involved, *users}):
+            lines = None if file.path in self._involved else file_cuts.lines_of(self._work, file)
+            if lines is None:
+                continue
+            has_spared = self._draft.is_narrowed and strip(file.owners) != file.owners
+            if has_spared:
+                lines = hunks.only_at([], lines, strip)
+            selection = KeptLines(lines, [not line.removed_by for line in lines])
+            yield Cut(
+                file_cuts.paths_of(file),
+                selection,
+                separation.join(selection.texts),
+                lambda owners: bool(strip(owners)),
+                is_earlier=True,
+                may_depend=has_spared or not self._is_as_at(file, self._began),
+            )
+
+    def _bystanders_by_diff(self) -> Iterator[Cut]:
+        """Committed lines have no owners, so each file is compared with its version from before the turns."""
+        families = {parsers.family(path) for path in self._involved} - {""}
+        if not families:
+            return
+        for old, new, _ in self._later.files:
+            if new.path in self._involved or parsers.family(new.path) not in families:
+                continue
+            content = self._content(new)
+            lines = hunks.by_diff(self._content(old), content, frozenset({LATER}))
+            present = new.path if new.mode else ""
+            paths = Paths(old.path if old.mode else "", present, present)
+            selection = KeptLines(lines, [not line.removed_by for line in lines])
+            yield Cut(paths, selection, content, lambda _: True, is_earlier=True)
+
+    def _conflict(self, dependency: Dependency, cut: Cut) -> KeptChange:
+        if dependency.reason == "unverified":
+            return KeptChange(dependency.path, "unverified", detail=dependency.detail)
+        builders = frozenset(map(hunks.real_writer, dependency.kept))
+        if dependency.line == 1 and not cut.paths.base:
+            dependency = dependency._replace(line=_first_line_by(cut, dependency.kept))
+        texts = _texts_at(cut, dependency.line)
+        if turns := self._choice.turns:
+            is_replayed = dependency.path in self._draft.cuts and LATER not in builders
+            if texts and not is_replayed:
+                builders |= self._writer_of(turns, dependency.path, texts[0])
+            conflict = turns.built_on(dependency.path, builders, dependency.line, dependency.detail)
+        else:
+            conflict = KeptChange(dependency.path, "built_on", names_of(builders), dependency.line, dependency.detail)
+        lines = [text.decode(errors="replace") for text in texts]
+        return msgspec.structs.replace(conflict, lines=lines, neighbour=dependency.reason == "unparsed")
+
+    def _writer_of(self, turns: ChosenTurns, path: str, text: bytes) -> Writers:
+        """The other turn or writer that has last added this line. Nobody if that is not on record."""
+        for stored in self._work.store.entries_of(self._work.worktree, path):
+            if stored.entry.at < self._began:
+                break
+            if stored.entry.kind is not EntryKind.EDIT:
+                continue
+            change = self._versions.change(stored)
+            before, after = self._content(change.before).splitlines(), self._content(change.after).splitlines()
+            if after.count(text) > before.count(text):
+                return turns.strip(frozenset({turns.writer_of(stored)}))
+        return NOBODY
+
+    def _content(self, version: VersionRef) -> bytes:
+        blob = self._versions.load(version) or MISSING
+        return (blob.content or b"").replace(b"\r\n", b"\n")
+
+
+def _first_change(draft: Draft) -> float:
+    """A Unix time that is not after the first undone change."""
+    times = [span.end for span in draft.earlier.values()]
+    for path, step in draft.steps.items():
+        if step.state and path not in draft.earlier:
+            times.append(step.state.since)
+    return min(times, default=0.0)
+
+
+def _first_line_by(cut: Cut, builders: Writers) -> int:
+    """All of a new file is one change, so a dependency begins at its top. The builders' edit says more."""
+    for number, index in enumerate(cut.whole.indexes, 1):
+        if cut.lines[index].added_by & builders:
+            return number
+    return 1
+
+
+def _texts_at(cut: Cut, number: int) -> list[bytes]:
+    """The run of changed lines that the file has from this line on."""
+    if not number:
+        return []
+    texts = []
+    for index in cut.whole.indexes[number - 1 : number - 1 + _SHOWN_LINES]:
+        if not line_owners.is_changed(cut.lines[index]):
+            break
+        texts.append(cut.lines[index].text.rstrip(b"\r\n"))
+    return texts

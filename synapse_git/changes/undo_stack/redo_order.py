@@ -1,0 +1,92 @@
+"""Find the later undos and turns that are in the way of a redo, by trying it in memory."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+
+from synapse_git.changes.turns import review
+from synapse_git.changes.turns.file_versions import FileVersions
+from synapse_git.changes.uncommitted.checkout_work import Blob, Work
+from synapse_git.changes.undo.model import steps
+from synapse_git.changes.undo_stack.standing_undos import StandingUndo
+from synapse_git.history.recovery import lost_lines
+from synapse_git.history.storage import turns
+from synapse_git.history.storage.records import REDO_CALL, UNDO_CALL
+from synapse_git.history.storage.store import Stored
+from synapse_git.history.storage.turns import Turn
+
+
+def needed_before(
+    work: Work, undo: StandingUndo, later: Sequence[StandingUndo], paths: Collection[str]
+) -> list[StandingUndo]:
+    """Find the undos that have to be reversed first.
+
+    Those of ``later`` (newest first) after whose redo ``undo`` fits into these files. Empty if it never does.
+    Raises: CheckoutError.
+    """
+    versions = FileVersions(work.store, work.tree)
+    needed = [other for other in later if any(path in paths for path in other.paths)]
+    if not (needed and _all_fit(work, versions, [*needed, undo], paths)):
+        return []
+    for candidate in list(needed):
+        rest = [other for other in needed if other is not candidate]
+        if rest and _all_fit(work, versions, [*rest, undo], paths):
+            needed = rest
+    return needed
+
+
+def turns_in_the_way(work: Work, undo: StandingUndo, paths: Collection[str]) -> list[Turn]:
+    """Find the turns since which ``undo`` no longer fits into these files, newest first. Raises: CheckoutError."""
+    versions = FileVersions(work.store, work.tree)
+    found = set[Turn]()
+    for stored in undo.entries:
+        if stored.path not in paths:
+            continue
+        obstacle = None
+        for later in reversed(work.store.entries_from(work.worktree, stored.path, stored.id)):
+            if _reversed(versions, stored, versions.load(versions.change(later).after)) is not None:
+                break
+            obstacle = later
+        if obstacle:
+            found.update(_turns_behind(work, obstacle))
+    return sorted(found, key=lambda turn: turn.start, reverse=True)
+
+
+def _turns_behind(work: Work, change: Stored) -> list[Turn]:
+    """The turn that made a change, or those that a redo brought back with it."""
+    entry, redone = change.entry, set[tuple[str, int]]()
+    if entry.call.startswith(REDO_CALL):
+        for stored in work.store.entries_of(work.worktree, change.path):
+            if stored.entry.call == UNDO_CALL + entry.call.removeprefix(REDO_CALL):
+                redone.update(stored.entry.undone_turns)
+    found = []
+    for turn in turns.latest(work.store)[0]:
+        has_made_it = turn.start <= entry.at < turn.end and review.is_by(turn.agent, entry)
+        if has_made_it or (turn.agent, turn.number) in redone:
+            found.append(turn)
+    return found
+
+
+def _all_fit(work: Work, versions: FileVersions, undos: Sequence[StandingUndo], paths: Collection[str]) -> bool:
+    contents = {path: versions.load(steps.present_version(work, path)) for path in paths}
+    for undo in undos:
+        for stored in undo.entries:
+            if stored.path in contents:
+                result = _reversed(versions, stored, contents[stored.path])
+                if result is None or result == contents[stored.path]:
+                    return False
+                contents[stored.path] = result
+    return True
+
+
+def _reversed(versions: FileVersions, undo: Stored, now: Blob | None) -> Blob | None:
+    change = versions.change(undo)
+    taken, left = versions.load(change.before), versions.load(change.after)
+    if now is None or taken is None or left is None:
+        return None
+    if now == left:
+        return taken
+    if not all(map(steps.is_text, (now, taken, left))):
+        return None
+    content = lost_lines.merge(left.content or b"", taken.content or b"", now.content or b"")
+    return None if content is None else Blob(taken.mode, content)

@@ -1,0 +1,90 @@
+"""Give a committed turn's lines back to its agent, if the undo of that turn has been committed too.
+
+Committed lines have no owners on record, so the recorder takes such lines for the person's.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from typing import NamedTuple
+
+from msgspec.structs import replace
+
+from synapse_git.changes.turns import review
+from synapse_git.changes.turns.file_versions import MISSING, FileVersions
+from synapse_git.changes.uncommitted.checkout_work import Blob, Work
+from synapse_git.history.lines import line_matching
+from synapse_git.history.lines.line_matching import fingerprint
+from synapse_git.history.lines.writers import PERSON, Writer
+from synapse_git.history.storage.file_owners import Owned, Ownership
+from synapse_git.history.storage.store import Stored
+
+_PERSONS = frozenset({PERSON})
+
+
+class _Difference(NamedTuple):
+    """Lines by their fingerprints. ``of_mode``: the file was created or deleted, or got another mode."""
+
+    added: set[bytes]
+    removed: set[bytes]
+    of_mode: bool
+
+
+def give_back(work: Work, undo: Stored, agent: str, replaced: Blob) -> None:
+    """A redo has just reversed ``undo`` by overwriting ``replaced``. Raises: CheckoutError.
+
+    Only what the record shows the agent to have written is reassigned: the person's corrections stay theirs.
+    """
+    file, state = work.file(undo.path), undo.entry.undone
+    if file is None or state is None or file.state.base == undo.entry.at_head:
+        return
+    redone = _difference(replaced, Blob(file.mode, file.content))
+    written = _written_by(work, undo, agent)
+    agents = frozenset({Writer((agent,))})
+    present = [line for line in file.owned.lines or () if not line.removed_by]
+    # The person may have an equal line elsewhere in the file, so the lines that were there are found by their places.
+    pairs = line_matching.equal_pairs(_texts(replaced), [fingerprint(line.text) for line in present])
+    earlier_rows = {row for _, row in pairs}
+    lines, row = [], 0
+    for line in file.owned.lines or ():
+        text = fingerprint(line.text)
+        if line.removed_by:
+            if line.removed_by == _PERSONS and text in redone.removed and text in written.removed:
+                line = line._replace(removed_by=agents)
+        else:
+            if line.added_by == _PERSONS and row not in earlier_rows and text in written.added:
+                line = line._replace(added_by=agents)
+            row += 1
+        lines.append(line)
+    whole = file.owned.whole
+    if whole == _PERSONS and redone.of_mode and written.of_mode and (file.owned.lines is not None or not file.mode):
+        whole = agents
+    owned = Owned(None if file.owned.lines is None else lines, whole)
+    work.store.put_file(work.worktree, undo.path, replace(file.state, ownership=Ownership.of(owned)))
+
+
+def _written_by(work: Work, undo: Stored, agent: str) -> _Difference:
+    """What the agent had changed in the file before the undo. A line that the person wrote after it does not count."""
+    versions = FileVersions(work.store, work.tree)
+    added, removed, of_mode = set[bytes](), set[bytes](), False
+    for stored in reversed(list(work.store.entries_of(work.worktree, undo.path))):
+        if stored.id >= undo.id or stored.entry.is_by_key:
+            continue
+        change = versions.change(stored)
+        step = _difference(versions.load(change.before) or MISSING, versions.load(change.after) or MISSING)
+        if review.is_by(agent, stored.entry):
+            added |= step.added
+            removed |= step.removed
+            of_mode |= step.of_mode
+        else:
+            added -= {text for text in step.added if line_matching.is_significant(text)}
+    return _Difference(added, removed, of_mode)
+
+
+def _difference(old: Blob, new: Blob) -> _Difference:
+    before, after = Counter(_texts(old)), Counter(_texts(new))
+    return _Difference(set(after - before), set(before - after), old.mode != new.mode)
+
+
+def _texts(version: Blob) -> list[bytes]:
+    return [*map(fingerprint, line_matching.split(version.content or b""))]

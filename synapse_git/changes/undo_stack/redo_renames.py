@@ -1,0 +1,73 @@
+"""Redo a rename together with the edits that the file got under its old name. Functions may raise `CheckoutError`."""
+
+from __future__ import annotations
+
+import os
+import stat
+from collections.abc import Sequence
+from contextlib import suppress
+
+from msgspec.structs import replace
+
+from synapse_git.base import files
+from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
+from synapse_git.changes.turns.file_versions import FileVersions
+from synapse_git.changes.uncommitted.checkout_work import Work
+from synapse_git.changes.undo_stack.standing_undos import StandingUndo
+from synapse_git.history.lines import line_matching, same_file
+from synapse_git.history.recovery import lost_lines
+from synapse_git.history.storage.blobs import blob_id
+from synapse_git.history.storage.store import Stored
+from synapse_git.history.storage.versions import Version, before
+
+
+def is_rename(versions: FileVersions, deletion: Stored, creation: Stored) -> bool:
+    deleted, created = versions.change(deletion), versions.change(creation)
+    if deleted.after.mode or created.before.mode:
+        return False
+    old, new = versions.load(deleted.before), versions.load(created.after)
+    if old is None or new is None:
+        return False
+    return old == new or same_file.is_same(
+        line_matching.split(old.content or b""), line_matching.split(new.content or b"")
+    )
+
+
+def with_later_edits(work: Work, undo: StandingUndo, later: Sequence[StandingUndo]) -> dict[str, Version]:
+    """By path, what becomes of both names of each edited file whose edits can go along."""
+    versions = FileVersions(work.store, work.tree)
+    results: dict[str, Version] = {}
+    for creation in undo.entries:
+        old = before(work.store, work.tree.root, creation)
+        if old.copy.mode or old.is_as_left() or any(old.path in other.paths for other in later):
+            continue
+        # Among several similar files, the edits could end up in the wrong one.
+        deletions = [stored for stored in undo.entries if is_rename(versions, stored, creation)]
+        if len(deletions) != 1 or sum(is_rename(versions, deletions[0], stored) for stored in undo.entries) != 1:
+            continue
+        new = before(work.store, work.tree.root, deletions[0])
+        as_undone = versions.load(versions.change(creation).after)
+        if as_undone and as_undone.content is not None and not os.path.lexists(new.full):
+            with suppress(OSError):  # the plan for the single file reports it
+                results |= _moved(old, new, as_undone.content)
+    return results
+
+
+def _moved(old: Version, new: Version, as_undone: bytes) -> dict[str, Version]:
+    """Empty if the edits cannot be merged. Raises: OSError."""
+    found = os.lstat(old.full)
+    if not (stat.S_ISREG(found.st_mode) and stat.S_ISREG(new.copy.mode)) or found.st_size > HISTORY_MAX_FILE_BYTES:
+        return {}
+    now, taken = files.read(old.full, HISTORY_MAX_FILE_BYTES), new.load()
+    if taken is None or b"\0" in taken or b"\0" in now:
+        return {}
+    content = now if taken == as_undone else lost_lines.merge(as_undone, taken, now)
+    if content is None:
+        return {}
+    copy = replace(new.copy, size=len(content), blob=blob_id(content))
+    if old.left and old.left.mode != found.st_mode:
+        copy = replace(copy, mode=found.st_mode)
+    return {
+        old.path: old._replace(replaces=blob_id(now)),
+        new.path: new._replace(copy=copy, load=lambda: content, replaces=""),
+    }

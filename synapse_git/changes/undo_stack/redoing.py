@@ -1,0 +1,270 @@
+"""Reverse one undo, in all of its files or in none. Later edits stay, and each line gets its writer back."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import NamedTuple
+
+from synapse_git.base import repo_paths, sqlite_files, texts
+from synapse_git.base.errors import CheckoutError
+from synapse_git.changes.plumbing import index
+from synapse_git.changes.turns.file_versions import FileVersions
+from synapse_git.changes.uncommitted import patches, worktree_files
+from synapse_git.changes.uncommitted.checkout_work import Blob, Work, matches
+from synapse_git.changes.undo.check import others_lines
+from synapse_git.changes.undo.held_lines import CheckTargets
+from synapse_git.changes.undo.model.steps import UndoStep
+from synapse_git.changes.undo.request import MAY_HAVE_CHANGED, UndoRequest
+from synapse_git.changes.undo.undoing import RequireYes
+from synapse_git.changes.undo_stack import redo_order, redo_owners, redo_renames, standing_undos
+from synapse_git.changes.undo_stack.redo_request import Blocked, Redone, RedoRequest
+from synapse_git.changes.undo_stack.standing_undos import StandingUndo
+from synapse_git.history.lines.writers import PERSON, YOU, Cause, Writer
+from synapse_git.history.recording.checkout.reading import Reading
+from synapse_git.history.recording.checkout.working_tree import git_mode
+from synapse_git.history.recording.losses import pending_recoveries
+from synapse_git.history.recording.recorder import CauseOf, RecordedChange, Recorder
+from synapse_git.history.recovery import backups, databases
+from synapse_git.history.recovery.reversal import Reversals
+from synapse_git.history.storage import replacing, versions
+from synapse_git.history.storage.records import REDO_CALL, Copy
+from synapse_git.history.storage.replacing import ConcurrentWrite, PathSnapshot, Replacer
+from synapse_git.history.storage.store import Status, Stored
+from synapse_git.history.storage.versions import Version
+
+
+class _Write(NamedTuple):
+    """The file ``standing``, of which the history has a copy, becomes ``version``, whose content is ``target``."""
+
+    version: Version
+    standing: PathSnapshot
+    target: Blob
+
+
+def redo(
+    recorder: Recorder,
+    request: RedoRequest,
+    cause_of: CauseOf,
+    require_yes: RequireYes | None = None,
+    *,
+    check_targets: CheckTargets = lambda *_: None,
+    before_writing: Callable[[], None] = lambda: None,
+) -> tuple[Redone, list[RecordedChange]]:
+    """Reverse one undo. Returns the answer, and what was recorded. Nobody else may use ``recorder`` meanwhile.
+
+    ``cause_of``: for other writers' changes. ``require_yes``: for an agent's request. Raises: CheckoutError.
+    """
+    work = Work.of(recorder)
+    undos = standing_undos.find(work.store, work.worktree)
+    undo = standing_undos.named(undos, request.id)
+    later = undos[: undos.index(undo)]
+    undo = undo._replace(entries=_chosen_entries(work, undo, request.pathspecs))
+    writes, blocked = _plan(work, undo, later)
+    if blocked:
+        return Redone(blocked=blocked, first=_first_to_reverse(work, undo, later, blocked)), []
+    check_targets(work, {write.version.path: write.target for write in writes})
+    paths = sorted(write.version.path for write in writes)
+    if request.dry_run:
+        return Redone(paths, patch=_patch(work, writes)), []
+    # The person may have run the undo to get their lines back. An agent's own undo and redo cancel out.
+    if require_yes and not undo.actor and (at_stake := _persons_at_stake(work, undo, writes)):
+        require_yes(at_stake)
+    before_writing()
+    # Announced first, so that the lines also get their writers back if the hub is killed before it records them.
+    pending_recoveries.announce(work.store, [write.version for write in writes])
+    try:
+        if failure := _write_all(work, writes, request.kept_directories):
+            return Redone(blocked=[failure]), []
+        changes = _record(recorder, request, paths, cause_of)
+    except (CheckoutError, OSError) as error:
+        raise CheckoutError(f"the redo has failed: {error}. {MAY_HAVE_CHANGED}") from error
+    finally:
+        pending_recoveries.withdraw(work.store)
+    for write in writes if undo.writer != YOU else ():
+        redo_owners.give_back(work, write.version.steps[0], undo.writer, _content(work, write.standing))
+    work.store.set_status([stored.id for stored in undo.entries], Status.CLOSED)
+    return Redone(paths, unstaged=_unstaged(work, undo, writes)), changes
+
+
+def _unstaged(work: Work, undo: StandingUndo, writes: Sequence[_Write]) -> list[str]:
+    """The files to stage again. `git add` fails for one that neither exists nor is in the index."""
+    marked = {stored.path for stored in undo.entries if stored.entry.unstaged}
+    if not marked:
+        return []
+    with index.private_copy(work.tree) as private:
+        staged = private.entries(sorted(marked))
+    paths = []
+    for version, _, target in writes:
+        if version.path in marked and (target.mode or version.path in staged):
+            paths.append(version.path)
+    return sorted(paths)
+
+
+def _chosen_entries(work: Work, undo: StandingUndo, pathspecs: Sequence[str]) -> list[Stored]:
+    """Either name of a renamed file stands for both. Raises: CheckoutError."""
+    named = [stored for stored in undo.entries if matches(stored.path, pathspecs)]
+    chosen = list(named)
+    versions = FileVersions(work.store, work.tree)
+    for other in undo.entries:
+        if matches(other.path, pathspecs):
+            continue
+        for stored in named:
+            if redo_renames.is_rename(versions, other, stored) or redo_renames.is_rename(versions, stored, other):
+                chosen.append(other)
+                break
+    return chosen
+
+
+def _first_to_reverse(work: Work, undo: StandingUndo, later: Sequence[StandingUndo], blocked: Sequence[Blocked]) -> str:
+    """The id of a later undo that is in the way and can be reversed now. '' if reversing those would not help."""
+    needed = redo_order.needed_before(work, undo, later, {file.path for file in blocked})
+    if not needed:
+        return ""
+    first = needed[0]
+    newer = later[: later.index(first)]
+    _, also_blocked = _plan(work, first, newer)
+    if also_blocked:
+        return _first_to_reverse(work, first, newer, also_blocked)
+    return first.id
+
+
+def _plan(work: Work, undo: StandingUndo, later: Sequence[StandingUndo]) -> tuple[list[_Write], list[Blocked]]:
+    reversals = Reversals(work.store, work.tree.objects)
+    renamed = redo_renames.with_later_edits(work, undo, later)
+    writes, blocked = [], []
+    for stored in undo.entries:
+        taken = versions.before(work.store, work.tree.root, stored)
+        try:
+            if not reversals.is_back(taken):
+                writes.append(_plan_file(work, reversals, taken, undo, renamed.get(taken.path)))
+            elif _newest_in(later, [taken.path]):  # the file only looks the same, since more was undone
+                blocked.append(Blocked(taken.path, "a later undo has changed the same lines"))
+        except CheckoutError as error:
+            blocked.append(Blocked(taken.path, str(error)))
+        except OSError as error:
+            blocked.append(Blocked(taken.path, error.strerror or str(error)))
+    return writes, blocked
+
+
+def _plan_file(work: Work, reversals: Reversals, taken: Version, undo: StandingUndo, renamed: Version | None) -> _Write:
+    """``renamed``: the result, if the path is one name of a renamed file that was edited since.
+
+    Raises: CheckoutError, with the reason why it cannot come back; OSError.
+    """
+    if not taken.is_kept or taken.copy.outdated:
+        raise CheckoutError("no copy of it was kept")
+    result = renamed or reversals.of(taken)
+    if result is None:
+        if not taken.copy.mode:
+            raise CheckoutError("it has changed since the undo, and the redo would remove it")
+        raise CheckoutError("it has changed at the same place since the undo")
+    standing = PathSnapshot() if work.tree.is_alias(result.path) else replacing.snapshot(result.full)
+    if taken.left and taken.left.mode and not standing.mode:
+        raise CheckoutError("it was deleted or renamed after the undo")
+    if standing.mode and standing.blob != result.replaces:
+        raise ConcurrentWrite
+    has_log = any(result.path + suffix not in undo.paths for suffix in databases.standing_logs(result.full))
+    if has_log and sqlite_files.is_database(result.full):
+        raise CheckoutError("this database has changes in its log. Stop the program that uses it")
+    content = result.load() if result.copy.mode else b""
+    if content is None:
+        raise CheckoutError("its copy is damaged or was erased")
+    if standing.mode:
+        backups.keep(work.store.blobs, result.full, standing)
+    return _Write(result, standing, Blob(git_mode(result.copy.mode), content))
+
+
+def _persons_at_stake(work: Work, undo: StandingUndo, writes: Sequence[_Write]) -> list[str]:
+    """The paths from which ``writes`` would remove the person's uncommitted work."""
+    steps = []
+    for version, _, target in writes:
+        file = work.file(version.path)
+        if file and file.owned.lines is None:  # a file that is one piece loses all of its changes
+            steps.append(UndoStep(version.path, file.state, None))
+        else:
+            steps.append(UndoStep(version.path, None, target))
+    return others_lines.persons_at_stake(work, UndoRequest(undo.writer), steps)
+
+
+def _newest_in(undos: Sequence[StandingUndo], paths: Sequence[str]) -> str:
+    """The id of the first of ``undos`` that has changed one of these files, or ''."""
+    return next((undo.id for undo in undos if not set(paths).isdisjoint(undo.paths)), "")
+
+
+def _patch(work: Work, writes: Sequence[_Write]) -> bytes:
+    """Ignored and hidden files may hold secrets, so they are left out."""
+    ignored = work.tree.ignored([write.version.path for write in writes])
+    sides = {}
+    for version, standing, target in writes:
+        if version.path not in ignored and not work.is_hidden(version.path):
+            sides[version.path] = _content(work, standing), target
+    return patches.between(work.tree, sides, patches.TO_READ)
+
+
+def _write_all(work: Work, writes: Sequence[_Write], kept_directories: Sequence[str]) -> Blocked | None:
+    """If one file fails, the others are put back. Deletions come first, since a directory may replace a file."""
+    written: list[_Write] = []
+    with Replacer(work.store.folder) as replacer:
+        for write in sorted(writes, key=lambda write: bool(write.target.mode)):
+            try:
+                _replace(
+                    work,
+                    replacer,
+                    write.version.path,
+                    write.standing,
+                    write.target,
+                    write.version.copy,
+                    kept_directories,
+                )
+            except OSError as error:
+                _put_back(work, replacer, written, kept_directories)
+                return Blocked(write.version.path, error.strerror or str(error))
+            written.append(write)
+    return None
+
+
+def _put_back(work: Work, replacer: Replacer, written: Sequence[_Write], kept_directories: Sequence[str]) -> None:
+    """Raises: CheckoutError, which names the files that stay redone."""
+    staying = []
+    for version, earlier, _ in reversed(written):
+        try:
+            standing = replacing.snapshot(version.full)
+            if standing.blob != version.copy.blob:
+                raise ConcurrentWrite
+            _replace(
+                work, replacer, version.path, standing, _content(work, earlier), Copy(earlier.mode), kept_directories
+            )
+        except OSError:
+            staying.append(repo_paths.show(version.path))
+    if staying:
+        raise CheckoutError(f"it stopped halfway, after it wrote {texts.few(staying)}")
+
+
+def _replace(
+    work: Work, replacer: Replacer, path: str, standing: PathSnapshot, target: Blob, model: Copy, kept: Sequence[str]
+) -> None:
+    if target.mode:
+        worktree_files.write(replacer, work.tree, path, standing, target, model)
+    else:
+        worktree_files.delete(replacer, work.tree, path, standing, kept)
+
+
+def _content(work: Work, kept: PathSnapshot) -> Blob:
+    if not kept.mode:
+        return Blob(0, b"")
+    return Blob(git_mode(kept.mode), work.store.blobs.get(kept.blob))
+
+
+def _record(recorder: Recorder, request: RedoRequest, paths: Sequence[str], cause_of: CauseOf) -> list[RecordedChange]:
+    actor = Writer((request.actor,)) if request.actor else PERSON
+    written = set(paths)
+
+    def cause(reading: Reading) -> Cause:
+        if reading.path in written:
+            return Cause(actor, REDO_CALL + request.id, "redo", restores=True)
+        return cause_of(reading)
+
+    changes = []
+    for batch in index.batches(paths):
+        changes += recorder.record(batch, cause, batch)
+    return changes

@@ -1,0 +1,1 @@
+"""The command `commit`: its options, its waits for other agents, and what it prints."""

@@ -1,0 +1,186 @@
+"""Plan and make a commit with the index locked. Waiting and working out advice happen without the lock."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import closing
+from functools import partial
+from typing import NamedTuple
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.errors import CheckoutError
+from synapse_git.changes.commit import committing, doubtful_changes
+from synapse_git.changes.commit import planning as commit_plan
+from synapse_git.changes.commit.committing import CommitResult, CommitSetup, Overtaken
+from synapse_git.changes.plumbing import index
+from synapse_git.changes.turns import gaps as turn_gaps
+from synapse_git.changes.turns.chosen_turns import TurnWork, turn_number
+from synapse_git.changes.uncommitted.checkout_work import Work, by
+from synapse_git.cli.commit import commit_hooks, commit_left_overs, commit_refusal, commit_report, commit_tested
+from synapse_git.cli.commit.commit_call import CommitCall, read_message
+from synapse_git.cli.commit.commit_in_order import CommitInOrder
+from synapse_git.cli.common import output, work_access, writer_notes, writing_spans
+from synapse_git.cli.common.context import Context
+from synapse_git.client.commit_requests import JointResult
+from synapse_git.repo import refs
+
+_LOCK_PATIENCE_S = 15.0
+_ATTEMPTS = 3
+# Each further try follows a change by another agent at the very moment of the last.
+_MAX_TURNS = 10
+
+
+class Finished(NamedTuple):
+    """Git has run for ``plan``, which has the work of ``writers``."""
+
+    writers: Sequence[str]
+    plan: commit_plan.Plan
+    outcome: CommitResult
+
+
+class _Postponed(NamedTuple):
+    """``plan`` may not be committed on ``head``."""
+
+    plan: commit_plan.Plan
+    head: str
+
+
+def run(
+    context: Context, work: Work, request: commit_plan.CommitSpec, invocation: CommitSetup, call: CommitCall
+) -> Finished | JointResult:
+    """Commit, after or together with the working agents that it is tied to. Raises: SynapseError."""
+    agent = work_access.acting_agent(context)
+    # The person may commit a file that is one piece with all that the others did to it.
+    request = request._replace(takes_whole_files=not agent and not isinstance(work, TurnWork))
+    invocation = invocation._replace(writing=partial(writing_spans.of_commit, context, work.tree.root))
+    attempt = _attempt(context, work, request, invocation, call)
+    if isinstance(attempt, Finished):
+        return attempt
+    is_own_new_commit = list(request.writers) == [agent] and not (call.turns or call.amended)
+    if not is_own_new_commit or work_access.is_elsewhere(context, work):
+        raise commit_refusal.refusal(context, work, request, attempt.plan, call)
+    message, options = read_message(invocation.options)
+    invocation = invocation._replace(options=options)
+    with closing(CommitInOrder(context, work, request, call, message)) as order:
+        order.start_from(attempt.plan, attempt.head)
+        for _ in range(_MAX_TURNS):
+            if result := order.await_turn():
+                return result
+            attempt = _attempt(context, work, request, invocation, call, order)
+            if isinstance(attempt, Finished):
+                if attempt.outcome.commit and order.partners:
+                    order.report(attempt.outcome.commit, attempt.plan)
+                elif order.partners and _is_unexplained_failure(attempt.outcome):
+                    order.report_failure()
+                return attempt
+    raise CheckoutError("the work that yours builds on keeps changing. Nothing was committed. Try again")
+
+
+def _is_unexplained_failure(outcome: CommitResult) -> bool:
+    """A hook that has fixed or staged files gets advice of its own."""
+    has_fixed = outcome.hook and outcome.hook.status and outcome.hook.fixed
+    return outcome.status > 0 and not has_fixed and not outcome.staged_whole
+
+
+def _attempt(
+    context: Context,
+    work: Work,
+    request: commit_plan.CommitSpec,
+    invocation: CommitSetup,
+    call: CommitCall,
+    order: CommitInOrder | None = None,
+) -> Finished | _Postponed:
+    testers = request.writers
+    if order and order.partners:
+        request = commit_plan.CommitSpec([*request.writers, *(partner.agent for partner in order.partners)])
+        invocation = invocation._replace(options=order.joint_options())
+    if order and not request.without_corrections:
+        work_access.take_corrections(context, work, request.writers)
+    with index.locked(
+        work.tree, _LOCK_PATIENCE_S, lambda: output.message("Waiting for another Git command to finish…")
+    ):
+        committing.check_possible(work.tree)
+        overtaken = 0
+        first_paths: set[str] = set()
+        while True:
+            head = refs.head(work.tree.git_dir)
+            if call.amended and head != call.amended:  # the new commit may be somebody else's
+                raise CheckoutError("HEAD has moved meanwhile, so nothing was amended. See what is new: git log -3")
+            work_access.refresh(context, work.store, work.tree.root)
+            plan = _plan(context, work, request, call)
+            if plan.ties:
+                return _Postponed(plan, head)
+            if invocation.always_in_copy:
+                # The stopped hook may have generated further files from the others' drafts.
+                plan = plan._replace(parts=[part for part in plan.parts if part.file.path in first_paths])
+            commit_tested.check(context, work, testers, head, plan.parts, call)
+            if order and not order.is_still_wanted(head, plan):
+                return _Postponed(plan, head)
+            output.flush()
+            try:
+                outcome = committing.commit(work, head, by(*request.writers), plan.parts, invocation)
+            except Overtaken as error:
+                overtaken += 1
+                if overtaken < _ATTEMPTS:
+                    continue
+                advice = "Try again, or name the other files: -- PATH"
+                raise CheckoutError(f"{error}. Nothing was committed. {advice}") from None
+            commit_hooks.mention_misplaced(outcome)
+            if invocation.always_in_copy and outcome.commit:
+                output.message("note: the second attempt has made the commit")
+            if not commit_hooks.needs_repeat(work, invocation, outcome):
+                return Finished(request.writers, plan, outcome)
+            # The hook may have formatted files, so the commit is planned again.
+            commit_hooks.mention_repeat(outcome)
+            invocation = invocation._replace(always_in_copy=True)
+            first_paths = {part.file.path for part in plan.parts}
+
+
+def _plan(context: Context, work: Work, request: commit_plan.CommitSpec, call: CommitCall) -> commit_plan.Plan:
+    """Plan the commit, which may have ties. Raises: Refused, if it would be empty; UsageError."""
+    names, pathspecs = request.writers, list(request.pathspecs)
+    chosen = by(*names)
+    work_access.check_paths(work, pathspecs)
+    for name in names:
+        work_access.check_known(context, work, name)
+    files = [file for file in work.files(pathspecs) if any(map(chosen, file.owners))]
+    if unreadable := work_access.unreadable(context, work, files):
+        detail = f"{output.listed(sorted(unreadable))} cannot be read here. Nothing was committed"
+        raise CheckoutError(f"{detail}. Run it outside the sandbox, or name the other files: -- PATH")
+    plan = doubtful_changes.plan(work, request)
+    if isinstance(work, TurnWork) and not plan.ties:
+        _check_whole_turns(work, pathspecs, plan)
+    if not (plan.parts or plan.ties or call.amended):
+        work_access.mention_uncertain(context, work, names, pathspecs, call.of(names))
+        work_access.mention_submodules(work, names, pathspecs, call.of(names))
+        work_access.mention_worktrees(context, work, names, call.of(names))
+        commit_left_overs.mention(context, work, pathspecs, call)
+        commit_left_overs.mention_in_task(context, work)
+        where = " in those paths" if pathspecs else ""
+        where += " from the chosen turns" if isinstance(work, TurnWork) else ""
+        detail = f"nothing to commit: there are no uncommitted changes{where} by {commit_report.listed(names)}"
+        if work.uncertain(names, pathspecs):
+            detail = f"nothing to commit: no uncommitted change{where} is known to be by {commit_report.listed(names)}"
+        elif not isinstance(work, TurnWork) and (note := writer_notes.touch_ups(context, work.files(pathspecs), names)):
+            detail = f"nothing to commit: {note}"
+        raise commit_refusal.refused(detail, "To see who has changes: synapse-git diff --stat")
+    return plan
+
+
+def _check_whole_turns(work: TurnWork, pathspecs: Sequence[str], plan: commit_plan.Plan) -> None:
+    """Name the files in which nothing of the turns is left. Raises: Refused, if a part was moved to another file."""
+    gaps = turn_gaps.find(work, pathspecs)
+    if gaps.moved:
+        places = [f"from {repo_paths.show(one.path)} to {repo_paths.show(one.destination)}" for one in gaps.moved]
+        detail = f"a later change has moved a part of the chosen turns {texts.few(places)}. Nothing was committed"
+        numbers = sorted({turn_number(mover.name) for one in gaps.moved for mover in one.movers})
+        if not all(numbers):
+            fix = "Leave out --turn to commit all of the agent's work, or name only the other files"
+            raise commit_refusal.refused(detail, fix)
+        options = " ".join(f"--turn {number}" for number in numbers)
+        raise commit_refusal.refused(detail, f"Add {options} to commit them together, or name only the other files")
+    if plan.shortened:
+        files = output.listed(plan.shortened)
+        output.message(f"Left out, since a later change has deleted them: lines in {files}. The commit may need them")
+    if gone := sorted(set(gaps.gone) - {part.file.path for part in plan.parts}):
+        output.message(f"Left out, since a later change has removed what the turn wrote: {output.listed(gone)}")

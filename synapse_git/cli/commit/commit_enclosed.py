@@ -1,0 +1,47 @@
+"""Tell of the lines that a commit has left out between an agent's own. Their writer may have been misjudged."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.changes.commit.enclosed_lines import EnclosedLines
+from synapse_git.changes.uncommitted.checkout_work import Work, names_of
+from synapse_git.cli.common import output, work_access
+from synapse_git.cli.common.context import Context
+from synapse_git.history.lines.writers import Writer
+
+_SHOWN = 5
+
+
+def mention(context: Context, work: Work, agent: str, enclosed: Sequence[EnclosedLines]) -> None:
+    """Quote each line whose writer is in doubt, with the commands that add it to the commit of ``agent``."""
+    enclosed = [lines for lines in enclosed if any(map(_may_be_misjudged, lines.writers))]
+    for lines in enclosed[:_SHOWN]:
+        names = names_of(lines.writers)
+        place = f"{repo_paths.show(lines.path)}:{lines.number}"
+        if lines.size > 1:
+            place += f" and {lines.size - 1} more"
+        quote = texts.said(lines.text.decode(errors="replace").strip())
+        adopt = work_access.for_files(context, work, ["adopt", names[0], "--to", agent], [lines.path])
+        amend = work_access.for_files(context, work, ["commit", "--amend", "--no-edit", "--of", agent], [lines.path])
+        output.message(f"Left out between lines by {texts.said(agent)}: {place}: {quote}")
+        output.message(
+            f"It counts as written by {work_access.all_called(context, names)}. "
+            f"If all of that writer's changes in the file are by {texts.said(agent)}: {adopt} && {amend}"
+        )
+    if len(enclosed) > _SHOWN:
+        output.message(f"The same applies to {len(enclosed) - _SHOWN} more places.")
+
+
+def _may_be_misjudged(writer: Writer) -> bool:
+    """Is there no proof of this writer? A change counts as the person's whenever no call explains it."""
+    return not writer.agents or writer.is_guess or writer.is_uncertain
+
+
+def document(enclosed: Sequence[EnclosedLines]) -> list[dict[str, object]]:
+    """The same for JSON."""
+    return [
+        {"path": repo_paths.to_wire(lines.path), "line": lines.number, "writers": names_of(lines.writers)}
+        for lines in enclosed
+    ]

@@ -1,0 +1,31 @@
+"""An agent's commit of others' changes, to which the person has said yes."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from synapse_git.agents import process_calls
+from synapse_git.agents.consent import Degree
+from synapse_git.changes.uncommitted import approved_work
+from synapse_git.changes.uncommitted.checkout_work import Work, by
+from synapse_git.cli.common import work_access
+from synapse_git.cli.common.context import Context
+
+
+def agreed(context: Context, work: Work, writers: Sequence[str], pathspecs: Sequence[str]) -> list[str]:
+    """Those of ``writers`` for all of whose changes in these paths the running call has a yes."""
+    agent = work_access.acting_agent(context)
+    if not agent:
+        return []
+    call = process_calls.own(context.hub, agent)
+    partners, without_changes = [], []
+    for writer in writers:
+        if work_access.may_act_for(context, work, writer):
+            continue
+        paths = {file.path for file in work.files(pathspecs) if any(map(by(writer), file.owners))}
+        if paths and approved_work.is_approved(context.hub, call, writer, Degree.KEEP, work.tree.root, paths):
+            partners.append(writer)
+        elif not paths:
+            without_changes.append(writer)
+    # "Commit everything" may also name a writer who has changed nothing.
+    return [*partners, *without_changes] if partners else []

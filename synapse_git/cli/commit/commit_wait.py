@@ -1,0 +1,269 @@
+"""Decide whether an agent's tied commit can go in now, or whom it waits for, and keep the hub informed.
+
+`commit` and its printed wait both poll this. Neither holds a lock meanwhile.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from typing import NamedTuple
+
+from msgspec.structs import replace
+
+from synapse_git.agents import agent_tasks
+from synapse_git.agents.rights import Relation
+from synapse_git.agents.wait_graph import WaitEdge, WaitGraph
+from synapse_git.base import repo_paths
+from synapse_git.base.errors import SynapseError
+from synapse_git.changes.commit import joint
+from synapse_git.changes.commit.order import Order, Trials
+from synapse_git.changes.commit.planning import CommitSpec, Plan
+from synapse_git.changes.plumbing import index_lock
+from synapse_git.changes.uncommitted.checkout_work import Work, by, is_called
+from synapse_git.cli.commit import commit_tested
+from synapse_git.cli.common import work_access
+from synapse_git.cli.common.context import Context
+from synapse_git.client import commit_requests
+from synapse_git.client.commit_requests import CommitRequest, JointResult, Phase
+from synapse_git.history.storage.store import FileSet
+from synapse_git.repo import refs
+
+
+class Waiting(NamedTuple):
+    """``agents`` must commit first. In a circle, they must ask for their commit."""
+
+    agents: Sequence[str]
+    is_circle: bool = False
+
+
+class BeingJoined(NamedTuple):
+    """Another agent of the circle is making the commit."""
+
+
+class Ready(NamedTuple):
+    """The commit can be tried again, together with that of ``partners``."""
+
+    partners: Sequence[CommitRequest] = ()
+
+
+class Unjoinable(NamedTuple):
+    """The work is in a circle with that of ``agents``, but the request does not allow one commit of it all."""
+
+    agents: Sequence[str]
+
+
+class Untestable(NamedTuple):
+    """No repeated `alone` would satisfy ``--if-tested`` for the joint commit with ``agents``."""
+
+    agents: Sequence[str]
+
+
+class Blocked(NamedTuple):
+    """The commit needs the work of somebody who will not commit by themselves."""
+
+
+Progress = Waiting | BeingJoined | Ready | Unjoinable | Untestable | Blocked | JointResult
+
+
+class CommitWait:
+    """The wait of one command. ``request``: as the hub has it. Methods may raise `SynapseError`."""
+
+    def __init__(self, context: Context, work: Work, request: CommitRequest) -> None:
+        self._context = context
+        self._work = work
+        self.request = request
+        flags = request.terms.flags
+        self._wanted = CommitSpec(
+            [request.agent],
+            [*map(repo_paths.from_wire, request.terms.pathspecs)],
+            force="--force" in flags,
+            without_corrections="--no-corrections" in flags,
+        )
+        self._trials = Trials(work, self._wanted)
+        self._planned_state: object = None
+        self._waiting: Waiting | None = None
+
+    @property
+    def plan(self) -> Plan:
+        """The agent's own commit, as of the last poll."""
+        return self._trials.plan([self.request.agent])
+
+    def start_from(self, plan: Plan, head: str) -> None:
+        """Take over the plan that the command has just made at ``head``, which saves making it again."""
+        self._trials = Trials(self._work, self._wanted, known=plan)
+        self._planned_state = self._state(head)
+        self.request = replace(self.request, head=head)
+
+    def poll(self) -> Progress:
+        """Look once. With `Ready`, a running `commit` has the hub's grant to commit for the partners."""
+        requests = self._fetch()
+        progress = self._as_partner(requests) or self._assess(requests)
+        if not isinstance(progress, Waiting):
+            # A partner's commit during the trials would look as if the work were gone.
+            progress = self._as_partner(self._fetch()) or progress
+        self._waiting = progress if isinstance(progress, Waiting) else None
+        stored = requests.get(self.request.agent)
+        is_known = stored is not None and replace(stored, process=self.request.process) == self.request
+        if not is_known and not isinstance(progress, JointResult):
+            is_granted = commit_requests.put(self._context.hub, self.request)
+            if self.request.joins and not is_granted:
+                self.request = replace(self.request, joins=())
+                return BeingJoined()
+        return progress
+
+    def stands(self, request: CommitRequest) -> bool:
+        """Is a request still what its agent wants? A new prompt or new lines end it."""
+        return not request.is_called_off(self._context.hub) and not joint.has_new_lines(self._work, request)
+
+    def are_waiting(self, agents: Sequence[str]) -> bool:
+        """Do the requests of all these agents still stand? False if the hub does not answer."""
+        with suppress(SynapseError):
+            waiting = [request for request in self._fetch().values() if request.is_waiting and self.stands(request)]
+            return {request.agent for request in waiting}.issuperset(agents)
+        return False
+
+    def is_tested_for(self, request: CommitRequest, head: str, plan: Plan) -> bool:
+        """Does a commit of ``plan`` satisfy the request's ``--if-tested``?"""
+        if commit_tested.OPTION not in request.terms.flags:
+            return True
+        return commit_tested.has_passed(self._context, self._work, [request.agent], head, plan.parts)
+
+    def leave(self, phase: Phase, *, has_failed: bool = False) -> None:
+        """Stop waiting, but have the hub remember the request. Nobody may commit for it meanwhile."""
+        self.request = replace(self.request, phase=phase, process="", joins=(), has_failed=has_failed)
+        with suppress(SynapseError):  # the printed wait then waits for the file
+            commit_requests.put(self._context.hub, self.request)
+
+    def end(self, results: Mapping[str, JointResult] | None = None) -> None:
+        """Withdraw the request. ``results``: for the partners whose work was committed."""
+        self.request = replace(self.request, process="")
+        with suppress(SynapseError):  # it ends with this process anyway
+            commit_requests.end(self._context.hub, self.request, results)
+
+    def _fetch(self) -> dict[str, CommitRequest]:
+        return commit_requests.in_checkout(self._context.hub, self.request.worktree, self.request.root)
+
+    def _as_partner(self, requests: Mapping[str, CommitRequest]) -> JointResult | BeingJoined | None:
+        agent = self.request.agent
+        own = requests.get(agent)
+        if own and own.result and own.terms.at == self.request.terms.at:
+            return own.result
+        return BeingJoined() if any(agent in other.joins for other in requests.values()) else None
+
+    def _assess(self, requests: Mapping[str, CommitRequest]) -> Progress:
+        git_dir = self._work.tree.git_dir
+        if self._waiting and os.path.lexists(index_lock.path(git_dir)):
+            return self._waiting  # the hooks of a running commit may have put everybody's work aside
+        has_changed = self._renew_trials()
+        others = [other for other in requests.values() if other.agent != self.request.agent and other.is_waiting]
+        has_news = has_changed or bool(others)
+        if self._waiting and not has_news and will_commit(self._context, self._waiting.agents) == self._waiting.agents:
+            return self._waiting
+        order = self._trials.order()
+        self.request = replace(self.request, waits_for=(), joins=(), untested=())
+        if order is None:
+            return Blocked()
+        if not order.needed:
+            return Ready()
+        # Two agents may see the order differently, as when one has named an uncertain writer's file.
+        graph = WaitGraph(_edges(others, self.request.head))
+        if order.first and not graph.needs_commit_of(order.first, self.request.agent):
+            return self._wait_for(order.first, is_circle=False)
+        return self._assess_circle(order, others)
+
+    def _assess_circle(self, order: Order, others: Sequence[CommitRequest]) -> Progress:
+        own = self.request
+        asking = [other for other in others if other.terms.message and self.stands(other)]
+        partners, missing = [], []
+        for name in order.needed:
+            of_session = [other for other in asking if is_called(other.agent, name)]
+            partners += of_session
+            if not of_session:
+                missing.append(name)
+        waiting = self._wait_for(missing or order.needed, is_circle=True)
+        if isinstance(waiting, Blocked):
+            return waiting
+        if not own.terms.message or not self.stands(own):
+            is_awaited = WaitGraph(_edges(others, own.head)).needs_commit_of(order.needed, own.agent)
+            return Unjoinable(order.needed) if is_awaited or own.phase == "committing" else waiting
+        if missing:
+            return waiting
+        plan = self._trials.plan([own.agent, *(partner.agent for partner in partners)])
+        if plan.ties:  # a subagent has asked, but its session has more lines
+            return waiting
+        if (progress := self._assess_tests(order, partners, plan)) is not None:
+            return progress
+        if own.phase == "committing":
+            self.request = replace(self.request, joins=tuple(partner.agent for partner in partners))
+        elif any(partner.phase == "committing" for partner in partners):
+            return waiting  # that one makes the commit, so this agent can sleep on
+        elif own.has_failed and not all(partner.has_failed for partner in partners):
+            return waiting  # a partner tries next, and so reads what the hook says about its lines
+        return Ready(partners)
+
+    def _assess_tests(self, order: Order, partners: Sequence[CommitRequest], plan: Plan) -> Progress | None:
+        """Check the joint ``plan`` against each member's ``--if-tested``. None if it satisfies all."""
+        own, names = self.request, [partner.agent for partner in partners]
+        if not self.is_tested_for(own, own.head, plan):
+            # `alone` takes whole sessions, but a subagent asks only for its own part.
+            if self.is_tested_for(own, own.head, self._trials.plan([own.agent, *order.needed])):
+                return Untestable(names)
+            return Ready(partners)  # the attempt refuses, and says what to test
+        untested = [partner for partner in partners if not self.is_tested_for(partner, own.head, plan)]
+        if not untested:
+            return None
+        # Each finds only its own run, as when they have different temporary directories.
+        doubters = [partner for partner in untested if own.terms.at in partner.untested]
+        if any(partner.terms.at < own.terms.at for partner in doubters):  # only the later request gives up
+            return Untestable(names)
+        self.request = replace(own, untested=tuple(partner.terms.at for partner in untested))
+        return self._wait_for([partner.agent for partner in untested], is_circle=True)
+
+    def _wait_for(self, agents: Sequence[str], *, is_circle: bool) -> Waiting | Blocked:
+        """Wait, unless one of ``agents`` will not commit by itself."""
+        files = self._work.files()
+        paths = [file.path for file in files if any(map(by(*agents), file.owners))]
+        tied = [dependency.path for dependency in self.plan.ties]
+        path = next(filter(paths.__contains__, tied), (paths or tied)[0])
+        self.request = replace(self.request, waits_for=tuple(agents), path=repo_paths.to_wire(path))
+        active = will_commit(self._context, agents)
+        for name in set(agents).difference(active):
+            # If it only may have written an uncertain line, another candidate can still adopt that.
+            if not active or any(any(map(by(name), file.owners)) for file in files):
+                return Blocked()
+        self.request = replace(self.request, waits_for=tuple(active))
+        return Waiting(active, is_circle)
+
+    def _renew_trials(self) -> bool:
+        """Plan again if HEAD, a file or a line's writer has changed. Returns whether that is so."""
+        work = self._work
+        if self._state() == self._planned_state:
+            return False
+        head = refs.head(work.tree.git_dir)
+        work_access.refresh(self._context, work.store, work.tree.root)
+        self._planned_state = self._state(head)
+        self._trials = Trials(work, self._wanted)
+        self.request = replace(self.request, head=head)
+        return True
+
+    def _state(self, head: str = "") -> object:
+        work = self._work
+        return head or refs.head(work.tree.git_dir), work.store.files(work.worktree, FileSet.NOT_IGNORED)
+
+
+def will_commit(context: Context, names: Sequence[str]) -> list[str]:
+    """Select the agents that are worth a wait: they go on by themselves, and are not waiting for the caller to end."""
+    view = work_access.viewpoint(context)
+    with_hooks = [name for name in names if agent_tasks.of(context.hub, name)]
+    return [name for name in with_hooks if view.relation_to(name) in (Relation.WORKING, Relation.WAITING)]
+
+
+def _edges(requests: Sequence[CommitRequest], head: str) -> list[WaitEdge]:
+    """What a request waited for before the last commit may be outdated, so it is left out."""
+    edges = []
+    for request in requests:
+        if request.head == head:
+            edges += [WaitEdge(request.agent, holder, for_commit=True) for holder in request.waits_for]
+    return edges

@@ -1,0 +1,304 @@
+"""``recover``: list lost work, bring it back, or erase its copies."""
+
+from __future__ import annotations
+
+import os
+import sys
+import time
+from collections.abc import Sequence
+from datetime import datetime, timedelta
+from functools import partial
+from typing import Any, NamedTuple
+
+import click
+
+from synapse_git.agents import agent_names
+from synapse_git.base import repo_paths, sqlite_files, texts
+from synapse_git.base.errors import CheckoutError, UsageError
+from synapse_git.cli.common import output, patterns
+from synapse_git.cli.common.command import command, text
+from synapse_git.cli.common.context import Context
+from synapse_git.cli.common.history_access import Opened, OpenHistories, current_directory, history_at
+from synapse_git.cli.recover import recover_report, recover_rights
+from synapse_git.cli.recover.recover_listing import list_lost, list_versions, versions_at
+from synapse_git.history.recovery.loss_ids import LossId
+from synapse_git.history.recovery.recover import Archive, Progress, Recovered, RecoverMode, RecoverResult, UndoneAgain
+from synapse_git.history.storage import activity, legacy_versions, upkeep
+
+_TIMES = (
+    *("%H:%M", "%H:%M:%S", "%Y-%m-%dT%H:%M:%S", "%Y-%m-%d %H:%M:%S", "%Y-%m-%d %H:%M", "%Y-%m-%d"),
+    *("%H:%M:%S.%f", "%Y-%m-%dT%H:%M:%S.%f"),
+)
+_PROGRESS_EVERY = 200
+
+
+class _Request(NamedTuple):
+    """The arguments of `recover`."""
+
+    paths: tuple[str, ...]
+    at: datetime | None
+    only_list: bool
+    undo: str | None
+    loss: LossId | None
+    force: bool
+    beside: bool
+    forget: bool
+
+    @property
+    def way(self) -> RecoverMode:
+        if self.force:
+            return RecoverMode.REPLACE
+        return RecoverMode.BESIDE if self.beside else RecoverMode.MERGE
+
+
+@command()
+@click.argument("paths", nargs=-1, metavar="[PATH]...")
+@click.option(
+    "--at",
+    type=click.DateTime(_TIMES),
+    metavar="TIME",
+    help="Restore the version from this time: 14:05:12 or 2026-08-14T14:05:12.",
+)
+@click.option("--list", "only_list", is_flag=True, help="List the saved versions of PATH.")
+@click.option(
+    "--undo", metavar="ID", type=text, help="Restore what the undo with this ID removed. `undo` prints the ID."
+)
+@click.option(
+    "--loss",
+    metavar="ID",
+    type=LossId.parse,
+    help="Restore the loss with this ID, which is printed when the loss is reported.",
+)
+@click.option("--force", is_flag=True, help="Replace the whole file, instead of merging the lost lines into it.")
+@click.option(
+    "--beside", is_flag=True, help="Write the saved version to PATH.recovered-N, and leave the file as it is."
+)
+@click.option("--forget", is_flag=True, help="Erase all copies of PATH, for example of a secret.")
+def recover(context: Context, **options: Any) -> None:
+    """Restore lost uncommitted work.
+
+    This covers work that was overwritten, deleted, reset or stashed. Without PATH, list the losses in all worktrees
+    of this repository, newest first. If PATH is a file, restore it. If it is a directory, restore the files that were
+    most recently lost there. The current file is backed up, and the lost lines are merged into it.
+
+    Copies are kept for 14 days, even of ignored files such as .env. They are stored outside the repository, so they
+    survive its deletion.
+    """
+    request = _Request(**options)
+    _check_options(request)
+    for given in request.paths:
+        _refuse_pattern(context, given, _option_words(request))
+    if request.forget:
+        _forget(context, request.paths)
+    elif not request.paths:
+        list_lost(context)
+    elif request.only_list:
+        list_versions(context, request.paths)
+    else:
+        recover_report.show(context, _bring_back(context, request), _choice_words(request))
+
+
+def _check_options(request: _Request) -> None:
+    lacks_paths = not request.paths
+    if request.forget and any((lacks_paths, request.at, request.only_list, request.force, request.beside)):
+        raise UsageError("--forget takes paths, and no other option: synapse-git recover --forget PATH")
+    if request.undo and any((lacks_paths, request.at, request.only_list, request.forget)):
+        raise UsageError("--undo takes paths, and only --force or --beside: synapse-git recover PATH --undo ID")
+    if request.loss and any((lacks_paths, request.at, request.only_list, request.forget, request.undo)):
+        raise UsageError("--loss takes paths, and only --force or --beside: synapse-git recover PATH --loss ID")
+    if request.beside and any((lacks_paths, request.only_list, request.force)):
+        raise UsageError("--beside takes paths, and neither --list nor --force: synapse-git recover PATH --beside")
+    if request.at and lacks_paths:
+        raise UsageError("--at needs the file or directory to bring back: synapse-git recover PATH --at TIME")
+
+
+def _option_words(request: _Request) -> list[str]:
+    """List all typed options, for advice that has to repeat them."""
+    switches = {
+        "--list": request.only_list,
+        "--force": request.force,
+        "--beside": request.beside,
+        "--forget": request.forget,
+    }
+    words = [name for name, is_given in switches.items() if is_given]
+    if request.at:
+        # A time that was typed without a date has this one.
+        words += ["--at", request.at.isoformat().removeprefix("1900-01-01T")]
+    return words + _choice_words(request)
+
+
+def _choice_words(request: _Request) -> list[str]:
+    """The option that says what to reverse, for advice that has to repeat it."""
+    if request.undo:
+        return ["--undo", request.undo]
+    if request.loss:
+        return ["--loss", str(request.loss)]
+    return []
+
+
+def _refuse_pattern(context: Context, given: str, options: Sequence[str]) -> None:
+    """Raises: UsageError, unless it is the real name of a file that the history knows."""
+    try:
+        directory = current_directory(context)
+        # The shell knows nothing of -C when it expands a pattern.
+        patterns.refuse("recover", given, directory, options, prefix=context.directory_option)
+    except UsageError:
+        with history_at(context, given) as opened:
+            if not versions_at(opened):
+                raise
+
+
+def _archive(opened: Opened) -> Archive:
+    if opened.archive is None:
+        raise CheckoutError(f"no copies are kept in {opened.root}, which has no guard. Install it: synapse-git install")
+    return opened.archive
+
+
+def _bring_back(context: Context, request: _Request) -> recover_report.Restoration:
+    """Restore the paths of ``request``, and record that in their histories. A path that fails holds up no other."""
+    at = _instant(request.at)
+    changes_files = request.way is not RecoverMode.BESIDE
+    with OpenHistories(context, partial(recover_rights.check_write, context)) as histories:
+        places, unopened = _open_places(histories, request.paths)
+        outcomes, refused = _restore_places(context, request, places, at)
+        recovered = [file for outcome in outcomes for file in outcome.recovered]
+        _wait_for_next_second(recovered)
+        if recovered and changes_files:
+            histories.record_changes()
+            _record_activity(context, places, recovered)
+        deleted, left = [], []
+        if not at and not request.undo:
+            deleted = [(place, _still_deleted(place, recovered)) for place in places]
+        if at and changes_files:
+            left = _left_as_they_are(places, at, recovered)
+    failed = [failure for outcome in outcomes for failure in outcome.failed]
+    earlier = sum(outcome.earlier for outcome in outcomes)
+    return recover_report.Restoration(recovered, failed, unopened + refused, earlier, deleted, left)
+
+
+def _open_places(histories: OpenHistories, paths: Sequence[str]) -> tuple[list[Opened], list[str]]:
+    """Open the history of each path. Return those that have one, and the errors of the others."""
+    places, problems = [], []
+    for given in paths:
+        try:
+            opened = histories.at(given)
+            _archive(opened)
+            places.append(opened)
+        except CheckoutError as error:
+            problems.append(str(error))
+    return places, problems
+
+
+def _restore_places(
+    context: Context, request: _Request, places: Sequence[Opened], at: float
+) -> tuple[list[RecoverResult], list[str]]:
+    """Write the saved versions. Return the outcomes, and the errors of the places that have none."""
+    progress = partial(_show_progress, context)
+    outcomes, problems = list[RecoverResult](), list[str]()
+    for group in _groups(places, by_worktree=bool(request.undo)):
+        place = group[0]
+        try:
+            if request.undo:
+                outcomes.append(_reverse_undo(group, request.undo, progress, request.way))
+            elif not _came_with_database(place, outcomes):
+                archive = _archive(place)
+                outcomes.append(archive.bring_back(place.root, place.path, at, progress, request.way, request.loss))
+        except CheckoutError as error:
+            problems.append(str(error))
+    return outcomes, problems
+
+
+def _wait_for_next_second(recovered: Sequence[Recovered]) -> None:
+    """Wait if a backup was made in this second. People name a copy by its second, so no other may share it."""
+    if any(int(file.kept_at) == int(time.time()) for file in recovered):
+        time.sleep(1 - time.time() % 1)
+
+
+def _show_progress(context: Context, done: int, total: int) -> None:
+    if done and not done % _PROGRESS_EVERY and output.on_terminal(sys.stderr, context.env):
+        output.message(f"{done} of {total} files\x1b[A")
+
+
+def _groups(places: Sequence[Opened], *, by_worktree: bool) -> list[list[Opened]]:
+    """The places that are recovered in one step. A database comes before its sidecars."""
+    groups: dict[tuple[str, str], list[Opened]] = {}
+    for place in sorted(places, key=lambda place: bool(sqlite_files.main_path(place.path))):
+        groups.setdefault((place.root, "" if by_worktree else place.path), []).append(place)
+    return list(groups.values())
+
+
+def _came_with_database(place: Opened, outcomes: Sequence[RecoverResult]) -> bool:
+    if not sqlite_files.main_path(place.path):
+        return False
+    sidecars = (sidecar for outcome in outcomes for one in outcome.recovered for sidecar in one.sidecars)
+    return any((sidecar.root, sidecar.path) == (place.root, place.path) for sidecar in sidecars)
+
+
+def _reverse_undo(places: Sequence[Opened], undo: str, progress: Progress, way: RecoverMode) -> RecoverResult:
+    """``places``: all in one worktree. Raises: CheckoutError."""
+    root, paths = places[0].root, [place.path for place in places]
+    try:
+        return _archive(places[0]).reverse_undo(root, paths, undo, progress, way)
+    except UndoneAgain as error:
+        first = f"synapse-git recover {recover_report.typed_path(root)} --undo {texts.shell(error.undo)}"
+        raise CheckoutError(
+            f"{error}. To replace the files anyway, add --force.\n"
+            f"The later undo may span more files, which come back with it. Reverse that one first: {first}"
+        ) from None
+
+
+def _record_activity(context: Context, places: Sequence[Opened], recovered: Sequence[Recovered]) -> None:
+    actor = agent_names.who(None, context.env) if agent_names.by_agent(context.env) else ""
+    for root, place in {place.root: place for place in places}.items():
+        if paths := {one.version.path for one in recovered if one.root == root}:
+            activity.record(_archive(place).store, activity.ActivityKind.RECOVERY, actor, paths)
+
+
+def _left_as_they_are(places: Sequence[Opened], at: float, recovered: Sequence[Recovered]) -> list[str]:
+    changed = set()
+    for place in places:
+        changed.update(_archive(place).changed_since(place.root, place.path, at))
+    return sorted(changed - {file.version.path for file in recovered})
+
+
+def _still_deleted(place: Opened, recovered: Sequence[Recovered]) -> list[str]:
+    """Without the files whose deletion is what was just brought back."""
+    meant = {path for one in recovered if one.root == place.root for path in (one.version.path, one.renamed_from)}
+    return [path for path in _archive(place).deleted_as_committed(place.root, place.path) if path not in meant]
+
+
+def _forget(context: Context, paths: Sequence[str]) -> None:
+    count, twins, notes = 0, set[str](), set[str]()
+    with OpenHistories(context) as histories:
+        for opened in map(histories.at, paths):
+            archive = _archive(opened)
+            forgotten = upkeep.forget(archive.store, opened.path)
+            count += forgotten.files
+            twins = {path for path in (*twins, *forgotten.twins) if not repo_paths.covers(opened.path, path)}
+            if archive.has_earlier(opened.path):
+                notes.add(_earlier_copies_note(archive.common_dir))
+    lines = [f"The copies of {count} file{'s' * (count != 1)} are erased." if count else "No saved copies found."]
+    if twins:
+        lines.append(f"The same content is still kept as {texts.few([*map(repo_paths.show, sorted(twins))])}.")
+    lines += sorted(notes)
+    lines.append(
+        "A file is copied again when it changes. To prevent that: git config --add synapse.history.exclude PATTERN"
+    )
+    context.answer({"forgotten": count, "twins": repo_paths.paths_to_wire(sorted(twins))}, "\n".join(lines))
+
+
+def _earlier_copies_note(common_dir: str) -> str:
+    copies = legacy_versions.folder(common_dir)
+    folders = filter(os.path.isdir, (copies, f"{os.path.dirname(copies)}/quarantine"))
+    return f"An earlier release has kept copies too. Erase all of those: rm -rf {' '.join(map(texts.shell, folders))}"
+
+
+def _instant(at: datetime | None) -> float:
+    """The end of the second or millisecond that was named, 0 for none. A time without a date is the last such time."""
+    if at is None:
+        return 0.0
+    if at.year == 1900:
+        now = datetime.now()
+        at = at.replace(year=now.year, month=now.month, day=now.day)
+        at -= timedelta(days=at > now)
+    return at.timestamp() + (0.000999 if at.microsecond else 0.999999)

@@ -1,0 +1,182 @@
+"""Print what ``recover`` has restored, what it could not, and what to type next."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator, Sequence
+from typing import Any, NamedTuple
+
+import click
+
+from synapse_git.agents import agent_names
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.errors import EXIT_CHECKOUT, CheckoutError
+from synapse_git.cli.common import output
+from synapse_git.cli.common.context import Context
+from synapse_git.cli.common.history_access import Opened
+from synapse_git.cli.recover.recover_listing import document_of, whence
+from synapse_git.history.recovery.moments import moment
+from synapse_git.history.recovery.recover import Failure, Recovered
+from synapse_git.history.storage.versions import Version
+
+_SHOWN = 30
+_MAX_TYPED_PATHS = 10
+
+
+class Restoration(NamedTuple):
+    """What ``recover PATH…`` did.
+
+    ``problems``: why a whole path was skipped. ``earlier``: how many older losses remain.
+    ``deleted``: for each path, the committed files that are still missing there.
+    ``left``: with ``--at``, the files that have changed since then, and were not restored.
+    """
+
+    recovered: list[Recovered]
+    failed: list[Failure]
+    problems: list[str]
+    earlier: int
+    deleted: list[tuple[Opened, list[str]]]
+    left: list[str]
+
+
+def show(context: Context, result: Restoration, choice: Sequence[str]) -> None:
+    """Print ``result``, and exit with an error if a file was not restored.
+
+    ``choice``: the option ``--undo`` or ``--loss``, for advice that has to repeat it.
+    Raises: CheckoutError, if no file was restored.
+    """
+    hints = [_restore_hint(place, files) for place, files in result.deleted if files]
+    hints += _left_hint(result.left)
+    problems = _problem_lines(context, result, choice)
+    if not result.recovered:
+        raise CheckoutError("\n".join([*problems, *hints]))
+    deleted = [path for _, files in result.deleted for path in files]
+    document = {
+        "recovered": [*map(_document, result.recovered)],
+        "missing": [_failure_document(context, failure, choice) for failure in result.failed],
+        "deleted": repo_paths.paths_to_wire(deleted),
+        "left": repo_paths.paths_to_wire(result.left),
+    }
+    context.answer(document, "\n".join([*_recovered_lines(result.recovered, result.earlier), *hints]))
+    if problems:
+        output.message("\n".join(problems))
+        raise click.exceptions.Exit(EXIT_CHECKOUT)
+
+
+def _problem_lines(context: Context, result: Restoration, choice: Sequence[str]) -> list[str]:
+    lines = list(result.problems)
+    lines += [f"{repo_paths.show(failure.version.path)} was not restored: {failure.why}" for failure in result.failed]
+    if len(lines) > _SHOWN:
+        lines[_SHOWN:] = [f"and {len(lines) - _SHOWN} more were not restored"]
+    return lines + _other_ways(context, result.failed, choice)
+
+
+def _document(one: Recovered) -> dict[str, Any]:
+    return document_of(one.version) | {
+        "kept_at": one.kept_at,
+        "merged": one.is_merged,
+        "renamed_from": repo_paths.to_wire(one.renamed_from) if one.renamed_from else None,
+        "beside": repo_paths.to_wire(one.beside) if one.beside else None,
+    }
+
+
+def _failure_document(context: Context, one: Failure, choice: Sequence[str]) -> dict[str, Any]:
+    return document_of(one.version) | {"why": ". ".join([one.why, *_other_ways(context, [one], choice)])}
+
+
+def _other_ways(context: Context, failed: Sequence[Failure], choice: Sequence[str]) -> list[str]:
+    """Advice for files that cannot be merged. Replacing one may revert others' work, so no agent is told to."""
+    unmergeable = [failure.version for failure in failed if failure.is_unmergeable]
+    paths = [version.full for version in unmergeable]
+    if not paths:
+        return []
+    # Each file is named, however many there are: their directory may have other losses.
+    ways = []
+    # A deletion has no content to write beside the file.
+    if with_content := [version.full for version in unmergeable if version.copy.mode]:
+        command = " ".join(["synapse-git recover", *map(typed_path, with_content), *map(texts.shell, choice)])
+        ways.append(f"To merge by hand, write the saved version beside the present one: {command} --beside")
+    if not agent_names.by_agent(context.env):
+        command = " ".join(["synapse-git recover", *map(typed_path, paths), *map(texts.shell, choice)])
+        ways.append(f"To back up the present one and replace all of it: {command} --force")
+    return ways
+
+
+def _left_hint(left: Sequence[str]) -> list[str]:
+    if not left:
+        return []
+    return [
+        f"Changed since, and not restored: {output.listed(left, most=_SHOWN)}",
+        "  at that time they were missing, or as committed. To find the turns to undo: synapse-git turns",
+    ]
+
+
+def _recovered_lines(recovered: Sequence[Recovered], earlier: int) -> Iterator[str]:
+    for one in recovered[:_SHOWN]:
+        version = one.version
+        if one.beside:
+            copy = f"{repo_paths.show(one.beside)} is {repo_paths.show(version.path)} as it was"
+            yield f"{copy} at {_saved_at(version)}{whence(one.root, version)}"
+            yield "  Git ignores it. Copy what you need, then delete it"
+            if one.has_earlier:
+                yield "  the file lost other work before. To write that version too, keep this copy and run this again"
+            continue
+        back = f"is back as it was at {_saved_at(version)}" if version.copy.mode else "is deleted again"
+        if one.is_merged:
+            back = "has its lost lines back, and keeps the later changes"
+        yield f"{repo_paths.show(version.path)} {back}{whence(one.root, version)}"
+        yield from _other_names(one)
+        if one.has_earlier:
+            yield "  the file lost other work before. To bring that back too, run this again"
+        for sidecar in one.sidecars:
+            if sidecar.copy.size:
+                yield f"  with {repo_paths.show(sidecar.path)}"
+        if version.copy.outdated:
+            yield "  it changed after that, but no later copy was kept"
+        if one.kept_at:
+            restore = f"synapse-git recover {typed_path(version.full)} --at {moment(one.kept_at)}"
+            yield f"  the replaced version is saved: {restore}"
+    if len(recovered) > _SHOWN:
+        yield f"and {len(recovered) - _SHOWN} more files are back"
+    if earlier:
+        yield f"{earlier} more were lost there earlier. To list them: synapse-git recover"
+
+
+def _saved_at(version: Version) -> str:
+    return f"{moment(version.copy.at)}, when it was saved"
+
+
+def _other_names(one: Recovered) -> Iterator[str]:
+    if one.renamed_from:
+        yield f"  it was renamed from {repo_paths.show(one.renamed_from)}"
+    for path in one.similar:
+        if not os.path.lexists(one.version._replace(path=path).full):
+            continue
+        if one.version.base:
+            yield f"  {repo_paths.show(path)} is new and looks like it. If it was renamed, move the lines there"
+        else:
+            yield f"  {repo_paths.show(path)} looks like it, and may be its old name"
+
+
+def _restore_hint(place: Opened, deleted: Sequence[str]) -> str:
+    """The command names only the missing files: restoring their directory would overwrite what was recovered."""
+    git = "git --literal-pathspecs" if any(set(path) & set("*?[\\:") for path in deleted) else "git"
+    if typed_path(place.root) != ".":
+        git += f" -C {typed_path(place.root)}"
+    restore = f"{git} restore --source=HEAD --staged --worktree"
+    if len(deleted) <= _MAX_TYPED_PATHS:
+        line = f"{restore} -- {' '.join(map(texts.shell, deleted))}"
+    else:
+        listing = f"{git} ls-files -z --deleted --with-tree=HEAD -- {texts.shell(place.path or '.')}"
+        line = f"{listing} | {restore} --pathspec-from-file=- --pathspec-file-nul"
+    if len(deleted) == 1:
+        return f"1 committed file is still deleted. Git has it: {line}"
+    return f"{len(deleted)} committed files are still deleted. Git has them: {line}"
+
+
+def typed_path(full: str) -> str:
+    """Quote a path as an argument in the user's shell, whose directory may be gone."""
+    try:
+        return texts.shell_path(os.path.relpath(full, os.path.realpath(os.getcwd())))
+    except FileNotFoundError:
+        return texts.shell_path(full)

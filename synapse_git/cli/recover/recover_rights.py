@@ -1,0 +1,36 @@
+"""Keep an agent's `recover` from removing lines that have passed to another agent.
+
+Reversing an undo removes what the undo had brought back. That counts as no loss, so nobody would be told.
+"""
+
+from __future__ import annotations
+
+from synapse_git.agents import agent_names
+from synapse_git.base import texts
+from synapse_git.base.errors import CheckoutError
+from synapse_git.changes.uncommitted.relations import Viewpoint
+from synapse_git.changes.undo.request import UndoRequest
+from synapse_git.cli.common.context import Context
+from synapse_git.client.hub_actors import HubActors
+from synapse_git.history.storage.store import Store
+from synapse_git.history.storage.versions import Version
+
+
+def check_write(context: Context, store: Store, version: Version) -> None:
+    """Refuse to reverse an undo in a file where that writer's lines are another's by now. Raises: CheckoutError."""
+    if not version.stored or not version.was_undone:
+        return
+    worktree = store.worktree_at(version.root)
+    state = store.file(worktree.id, version.path) if worktree else None
+    if state is None or not agent_names.by_agent(context.env):
+        return
+    agent = agent_names.who(None, context.hub)
+    view = Viewpoint(HubActors(context.hub), agent)
+    undone = UndoRequest(version.stored.entry.undone_writer)
+    for writer in filter(undone.selects, state.ownership.owners):
+        successor = view.successor(writer)
+        if successor and not agent_names.related(successor, agent) and not view.may_act_for(successor, version.root):
+            raise CheckoutError(
+                f"that would reverse an undo, and the work in this file has passed to {texts.said(successor)}. "
+                "Ask the user to run this command"
+            )

@@ -1,0 +1,107 @@
+"""Read the operands ``PATH:LINE`` and ``PATH:FROM-TO`` of `undo` and `turns`."""
+
+from __future__ import annotations
+
+import glob
+import math
+import os
+import re
+from collections.abc import Sequence
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.errors import UsageError
+from synapse_git.base.files import open_file
+from synapse_git.changes.turns import review as turn_review
+from synapse_git.changes.turns import whereabouts
+from synapse_git.changes.uncommitted.checkout_work import Work, matches
+from synapse_git.changes.undo.request import LineRange
+from synapse_git.cli.common import turn_names, work_access
+from synapse_git.cli.common.context import Context
+from synapse_git.history.storage.turns import Turn
+
+_LINES = re.compile(r"([0-9]{1,9})(?:-([0-9]{1,9}))?")
+
+
+def parse(
+    context: Context, work: Work, operands: Sequence[str], changed: Sequence[str] | None = None
+) -> tuple[list[str], list[LineRange]]:
+    """The pathspecs of all ``operands``, and the ranges among them. Raises: UsageError, CheckoutError.
+
+    ``changed``: the paths that the chosen turns have written. They may have left no trace of a file.
+    """
+    paths, ranges = [], []
+    for operand in operands:
+        if lines := _as_range(context, work, operand, changed or ()):
+            ranges.append(lines)
+        else:
+            paths.append(operand)
+    specs = work_access.pathspecs(context, work, paths, among=changed)
+    for spec in specs:
+        if not any(matches(path, [spec]) for path in changed or ()):
+            work_access.check_paths(work, [spec])
+    if specs:
+        ranges = [lines for lines in ranges if not matches(lines.path, specs)]
+    return [*specs, *(glob.escape(lines.path) for lines in ranges)], ranges
+
+
+def parse_for_turns(
+    context: Context, work: Work, operands: Sequence[str], recorded: Sequence[Turn]
+) -> tuple[Work, list[str], list[LineRange]]:
+    """`parse` before a turn is chosen among ``recorded``. Also returns the worktree whose lines are meant.
+
+    That is this one, unless the turns have changed those files only in others. Then it is the latest of those.
+    """
+    entries = []
+    for agent in {turn.agent for turn in recorded}:
+        entries += turn_review.entries_of(work.store, agent, recorded[0].start, math.inf)
+    entries.sort(key=lambda stored: stored.id)
+    changed = sorted({stored.path for stored in entries})
+    names = list(operands)
+    for operand in operands:
+        names += [path for path, lines in turn_names.split_place(operand) if _LINES.fullmatch(lines)]
+    specs = work_access.pathspecs(context, work, names, among=changed)
+    worktrees = [stored.worktree for stored in entries if matches(stored.path, specs)]
+    if worktrees and work.worktree not in worktrees:
+        root = work.store.root_of(worktrees[-1])
+        if whereabouts.is_worktree_of(work.tree.common_dir, root):
+            work = work_access.in_worktree(context, work, root)
+    return work, *parse(context, work, operands, changed)
+
+
+def _as_range(context: Context, work: Work, operand: str, changed: Sequence[str]) -> LineRange | None:
+    """None if it is a plain path, or no file has the name before its lines."""
+    readings = turn_names.split_place(operand)
+    is_exclusion = re.match(r":(/?[!^]|\(.*exclude)", operand)
+    if not readings or is_exclusion:
+        return None
+    (literal,) = work_access.pathspecs(context, work, [operand])
+    if os.path.lexists(work.tree.full(literal)) or literal in changed or work.file(literal):
+        return None
+    for name, numbers in readings:
+        (path,) = work_access.pathspecs(context, work, [name])
+        if os.path.lexists(work.tree.full(path)) or work.file(path):
+            return _checked_range(work, operand, path, numbers)
+    return None
+
+
+def _checked_range(work: Work, operand: str, path: str, numbers: str) -> LineRange:
+    first = last = 0
+    if found := _LINES.fullmatch(numbers):
+        first, last = int(found[1]), int(found[2] or found[1])
+    if not 0 < first <= last:
+        raise UsageError(
+            f"{texts.said(operand)} is no range of lines. Use PATH:LINE or PATH:FROM-TO, "
+            "counted from 1 and with the lower number first"
+        )
+    count = _count_lines(work, path)
+    if first > max(count, 1):
+        raise UsageError(f"{repo_paths.show(path)} has only {texts.count(count, 'line')}. Nothing was changed")
+    return LineRange(path, first, last)
+
+
+def _count_lines(work: Work, path: str) -> int:
+    try:
+        with open_file(work.tree.full(path)) as file:
+            return sum(1 for _ in file)
+    except OSError as error:
+        raise UsageError(f"{repo_paths.show(path)} is not a readable file. Name it without lines") from error

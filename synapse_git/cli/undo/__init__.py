@@ -1,0 +1,1 @@
+"""The commands `undo` and `redo`: their options, questions and reports."""

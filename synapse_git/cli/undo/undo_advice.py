@@ -1,0 +1,149 @@
+"""The commands that `undo` prints. `ways_on` has planned each undo among them."""
+
+from __future__ import annotations
+
+import glob
+import os
+from contextlib import closing
+from itertools import islice
+from typing import NamedTuple
+
+from synapse_git.changes.turns import review as turn_review
+from synapse_git.changes.turns import whereabouts
+from synapse_git.changes.uncommitted.checkout_work import Work
+from synapse_git.changes.undo.request import UndoRequest, UndoResult
+from synapse_git.changes.undo_stack import next_turn, reasons, ways_on
+from synapse_git.changes.undo_stack.turn_states import TurnStates
+from synapse_git.changes.undo_stack.ways_on import UndoOption
+from synapse_git.cli.common import work_access
+from synapse_git.cli.common.command_lines import CommandLine, repeated
+from synapse_git.cli.common.context import Context
+from synapse_git.cli.undo.undo_call import UndoCall
+from synapse_git.history.storage.turns import Turn
+
+_MAX_SEARCHED_TURNS = 20
+_SWITCHES = ("last", "committed", "with_corrections", "with_doubtful", "force", "dry_run")
+
+
+def words_of(request: UndoRequest) -> list[str]:
+    """The command for ``request``, without its paths."""
+    words = ["undo", *filter(None, [request.writer])]
+    words += repeated("--turn", [request.turn] if request.turn else request.turns)
+    if request.since:
+        words += ["--since", str(request.since)]
+    for name in _SWITCHES:
+        if getattr(request, name):
+            words.append(f"--{name.replace('_', '-')}")
+    if request.lists_changes:
+        words.append("--patch")
+    return words
+
+
+def manner_of(request: UndoRequest) -> list[str]:
+    """The options that also apply to the same turn in another repository."""
+    manner = UndoRequest("", dry_run=request.dry_run, committed=request.committed, lists_changes=request.lists_changes)
+    return words_of(manner)[1:]
+
+
+class UndoAdvice(NamedTuple):
+    """Works out the commands to suggest after an undo or a refusal.
+
+    ``asked``: the caller's request. The advice of a dry run is a dry run. Methods return lines to print.
+    """
+
+    context: Context
+    work: Work
+    asked: UndoRequest
+
+    def after(self, outcome: UndoResult) -> list[str]:
+        """What can be done about the changes that ``outcome`` has left."""
+        if ways_on.is_too_large(outcome):
+            part = self.asked._replace(pathspecs=[glob.escape(outcome.left[0].path)], lines=())
+            first_step = f"You may name several paths, or use wildcards. Begin with: {self.command(part)}"
+            return [reasons.TOO_LARGE, first_step]
+        found = ways_on.find(self.work, self.asked, outcome, self._call.plan)
+        lines = [*map(self._offer, found.ways)]
+        if found.alone:
+            as_dry_run = self._replace(asked=self.asked._replace(dry_run=True))
+            lines.insert(0, as_dry_run._offer(found.alone))
+        has_conflict = any(place.why in ("built_on", "shared", "written_again") for place in outcome.left)
+        is_stuck = not found.ways and not ways_on.is_complete(outcome)
+        if is_stuck or (outcome.refused and has_conflict):
+            diff = self._diff(self.asked, outcome)
+            lines.insert(0, f"To edit the files yourself instead, see what it changed: {diff}")
+        return lines
+
+    def for_turn(self, turn: Turn, *, as_last: bool = False) -> list[str]:
+        """How to undo another turn, with the caller's options and files. Empty if it has nothing to undo."""
+        advice = self.where(turn)
+        request = self.asked._replace(
+            writer=turn.agent, last=as_last, turn=0 if as_last else turn.number, turns=(), since=0
+        )
+        request = request._replace(force=False, lists_changes=False, changes=())
+        plan = advice._call.plan(request)
+        name = reasons.quoted(turn)
+        if ways_on.is_complete(plan):
+            return [f"To undo {name}: {advice.command(request)}"] if ways_on.changed_paths(plan) else []
+        if ways_on.is_too_large(plan):
+            return [f"There is {name}.", *advice._replace(asked=request).after(plan)]
+        for way in ways_on.find(advice.work, request, plan, advice._call.plan).ways:
+            if not way.is_first_step:
+                return [f"There is {name}. {advice._offer(way)}"]
+        return [f"Later changes depend on {name}. To see what it changed: {advice._diff(request, plan)}"]
+
+    def for_previous_turn(self, turn: Turn) -> list[str]:
+        """`for_turn` for the last one before ``turn`` that has something to undo."""
+        with closing(TurnStates(self.work, self.asked.pathspecs)) as states:
+            for earlier in islice(next_turn.before(self.work.store, states, turn), _MAX_SEARCHED_TURNS):
+                if lines := self.for_turn(earlier):
+                    return lines
+        return []
+
+    def for_other_checkouts(self, turn: Turn) -> list[str]:
+        """How to undo what is left of a turn in submodules, other worktrees and other repositories."""
+        with closing(TurnStates(self.work, self.asked.pathspecs)) as states:
+            numbers = states.rest_elsewhere(turn)
+        lines = []
+        for root, number in numbers.items():
+            words = ["undo", turn.agent, *manner_of(self.asked), "--turn", str(number)]
+            command = CommandLine(words, self.asked.pathspecs, os.path.relpath(root))
+            lines.append(f"To undo it in {work_access.typed_path(root)}: {command}")
+        return lines
+
+    def for_listing(self) -> list[str]:
+        """Where to look next if no undo is left to offer."""
+        listing = CommandLine(["turns"], (), self.context.directory_option)
+        return [f"To list the turns: {listing}"]
+
+    def command(self, request: UndoRequest) -> CommandLine:
+        """Build the command line that runs ``request``."""
+        with_lines = {glob.escape(lines.path) for lines in request.lines}
+        specs = [spec for spec in request.pathspecs if spec not in with_lines]
+        for path, first, last in request.lines:
+            specs.append(f"{path}:{first}" if first == last else f"{path}:{first}-{last}")
+        words = words_of(request._replace(dry_run=self.asked.dry_run, lists_changes=self.asked.lists_changes))
+        return work_access.for_pathspecs(self.context, self.work, words, specs)
+
+    @property
+    def _call(self) -> UndoCall:
+        return UndoCall(self.context, self.work)
+
+    def where(self, turn: Turn) -> UndoAdvice:
+        """The same advice for the worktree in which ``turn`` has written."""
+        work = self.work
+        roots = turn_review.written_roots(work.store, turn.agent, turn.start, turn.end)
+        worktrees = [root for root in roots if whereabouts.is_worktree_of(work.tree.common_dir, root)]
+        if not worktrees or work.tree.root in worktrees:
+            return self
+        return self._replace(work=work_access.in_worktree(self.context, work, worktrees[0]))
+
+    def _offer(self, way: UndoOption) -> str:
+        command = self.command(way.request)
+        if self.asked.actor and not way.request.actor:
+            return f"{way.advice}, the user can run: {work_access.for_user(self.context, self.work, command)}"
+        return f"{way.advice}: {command}"
+
+    def _diff(self, request: UndoRequest, outcome: UndoResult) -> CommandLine:
+        """`diff` shows one turn at a time."""
+        words = ["diff", request.writer, *repeated("--turn", outcome.turns[:1])]
+        return work_access.for_pathspecs(self.context, self.work, words, request.pathspecs)

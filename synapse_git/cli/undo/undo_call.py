@@ -1,0 +1,168 @@
+"""Send an undo to the hub, which does it because it records the history, and read the answer."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager, suppress
+from typing import Any, NamedTuple, TypeVar
+
+import msgspec
+
+from synapse_git.base import os_paths, repo_paths
+from synapse_git.base.errors import CheckoutError, HubUnreachable, Refused
+from synapse_git.changes.plumbing import index
+from synapse_git.changes.uncommitted.checkout_work import Work
+from synapse_git.changes.undo.request import (
+    MAY_HAVE_CHANGED,
+    Done,
+    KeptChange,
+    LineRange,
+    Offer,
+    Preview,
+    UndoRequest,
+    UndoResult,
+    Unstaged,
+    Updated,
+)
+from synapse_git.cli.common import output
+from synapse_git.cli.common.context import Context
+from synapse_git.history.storage import replacing
+
+_PATIENCE_S = 600.0
+_CLEAN_UP_PATIENCE_S = 10.0
+# The fields of a request that the route takes under the same name.
+_OPTIONS = (
+    *("last", "turn", "turns", "since", "changes", "committed"),
+    *("force", "dry_run", "only_sure", "with_doubtful", "with_corrections"),
+)
+# `--json` leaves these keys of the answer out if they are empty.
+_OPTIONAL_KEYS = (
+    *("id", "turns", "earlier_turn", "refused", "changes"),
+    *("ignored", "unstaged", "unchecked", "forced", "unparsable", "corrections", "new_ignored", "uncovered"),
+)
+
+Row = TypeVar("Row")
+
+
+class UndoAnswer(NamedTuple):
+    """The hub's answer to an undo. ``document``: the outcome for ``--json``."""
+
+    outcome: UndoResult
+    document: dict[str, Any]
+
+
+class UndoCall(NamedTuple):
+    """Sends undos and redos for the checkout of ``work``. Methods may raise `Refused` and `HubUnreachable`."""
+
+    context: Context
+    work: Work
+
+    def run(self, request: UndoRequest) -> UndoAnswer:
+        """Have the hub carry out the request."""
+        answer = self.post("/v2/undo", _body(request))
+        document = {"writer": request.writer, "undone": answer["undone"], "left": answer["left"]}
+        document |= {key: answer[key] for key in _OPTIONAL_KEYS if answer.get(key)}
+        if request.dry_run:
+            document |= {"dry_run": True, "patch": answer.get("patch", "")}
+        return UndoAnswer(_outcome(answer), document)
+
+    def plan(self, request: UndoRequest) -> UndoResult:
+        """A dry run."""
+        return self.run(request._replace(dry_run=True)).outcome
+
+    def post(self, route: str, body: Mapping[str, object]) -> dict[str, Any]:
+        """Call a route that writes files in the checkout."""
+        root = os_paths.to_wire(self.work.tree.root)
+        try:
+            return self._send(route, {"root": root, **body})
+        except HubUnreachable:
+            # If the hub was killed, its watchdog cleans up too. But the user's next command must not wait for that.
+            with suppress(CheckoutError, OSError):
+                replacing.clean_up(self.work.store.folder, _CLEAN_UP_PATIENCE_S)
+                index.repair(self.work.tree, _CLEAN_UP_PATIENCE_S)
+            raise
+
+    def _send(self, route: str, body: dict[str, object]) -> dict[str, Any]:
+        if directories := self._current_directories():
+            try:
+                keeping = body | {"kept_directories": repo_paths.paths_to_wire(directories)}
+                return self.context.command(route, keeping, patience_s=_PATIENCE_S).document
+            except Refused as refusal:
+                if "kept_directories" not in str(refusal):  # a hub of an earlier release refuses the key
+                    raise
+        return self.context.command(route, body, patience_s=_PATIENCE_S).document
+
+    def _current_directories(self) -> list[str]:
+        """Where the shell stands and where ``-C`` points, if that is below the root."""
+        prefix, found = f"{self.work.tree.root}/", set()
+        for directory in (os.curdir, self.context.directory):
+            with suppress(FileNotFoundError):
+                full = os.path.realpath(directory)
+                if full.startswith(prefix):
+                    found.add(repo_paths.from_bytes(os.fsencode(full.removeprefix(prefix))))
+        return sorted(found)
+
+
+@contextmanager
+def warning_if_broken_off(action: str, *, dry_run: bool) -> Iterator[None]:
+    """Say that files may have changed if the command ends before its report. The hub goes on without the command."""
+    try:
+        yield
+    except (KeyboardInterrupt, HubUnreachable):
+        if not dry_run:
+            output.message(f"The {action} was interrupted, but the hub may still finish it. {MAY_HAVE_CHANGED}")
+        raise
+
+
+def _body(request: UndoRequest) -> dict[str, object]:
+    """Defaults are left out, since a hub of an earlier release refuses keys that it does not know."""
+    body: dict[str, object] = {
+        "writer": request.writer,
+        "agent": request.actor,
+        "paths": repo_paths.paths_to_wire(request.pathspecs),
+    }
+    for name in _OPTIONS:
+        if value := getattr(request, name):
+            body[name] = value
+    if request.lists_changes:
+        body["list_changes"] = True
+    if request.lines:
+        body["lines"] = [lines._asdict() | {"path": repo_paths.to_wire(lines.path)} for lines in request.lines]
+    return body
+
+
+def _outcome(answer: Mapping[str, Any]) -> UndoResult:
+    """A hub of an earlier release may send only ``undone`` and ``left``."""
+    done, preview = _rows(answer, "undone", Done), None
+    if "patch" in answer:
+        done, preview = [], Preview(done, repo_paths.to_bytes(repo_paths.from_wire(answer["patch"])))
+    corrections = []
+    for row in answer.get("corrections", ()):
+        corrections.append(LineRange(repo_paths.from_wire(row["path"]), row["first"], row["last"]))
+    return UndoResult(
+        done=done,
+        left=_rows(answer, "left", KeptChange),
+        ignored=_rows(answer, "ignored", Updated),
+        unstaged=_rows(answer, "unstaged", Unstaged),
+        turns=answer.get("turns") or (),
+        earlier_turn=answer.get("earlier_turn") or 0,
+        preview=preview,
+        refused=bool(answer.get("refused")),
+        id=answer.get("id") or "",
+        unchecked=[*map(repo_paths.from_wire, answer.get("unchecked", ()))],
+        changes=_rows(answer, "changes", Offer),
+        forced=_rows(answer, "forced", KeptChange),
+        unparsable=[*map(repo_paths.from_wire, answer.get("unparsable", ()))],
+        corrections=corrections,
+        new_ignored=[*map(repo_paths.from_wire, answer.get("new_ignored", ()))],
+        uncovered=[*map(repo_paths.from_wire, answer.get("uncovered", ()))],
+    )
+
+
+def _rows(answer: Mapping[str, Any], key: str, kind: type[Row]) -> list[Row]:
+    rows = []
+    for row in answer.get(key, ()):
+        paths = {name: repo_paths.from_wire(row[name]) for name in ("path", "moved_to") if name in row}
+        rows.append(msgspec.convert(row | paths, kind))
+    return rows
