@@ -19,7 +19,7 @@ from synapse_git.base import hub_process
 from synapse_git.base.errors import SynapseError
 from synapse_git.cli import app
 from synapse_git.cli.admin import help_files
-from synapse_git.cli.admin.install import way_to_keep
+from synapse_git.cli.admin.install import install_advice
 from synapse_git.cli.common import worktree_setup
 from synapse_git.repo import checkout, git
 from synapse_hooks.agents import agent_settings, configuration
@@ -29,7 +29,7 @@ from synapse_hooks.git import hook_config, hook_files, install, stand_ins
 
 def refresh(directories: Sequence[str], env: Mapping[str, str]) -> None:
     """One failure does not stop the rest."""
-    if way_to_keep():
+    if install_advice():
         return  # hooks must not point into a cache
     with _reported("the agents' hooks"):
         _refresh_agents(env)

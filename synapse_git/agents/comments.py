@@ -113,7 +113,7 @@ class Unread:
         """Hold this around `read` and `write`."""
         os.makedirs(os.path.dirname(self.folder), mode=0o700, exist_ok=True)
         os.makedirs(self.folder, mode=0o700, exist_ok=True)
-        with files.alone(self.folder, _LOCK_TIMEOUT_S):
+        with files.locked(self.folder, _LOCK_TIMEOUT_S):
             yield
 
     def read(self) -> list[Comment]:

@@ -9,6 +9,6 @@ def for_joint_commit(agent: str, other: str) -> str:
     """Tell ``agent`` how its work and that of ``other`` get into one commit."""
     return (
         "Commit without --of: work that is tied goes in in order, or together once both of you have asked. "
-        f"To take over its work instead, ask {texts.said(other)} to run "
+        f"To take over its work instead, ask {texts.safe(other)} to run "
         f"`synapse-git handoff {texts.shell_operand(agent)}`."
     )

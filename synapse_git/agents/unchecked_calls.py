@@ -33,7 +33,7 @@ def record(env: Mapping[str, str], root: str, why: str) -> None:
     state = hub_process.state_dir(env)
     with suppress(OSError, NewerFile):
         os.makedirs(state, mode=0o700, exist_ok=True)
-        with files.alone(state, patience_s=0.2):
+        with files.locked(state, patience_s=0.2):
             known = {one.root: one for one in _read(state)}
             earlier = known.pop(root, None)
             calls = earlier.calls + 1 if earlier else 1

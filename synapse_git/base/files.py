@@ -91,7 +91,7 @@ def is_locked(path: str) -> bool:
 
 
 @contextmanager
-def alone(folder: str, patience_s: float = 3600.0) -> Iterator[None]:
+def locked(folder: str, patience_s: float = 3600.0) -> Iterator[None]:
     """Nobody else who locks ``folder`` goes on meanwhile. Raises: OSError, where that takes too long."""
     descriptor = os.open(folder, os.O_RDONLY)
     try:

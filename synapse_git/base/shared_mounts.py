@@ -24,10 +24,10 @@ def kind_at(root: str) -> str:
         mounts = {mount.mountpoint: mount.fstype for mount in psutil.disk_partitions(all=True)}
     except OSError:  # no /proc
         return ""
-    return kind_among(mounts, os.path.realpath(root))
+    return kind_in_table(mounts, os.path.realpath(root))
 
 
-def kind_among(mounts: Mapping[str, str], root: str) -> str:
+def kind_in_table(mounts: Mapping[str, str], root: str) -> str:
     """The same for ``mounts``, which has the type of each mount point."""
     above = [point for point in mounts if repo_paths.covers(point.rstrip("/"), root)]
     inside = [point for point in mounts if repo_paths.covers(root, point)]

@@ -24,7 +24,7 @@ def advice(problem: Mapping[str, Any]) -> str:
     """What to do about a missing verdict. The change has gone on, so there is nothing to try again."""
     if problem["reason"] in ("OWNER_UNREACHABLE", "QUOTA_EXCEEDED"):
         return SEE_STATUS
-    return texts.said(problem.get("fix", ""), most=None) or SEE_STATUS
+    return texts.safe(problem.get("fix", ""), most=None) or SEE_STATUS
 
 
 def reason_text(reason: str) -> str:
@@ -35,7 +35,7 @@ def reason_text(reason: str) -> str:
 def cause(recorded: str) -> str:
     """Why an override with this ``reason_text`` was not checked; '' if its author really overrode a refusal."""
     if recorded.startswith(_OWNER_DOWN):
-        return f"the team's owner gave no verdict ({texts.said(recorded.removeprefix(_OWNER_DOWN))})"
+        return f"the team's owner gave no verdict ({texts.safe(recorded.removeprefix(_OWNER_DOWN))})"
     if recorded.startswith(_HUB_DOWN):
-        return texts.said(recorded)
+        return texts.safe(recorded)
     return ""

@@ -19,6 +19,6 @@ def check(caller: Caller, refused: Refused) -> None:
         holder = conflict["owner"]
         # Another run of the same starter ends by itself.
         if not texts.ends_with_command(conflict) and any(agent_names.related(holder, name) for name in waiting):
-            detail = f"this would wait for {texts.said(holder)}, which waits for you"
-            fix = f"Edit the files without a claim, or leave this command to {texts.said(holder)}"
+            detail = f"this would wait for {texts.safe(holder)}, which waits for you"
+            fix = f"Edit the files without a claim, or leave this command to {texts.safe(holder)}"
             raise Refused({**refused.problem, "reason": "WAIT_CYCLE", "detail": detail, "fix": fix})

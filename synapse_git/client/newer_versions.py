@@ -71,10 +71,10 @@ def _unmerged_paths(branch: _Branch, own_commits: Collection[str]) -> list[str]:
 
 
 def _note(branch: _Branch, paths: Sequence[str]) -> str:
-    machine, name = branch["machine"], texts.said(branch["branch"])
+    machine, name = branch["machine"], texts.safe(branch["branch"])
     place = f"branch {name}" if name else "a detached HEAD"
     shown = texts.few([repo_paths.show(path) for path in paths])
-    newer = f"{place} on {texts.said(machine)} has a newer version of {shown}"
+    newer = f"{place} on {texts.safe(machine)} has a newer version of {shown}"
     send = f"synapse-git send --to {texts.shell(machine)} TEXT"
     if _is_published(branch, paths):
         return f"{newer}. Fetch and merge it before you edit, or ask for it: {send}"

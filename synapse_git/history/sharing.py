@@ -38,7 +38,7 @@ class Rule(NamedTuple):
 
     def applies_to(self, path: str) -> bool:
         if self.patterns is not None:
-            return self.patterns.cover(path)
+            return self.patterns.covers(path)
         return is_changelog(path) or _manifests().match(path)
 
 

@@ -13,7 +13,7 @@ from synapse_git.changes.plumbing import index
 from synapse_git.changes.turns import whereabouts
 from synapse_git.changes.turns.whereabouts import LastPlace
 from synapse_git.changes.uncommitted import patches
-from synapse_git.changes.uncommitted.checkout_work import Work, by
+from synapse_git.changes.uncommitted.checkout_work import Work, written_by
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.history.storage.store import Store
 from synapse_git.landing import selection
@@ -61,7 +61,7 @@ def of_agent(store: Store, here: Checkout, agent: str) -> Comparison | None:
 
     Main counts only if no other does. None if there is none any more. Raises: CheckoutError.
     """
-    with_lines = (LastPlace(root, "") for root in whereabouts.with_lines(store, here.common_dir, by(agent)))
+    with_lines = (LastPlace(root, "") for root in whereabouts.with_lines(store, here.common_dir, written_by(agent)))
     places = dict.fromkeys((*whereabouts.last_places(store, agent), *with_lines))
     on_main = None
     for root, name in sorted(places, key=lambda place: place.root != os.path.realpath(here.root)):

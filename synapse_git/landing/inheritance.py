@@ -56,9 +56,9 @@ def notes(commits: Sequence[UnmergedCommit], main: Branch) -> Iterator[str]:
     for source, inherited in inherited_commits.by_source(commits).items():
         number = texts.count(len(inherited), "commit")
         if all(commit.is_abandoned for commit in inherited):
-            yield f"it includes {number} that {texts.said(source)} has since dropped or reworded"
+            yield f"it includes {number} that {texts.safe(source)} has since dropped or reworded"
         else:
-            yield f"it includes {number} of {texts.said(source)} that {main.shown} lacks"
+            yield f"it includes {number} of {texts.safe(source)} that {main.shown} lacks"
 
 
 def _check_dropped(invocation: LandContext, branch: Branch, main: Branch, commits: Sequence[UnmergedCommit]) -> None:
@@ -66,7 +66,7 @@ def _check_dropped(invocation: LandContext, branch: Branch, main: Branch, commit
     dropped = [commit for commit in commits if commit.dropped_by]
     if not dropped:
         return
-    number, remote = texts.count(len(dropped), "commit"), texts.said(dropped[0].dropped_by)
+    number, remote = texts.count(len(dropped), "commit"), texts.safe(dropped[0].dropped_by)
     detail = f"it has inherited {number} that {remote} has since dropped: {inherited_commits.named(dropped)}"
     fix = _way_without(invocation.checkout, branch, main, commits, dropped)
     if agent_names.by_agent(invocation.caller.env):

@@ -133,7 +133,7 @@ def _remove(invocation: LandContext, lander: Lander, outcome: LandResult, destin
                 outcome.notes.append(f"its worktree is removed, but {verdict.why_branch_stays}")
                 return
     except (NotLanded, CheckoutError, OSError) as error:
-        why = texts.said(error)
+        why = texts.safe(error)
     outcome.removed = not why
     if why:
         outcome.notes.append(f"not removed: {why}")

@@ -52,7 +52,7 @@ class UnmergedCommit(NamedTuple):
 
     @property
     def shown(self) -> str:
-        return f'{self.id[:7]} "{texts.said(self.subject, most=72)}"'
+        return f'{self.id[:7]} "{texts.safe(self.subject, most=72)}"'
 
 
 def unmerged(

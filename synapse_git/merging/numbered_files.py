@@ -21,7 +21,7 @@ _DATE_OR_NUMBER = re.compile(rf"{_DATE.pattern}|(?<=[-_ ])(\d+)(?=[-_ ]|\.\D)|\d
 _Place = tuple[str, tuple[int, ...]]
 
 
-def taken(changes: Mapping[str, str]) -> dict[_Place, set[str]]:
+def new_by_number(changes: Mapping[str, str]) -> dict[_Place, set[str]]:
     """The new files by directory and number. ``changes``: paths with Git's letter. A rename takes no new number."""
     freed = {_place(path) for path, letter in changes.items() if letter == "D"}
     found: dict[_Place, set[str]] = {}
@@ -33,7 +33,7 @@ def taken(changes: Mapping[str, str]) -> dict[_Place, set[str]]:
 
 def taken_twice(ours: Mapping[str, str], theirs: Mapping[str, str]) -> list[tuple[str, str]]:
     """For each number that both sides take, a file of each. ``0003_a.up.sql`` and ``0003_a.down.sql`` are one."""
-    mine, others = taken(ours), taken(theirs)
+    mine, others = new_by_number(ours), new_by_number(theirs)
     return [
         (min(mine[place]), min(others[place]))
         for place in sorted(mine.keys() & others.keys())
@@ -43,7 +43,7 @@ def taken_twice(ours: Mapping[str, str], theirs: Mapping[str, str]) -> list[tupl
 
 def share_numbers(paths: Collection[str]) -> bool:
     """Do different files among these have one number? Then it may be no sequence number."""
-    return any(len(set(map(_stem, group))) > 1 for group in taken(dict.fromkeys(paths, "A")).values())
+    return any(len(set(map(_stem, group))) > 1 for group in new_by_number(dict.fromkeys(paths, "A")).values())
 
 
 def are_different(ours: Collection[str], theirs: Collection[str]) -> bool:

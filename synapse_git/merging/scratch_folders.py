@@ -17,7 +17,7 @@ _ABANDONED_AFTER_S = 3600.0
 
 
 @contextmanager
-def made() -> Iterator[str]:
+def temporary() -> Iterator[str]:
     """Yield the path of a new folder, and remove it afterwards. Raises: OSError."""
     with tempfile.TemporaryDirectory(prefix=_PREFIX) as folder:
         Path(folder, _MARK).touch()

@@ -11,6 +11,6 @@ _SECRETS = (".env*", "*.env", "*.local", "*.tfvars", "*secret*", "*credential*",
 
 def may_be_secret(root: str, path: str, attributes: Attributes) -> bool:
     """Go by its name, by the user's list for the history, and by a filter, which may encrypt it."""
-    if Patterns.of(_SECRETS).cover(path) or RecordingRules.read(root).excluded.cover(path):
+    if Patterns.of(_SECRETS).covers(path) or RecordingRules.read(root).excluded.covers(path):
         return True
     return attributes.of(root, path).has_filter

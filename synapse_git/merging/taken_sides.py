@@ -129,7 +129,7 @@ def _first_dropped_line(objects: GitObjects, *, taken: str, base: str, other: st
         if content is None or attributes.is_binary(content):
             return 0
         contents[name] = content
-    with scratch_folders.made() as scratch:
+    with scratch_folders.temporary() as scratch:
         for name, content in contents.items():
             Path(scratch, name).write_bytes(content)
         merged = git.run(["-C", scratch, "merge-file", "--stdout", "--ours", *contents], git.scrubbed(os.environ))

@@ -78,7 +78,7 @@ def opened(
     drivers = [f"{key}={stand_in}" for key in settings if key.startswith("merge.")]
     scratch_folders.remove_abandoned()
     try:
-        with scratch_folders.made() as scratch:
+        with scratch_folders.temporary() as scratch:
             for name in ("info", "objects", "refs"):
                 os.mkdir(f"{scratch}/{name}")
             yield Merger(directory, common_dir, drivers, scratch)

@@ -28,7 +28,7 @@ class BaseDistance(NamedTuple):
 
     def describe(self) -> str:
         """Such as ``3 commits behind origin/main``."""
-        text = f"{texts.count(self.behind, 'commit')} behind {texts.said(self.base.short)}"
+        text = f"{texts.count(self.behind, 'commit')} behind {texts.safe(self.base.short)}"
         return f"{text}, which has unpushed commits" if self.is_base_unpushed else text
 
     def rebase_arguments(self) -> str:

@@ -60,10 +60,10 @@ class BranchOrigins:
         typed = reflogs.created_from(log)
         if typed in ("HEAD", "@"):
             names = self.checked_out_at(log[-1], ref.removeprefix(LOCAL))
-            lines = {self._mainlines.of_typed(name) for name in names} - {None}
+            lines = {self._mainlines.of_revision(name) for name in names} - {None}
             line = lines.pop() if len(lines) == 1 else None
         else:
-            line = self._mainlines.of_typed(typed) if typed else None
+            line = self._mainlines.of_revision(typed) if typed else None
         return (line, log[-1].commit) if line else None
 
     def was_made_as_tip(self, ref: str, head: str, commit: str) -> bool:
@@ -103,7 +103,9 @@ class BranchOrigins:
 
         ``git switch -c`` logs that. ``git worktree add -b`` does not say whose HEAD it took, so all are asked.
         """
-        heads = {reflogs.head_ref(self._common_dir, git_dir): git_dir for git_dir in checkout.every(self._common_dir)}
+        heads = {
+            reflogs.head_ref(self._common_dir, git_dir): git_dir for git_dir in checkout.all_git_dirs(self._common_dir)
+        }
         self.preload(heads)
         # A reflog has whole seconds, and one command may both switch and add the worktree.
         own = [git_dir for git_dir in heads.values() if refs.branch(git_dir) == branch]

@@ -135,7 +135,7 @@ class BranchStarts:
     @cached_property
     def _moves_of_heads(self) -> list[RefMove]:
         """Of all worktrees, newest first."""
-        git_dirs = checkout.every(self._common_dir)
+        git_dirs = checkout.all_git_dirs(self._common_dir)
         heads = [reflogs.head_ref(self._common_dir, git_dir) for git_dir in git_dirs]
         moves = []
         for log in reflogs.read(self._common_dir, heads).values():

@@ -72,7 +72,7 @@ def shared(git_dir: str, env: Mapping[str, str] | None = None) -> str:
     return os.path.normpath(os.path.join(git_dir, given)) if given else refs.common_dir(git_dir)
 
 
-def every(common_dir: str) -> list[str]:
+def all_git_dirs(common_dir: str) -> list[str]:
     """The git dirs of a repository: of its main checkout, and of all linked ones."""
     linked = common_dir + "/worktrees"
     names = sorted(os.listdir(linked)) if os.path.isdir(linked) else []

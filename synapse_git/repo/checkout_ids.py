@@ -50,7 +50,7 @@ def keep(git_dir: str, name: str, text: bytes) -> None:
 def recall(git_dir: str, name: str, parsed: Callable[[bytes], T | None], lost: str) -> T | None:
     """What is kept under ``name``, as ``parsed`` reads it; None where nothing is.
 
-    A lost copy is not put back here, as `mend` does: the git dir may be that of a worktree that Git is removing.
+    A lost copy is not put back here, as `repair` does: the git dir may be that of a worktree that Git is removing.
 
     Raises:
         CheckoutError: as ``lost`` says of the file that is its ``{}``, neither copy can be read.
@@ -258,7 +258,7 @@ def thinned(sides: list[T], state_of: Callable[[T], str]) -> list[T]:
     return [side for side in sides if side is not dropped]
 
 
-def mend(common_dir: str, git_dir: str) -> None:
+def repair(common_dir: str, git_dir: str) -> None:
     """Put back what was lost of one copy of a record where the other can be read."""
     for folder, name, parsed in (
         (git_dir, "worktree", _parsed),
@@ -273,7 +273,7 @@ def mend(common_dir: str, git_dir: str) -> None:
                 keep(folder, name, good)
 
 
-def under(env: Mapping[str, str], common_dir: str) -> Mapping[str, str]:
+def env_for_hub(env: Mapping[str, str], common_dir: str) -> Mapping[str, str]:
     """``env``, changed so that it leads to the hub that grants in the repository, and that no other one answers.
 
     Raises:

@@ -96,7 +96,7 @@ def _store(env: Mapping[str, str], root: str, places: Places, tables: Iterable[s
     folder = os.path.dirname(record_file(env))
     for path in (os.path.dirname(folder), folder):
         os.makedirs(path, mode=0o700, exist_ok=True)
-    with files.alone(folder):
+    with files.locked(folder):
         document = dict(_stored(env))
         for table in tables:
             document[table] = {**document[table], _repository(root): places}

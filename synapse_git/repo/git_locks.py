@@ -19,7 +19,7 @@ def may_be_held(lock: str, common_dir: str, checkout_root: str) -> bool:
     """
     made_at = files.written_at(lock)
     roots = [os.path.dirname(common_dir), checkout_root]
-    for git_dir in checkout.every(common_dir)[1:]:
+    for git_dir in checkout.all_git_dirs(common_dir)[1:]:
         with suppress(OSError):
             roots.append(checkout.linked(git_dir))
     for process in process_table.entries():

@@ -162,7 +162,7 @@ def unjoined_team(here: Checkout, policy: Policy) -> str:
     else:
         fix = "Ask its owner for an invitation, then: synapse-git team join URL"
     return (
-        f"colleagues' claims are not checked, since this clone is not in the team {texts.said(policy.team, most=80)}. "
+        f"colleagues' claims are not checked, since this clone is not in the team {texts.safe(policy.team, most=80)}. "
         f"{fix}    To hide this: git config {settings.TEAM_REMIND.key} false"
     )
 
@@ -171,13 +171,13 @@ def describe_mistake(key: str, value: str) -> str:
     """Say what is wrong with an entry of Git's configuration, in whole sentences."""
     setting = settings.ALL.get(key.lower())
     if setting is None:
-        text = f"{texts.said(key)} in Git's configuration is not a known setting."
+        text = f"{texts.safe(key)} in Git's configuration is not a known setting."
         if near := settings.nearest(key):
             text += f" Did you mean {' or '.join(one.key for one in near)}?"
         return text
     if setting.words:
-        return f"{setting.key} = {texts.said(value)} in Git's configuration is not one of {', '.join(setting.words)}."
-    return f"{setting.key} = {texts.said(value)} in Git's configuration is not {setting.kind.value}."
+        return f"{setting.key} = {texts.safe(value)} in Git's configuration is not one of {', '.join(setting.words)}."
+    return f"{setting.key} = {texts.safe(value)} in Git's configuration is not {setting.kind.value}."
 
 
 def correction(key: str, value: str, file: str = "") -> str:
@@ -246,11 +246,11 @@ def _interpret(document: Mapping[str, object], path: str) -> TrackedFile:
                 elif setting:
                     mistakes.append(_invalid_value(setting, key, given))
                 elif meant := _meant_key(table, name, given):
-                    mistakes.append(f"{texts.said(key)} is not a known policy. Use {meant}")
+                    mistakes.append(f"{texts.safe(key)} is not a known policy. Use {meant}")
                 else:
                     unknown.append(key)
         elif _is_wrong_table(table, entries):
-            mistakes.append(f"{texts.said(table)} is not a known table. Use [guard], [watch], [land]")
+            mistakes.append(f"{texts.safe(table)} is not a known table. Use [guard], [watch], [land]")
         else:
             unknown.append(table)
     errors = [f"{path}: {mistake}. Fix the file" for mistake in mistakes]
@@ -284,7 +284,7 @@ def _invalid_value(setting: Setting, key: str, given: object) -> str:
         return f"{key} is neither false nor a list of patterns"
     if setting.kind is SettingType.PATTERNS:
         return f"{key} is not a list of patterns"
-    return f"{key} = {texts.said(given)} is not one of {', '.join(setting.words)}"
+    return f"{key} = {texts.safe(given)} is not one of {', '.join(setting.words)}"
 
 
 def _meant_key(table: str, name: str, given: object) -> str:
@@ -323,7 +323,7 @@ def _folded(key: str) -> str:
 def _unknown_keys_warning(path: str, unknown: Sequence[str]) -> str:
     if not unknown:
         return ""
-    names = texts.few([texts.said(key) for key in unknown])
+    names = texts.few([texts.safe(key) for key in unknown])
     if any(_folded(key.rpartition(".")[2]) in ("namespace", "namespaces") for key in unknown):
         return (
             f"{path}: this release ignores {names}. This file cannot set up a team. "

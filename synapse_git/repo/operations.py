@@ -136,7 +136,7 @@ def open_merges(git_dir: str) -> dict[Command, float]:
     return found
 
 
-def stops(git_dir: str) -> dict[str, float]:
+def stop_times(git_dir: str) -> dict[str, float]:
     """Each pseudo-ref that names a commit at which Git has stopped, with the Unix time of that stop."""
     found = {}
     for ref in (*_MERGE_REFS, "REBASE_HEAD"):

@@ -41,5 +41,5 @@ def _free_branch_at(here: Checkout, commit: str) -> str:
         return ""
     at_commit = ref_lists.tips(here.root, "refs/heads", at=commit, missing="empty")
     branches = {ref.removeprefix("refs/heads/") for ref in at_commit}
-    branches -= {refs.branch(git_dir) for git_dir in checkout.every(here.common_dir)}
+    branches -= {refs.branch(git_dir) for git_dir in checkout.all_git_dirs(here.common_dir)}
     return branches.pop() if len(branches) == 1 else ""

@@ -81,7 +81,7 @@ def mark(env: Mapping[str, str], common_dir: str, why: LeftAlone | None) -> None
     key = os.path.realpath(common_dir)
     if _marks(env).get(key) == (why and why.name):
         return
-    with files.alone(_make_folder(env)):
+    with files.locked(_make_folder(env)):
         marks = {path: name for path, name in _marks(env).items() if path != key}
         marks |= {key: why.name} if why else {}
         _FILE.write(_marks_file(env), {"repositories": dict([*marks.items()][-_MAX_MARKS:])})

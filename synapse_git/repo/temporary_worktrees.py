@@ -28,7 +28,7 @@ def is_at(root: str) -> bool:
 
 def remove_all(common_dir: str) -> None:
     """Remove the temporary worktrees, also those of a landing that was killed. The caller has the landing lock."""
-    for git_dir in filter(is_marked, checkout.every(common_dir)[1:]):
+    for git_dir in filter(is_marked, checkout.all_git_dirs(common_dir)[1:]):
         # `git worktree remove` refuses a worktree whose creation was killed.
         with suppress(OSError):
             _remove_files(checkout.linked(git_dir), git_dir)

@@ -29,7 +29,7 @@ def of(common_dir: str) -> list[Unseen]:
     """All such worktrees of the repository."""
     tops = [os.path.dirname(common_dir)]
     missing = {}
-    for git_dir in checkout.every(common_dir)[1:]:
+    for git_dir in checkout.all_git_dirs(common_dir)[1:]:
         try:
             recorded = checkout.linked(git_dir)
         except OSError:

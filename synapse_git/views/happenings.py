@@ -64,13 +64,13 @@ def stamp(env: Mapping[str, str], common_dir: str) -> object:
 
 def _landings(common_dir: str) -> Iterator[Happening]:
     for result in results.read(common_dir):
-        branch, into = texts.said(result.branch), texts.said(result.into)
+        branch, into = texts.safe(result.branch), texts.safe(result.into)
         if result.failure:
             yield Happening(
-                result.at, HappeningKind.FAILED_LANDING, branch, f"did not land: {texts.said(result.failure)}"
+                result.at, HappeningKind.FAILED_LANDING, branch, f"did not land: {texts.safe(result.failure)}"
             )
         elif result.by_pr:
-            request = texts.said(result.pull_request) or f"a pull request into {into}"
+            request = texts.safe(result.pull_request) or f"a pull request into {into}"
             yield Happening(result.at, HappeningKind.PUSH, branch, f"was pushed for {request}")
         else:
             yield Happening(result.at, HappeningKind.LANDING, branch, f"landed on {into}")
@@ -79,7 +79,7 @@ def _landings(common_dir: str) -> Iterator[Happening]:
 def _turns(store: Store) -> Iterator[Happening]:
     for agent, own_turns in turns.by_agent(store).items():
         for turn in own_turns:
-            yield Happening(turn.start, HappeningKind.TURN, texts.said(agent), f"began turn {turn.number}", turn.prompt)
+            yield Happening(turn.start, HappeningKind.TURN, texts.safe(agent), f"began turn {turn.number}", turn.prompt)
 
 
 def _activities(store: Store, reader: Reader) -> Iterator[Happening]:
@@ -127,7 +127,7 @@ def _commits(store: Store, common_dir: str, reader: Reader) -> Iterator[Happenin
             continue
         if (description := descriptions.get(commit)) and description not in told:
             told.add(description)
-            subject = texts.said(description[1])
+            subject = texts.safe(description[1])
             yield Happening(at, HappeningKind.COMMIT, reader.name(agent), f'committed {commit[:7]}: "{subject}"')
 
 

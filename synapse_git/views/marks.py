@@ -34,7 +34,7 @@ class Marks(NamedTuple):
         folder = os.path.dirname(path)
         try:
             os.makedirs(folder, mode=0o700, exist_ok=True)
-            with files.alone(folder, _LOCK_TIMEOUT_S):
+            with files.locked(folder, _LOCK_TIMEOUT_S):
                 marks = self.read(env)
                 for subject, at in new.items():
                     marks[subject] = max(at, marks.pop(subject, at))

@@ -14,7 +14,7 @@ from synapse_git.history.storage.turns import Turn
 from synapse_git.views.committed_turns import CommittedTurns
 
 
-def among(work: Work, agent: str, requests: Sequence[str]) -> list[str]:
+def still_open(work: Work, agent: str, requests: Sequence[str]) -> list[str]:
     """Leave out the requests whose turn is undone, committed or discarded. ``requests`` has the oldest first."""
     recorded = turns.of(work.store, agent)
     by_prompt = {turn.prompt: turn for turn in recorded}

@@ -26,7 +26,7 @@ class Grant(NamedTuple):
     repository: str
 
 
-def give(env: Mapping[str, str], token: str, repository: str) -> str:
+def grant(env: Mapping[str, str], token: str, repository: str) -> str:
     """Let the link with ``token`` act, and return its secret. Raises: Refused, if an agent runs this; OSError."""
     if agent_names.by_agent(env):  # a command that the person types there with `!` passes, as for `undo`
         pending_calls.require_person(env, "let the page act", "synapse-git web")

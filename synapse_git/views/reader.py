@@ -33,7 +33,7 @@ class Reader(NamedTuple):
             return "the user" if self.is_agent else "you"
         if self.is_agent and name.endswith(" or you"):
             name = f"{name.removesuffix('you')}the user"
-        return texts.said(name)
+        return texts.safe(name)
 
     def whose(self, name: str) -> str:
         """``your``, ``claude-1's``."""

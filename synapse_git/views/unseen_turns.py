@@ -17,7 +17,7 @@ from typing import NamedTuple
 from synapse_git.agents.known_actors import KnownActors
 from synapse_git.changes.turns import review as turn_review
 from synapse_git.changes.turns import undone
-from synapse_git.changes.uncommitted.checkout_work import by
+from synapse_git.changes.uncommitted.checkout_work import written_by
 from synapse_git.history.storage import turn_ends, turns
 from synapse_git.history.storage.store import Store, Stored
 from synapse_git.history.storage.turn_ends import TurnEnd
@@ -117,7 +117,7 @@ class _Repository:
     def _has_uncommitted(self, agent: str, changes: Sequence[Stored]) -> bool:
         for worktree, path in {(stored.worktree, stored.path) for stored in changes}:
             state = self._store.file(worktree, path)
-            if state and any(map(by(agent), state.ownership.owners)) and self._exists(worktree):
+            if state and any(map(written_by(agent), state.ownership.owners)) and self._exists(worktree):
                 return True
         return False
 

@@ -6,7 +6,7 @@ import re
 import pytest
 
 from synapse_git.changes.uncommitted import separation
-from synapse_git.changes.uncommitted.checkout_work import by
+from synapse_git.changes.uncommitted.checkout_work import written_by
 from synapse_git.history.lines import line_matching, line_owners, line_touch_ups, new_head
 from synapse_git.history.lines.writers import Writer
 from synapse_git.history.storage.file_owners import Owned, Ownership
@@ -44,7 +44,7 @@ def written(lines, agent, text, *, exact=False, is_rename=lambda _: True):
     """Through the stored form, as the history does it."""
     writer, texts = Writer((agent,)), line_matching.split(text.encode())
     result = line_owners.write(lines, writer, texts, exact=exact, judge_swap=lambda swap, _: is_rename(swap))
-    owned = Owned(line_owners.settle(result.lines, frozenset({writer})))
+    owned = Owned(line_owners.assign_fresh(result.lines, frozenset({writer})))
     return Ownership.of(owned).with_text(texts).lines
 
 
@@ -152,7 +152,7 @@ def test_each_writer_commits_alone_after_a_refactoring_across_the_others_lines(s
 
     done = []
     for name in ["ben", *choose.sample(["ana", "cy"], 2)]:
-        head = separation.to_commit(lines, by(name)).texts
+        head = separation.to_commit(lines, written_by(name)).texts
         done.append(name)
         # The rename is whole in ben's commit. Where a row was edited, the keyword may come with either commit.
         expected = [now if (owner or "ben") in done else refactored(old) for old, now, owner in rows]

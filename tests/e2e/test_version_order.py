@@ -8,7 +8,7 @@ from synapse_git import __version__
 from synapse_git.base import hub_process
 from synapse_hooks.agents import configuration
 from synapse_hooks.git import hook_files
-from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, found, join
+from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, join, start_team
 from tests.support.box import PROGRAMS
 from tests.support.releases import Installation
 from tests.support.waiting import until
@@ -51,7 +51,7 @@ def test_an_old_owner_does_not_take_a_new_member_for_an_ancient_one(tmp_path, ol
     """Before 0.7.0, a member could neither show a message to its person nor work on after its removal."""
     with Host(tmp_path, "owner") as owner, Host(tmp_path, "member") as member:
         old.activate(owner)
-        assert join(member, *found(owner)).code == 0
+        assert join(member, *start_team(owner)).code == 0
         until(lambda: __version__ in owner.synapse("team", "status").out, PROMPTLY_S)
         for sender, reader in ((owner, member), (member, owner)):
             sender.done("synapse-git", "send", "--to", reader.name, "hello")

@@ -99,7 +99,7 @@ def actions(box, store, worktree):
         "work that is aside": lambda: store.removals_since(worktree, 0.0),
         "losses": lambda: (losses.recent(store), store.unreported_removals()),
         "stashes": store.stashes_with_work,
-        "owners": lambda: upkeep.owners(store),
+        "owners": lambda: upkeep.writers_with_work(store),
         "a subagent's end": lambda: handover.rename_author(store, ("commit", "stash"), ["ana/1"], "ana"),
         "diff": lambda: box.done("synapse-git", "diff"),
         "commit": lambda: box.done("synapse-git", "commit", "-m", "change"),

@@ -284,7 +284,7 @@ def test_the_guard_reads_tidy_as_the_removal_of_the_merged_worktrees(project):
     project.sh("git merge -q done")
 
     def effects(line):
-        (step,) = resolve.settled(map(step_of, read(line, str(project.root))))
+        (step,) = resolve.definite_steps(map(step_of, read(line, str(project.root))))
         return step.effects
 
     assert effects("synapse-git tidy") == (Removes((str(done),)),)

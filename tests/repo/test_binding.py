@@ -31,14 +31,14 @@ def test_the_usual_environment_leads_to_that_hub_and_no_other(
 ) -> None:
     """Its state directory may have been lost, and be another hub's by now; where nobody granted, any hub will do."""
     common_dir, usual, stray = bound
-    assert checkout_ids.under(usual, common_dir) == {**usual, "SYNAPSE_HUB_ID": "1f"}
-    assert checkout_ids.under(stray, common_dir + "/none") is stray
+    assert checkout_ids.env_for_hub(usual, common_dir) == {**usual, "SYNAPSE_HUB_ID": "1f"}
+    assert checkout_ids.env_for_hub(stray, common_dir + "/none") is stray
 
 
 def test_another_environment_leads_to_the_bound_hub(bound: tuple[str, dict[str, str], dict[str, str]]) -> None:
     """Whatever its home is."""
     common_dir, usual, stray = bound
-    led = checkout_ids.under(stray, common_dir)
+    led = checkout_ids.env_for_hub(stray, common_dir)
     assert hub_process.state_dir(led) == hub_process.state_dir(usual) and led["SYNAPSE_HUB_ID"] == "1f"
 
 
@@ -47,9 +47,9 @@ def test_a_hub_that_cannot_be_asked_is_not_replaced(bound: tuple[str, dict[str, 
     common_dir, usual, stray = bound
     checkout_ids.keep(common_dir, checkout_ids.HUB, b"/nowhere/synapse-git\x001f\0")
     with pytest.raises(AnotherHub, match="/nowhere/synapse-git, which cannot be reached"):
-        checkout_ids.under(usual, common_dir)
+        checkout_ids.env_for_hub(usual, common_dir)
     with pytest.raises(AnotherHub, match="cannot be reached"):
-        checkout_ids.under(stray, common_dir)
+        checkout_ids.env_for_hub(stray, common_dir)
 
 
 def test_no_hub_begins_anew_in_the_place_of_a_bound_one(bound: tuple[str, dict[str, str], dict[str, str]]) -> None:
@@ -57,7 +57,7 @@ def test_no_hub_begins_anew_in_the_place_of_a_bound_one(bound: tuple[str, dict[s
     common_dir, usual, _ = bound
     now = time.monotonic()
     with pytest.raises(AnotherHub, match="is gone from"):
-        hub_client.connect(checkout_ids.under(usual, common_dir), deadline=now, start_deadline=now)
+        hub_client.connect(checkout_ids.env_for_hub(usual, common_dir), deadline=now, start_deadline=now)
     assert os.listdir(hub_process.state_dir(usual)) == ["address"]
 
 
@@ -68,9 +68,9 @@ def test_a_hub_that_was_named_is_found_without_its_name(bound: tuple[str, dict[s
     socket = common_dir + "/hub.sock"
     checkout_ids.confirm({**stray, "SYNAPSE_HUB": socket}, common_dir, "2e")
     Path(socket).touch()
-    assert checkout_ids.under(usual, common_dir)["SYNAPSE_HUB"] == socket
+    assert checkout_ids.env_for_hub(usual, common_dir)["SYNAPSE_HUB"] == socket
     named = {**usual, "SYNAPSE_HUB": socket}
-    assert checkout_ids.under(named, common_dir) == {**named, "SYNAPSE_HUB_ID": "2e"}
+    assert checkout_ids.env_for_hub(named, common_dir) == {**named, "SYNAPSE_HUB_ID": "2e"}
 
 
 def test_the_same_hub_is_written_down_once(bound: tuple[str, dict[str, str], dict[str, str]]) -> None:
@@ -88,8 +88,8 @@ def test_what_names_no_hub_is_no_binding(bound: tuple[str, dict[str, str], dict[
     common_dir, usual, stray = bound
     first, second = (Path(copy) for copy in checkout_ids.copies(common_dir, checkout_ids.HUB))
     first.write_bytes(left)
-    assert hub_process.state_dir(checkout_ids.under(stray, common_dir)) == hub_process.state_dir(usual)
+    assert hub_process.state_dir(checkout_ids.env_for_hub(stray, common_dir)) == hub_process.state_dir(usual)
     for copy in (first, second):
         copy.write_bytes(left)
     with pytest.raises(CheckoutError):
-        checkout_ids.under(stray, common_dir)
+        checkout_ids.env_for_hub(stray, common_dir)

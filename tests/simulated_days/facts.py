@@ -171,7 +171,7 @@ class Facts:
     ``unmarked_by``: who has changed a file's layout or its lines without a mark.
     ``doubtable``: the marks whose writer may be in doubt.
     ``families``: the blocks that no player has cut or edited.
-    ``claimed``: the files on which a person holds a typed claim.
+    ``claimed``: the files on which a person holds an explicit claim.
     ``circumstances``: what a finding says about a mark, such as that it was saved during a call.
     """
 

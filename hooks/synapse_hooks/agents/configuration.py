@@ -130,7 +130,7 @@ class Configuration:
         Nothing was changed then.
         """
         self._check_writable()
-        with hook_files.alone(os.path.dirname(self._record)):
+        with hook_files.locked(os.path.dirname(self._record)):
             made = RECORD.read(self._record)
             launched = install_launcher(self._env)
             if self.state()[0] == "installed" and self.fits_version():
@@ -149,7 +149,7 @@ class Configuration:
     def uninstall(self) -> bool:
         """Have it as if we had never been there, and gone if we made it; was that a change? Raises as `install`."""
         self._check_writable()
-        with hook_files.alone(os.path.dirname(self._record)):
+        with hook_files.locked(os.path.dirname(self._record)):
             made = RECORD.read(self._record)
             text = self._read()
             changed = self._understood(self._content.state, text or "") != "missing"

@@ -35,7 +35,7 @@ _KNOWN = ("ls-files", "check-ignore")  # tell of files that Git tracks or passes
 _EXCLUDED = "# synapse-git agents install\n/{}\n"
 
 
-def act(verb: str, names: Sequence[str], scope: str, cwd: str, env: Mapping[str, str]) -> list[dict[str, Any]]:
+def run_verb(verb: str, names: Sequence[str], scope: str, cwd: str, env: Mapping[str, str]) -> list[dict[str, Any]]:
     """Install, uninstall, check or print the hooks of the agents ``names``, or of all if it is empty.
 
     Scopes are ``checkout`` (this one, for its user only), ``project`` (for everybody who works on it, in a file that
@@ -76,16 +76,17 @@ def states(root: str, env: Mapping[str, str], names: Sequence[str] = ()) -> set[
 def uninstall_everywhere(roots: Sequence[str], env: Mapping[str, str]) -> tuple[list[dict[str, Any]], list[str]]:
     """Take our hooks out of the user's settings, of those of the checkouts at ``roots``, and of all that we recorded.
 
-    A file that Git tracks is the project's, and stays. Returns the files that changed, as `act` does, and the errors.
+    A file that Git tracks is the project's, and stays. Returns the files that changed, as `run_verb` does, and the
+    errors.
     """
     reports, errors = [], []
     for root, scope in [("/", USER), *((root, CHECKOUT) for root in dict.fromkeys([*roots, *_recorded_roots(env)]))]:
         for name in PROGRAMS:
             try:
-                (status,) = act("status", [name], scope, root, env)
+                (status,) = run_verb("status", [name], scope, root, env)
                 is_ours = status["state"] != "missing" and (scope == USER or not _is_tracked(status["file"]))
                 if is_ours and (status["state"] != "broken" or _names_our_hook(status["file"])):
-                    reports += act("uninstall", [name], scope, root, env)
+                    reports += run_verb("uninstall", [name], scope, root, env)
             except CheckoutError as error:
                 errors.append(str(error))
     for path in _recorded_files(env):  # variables that are no longer set may have led there

@@ -85,11 +85,11 @@ def text(
 
 
 @contextmanager
-def alone(folder: str) -> Iterator[None]:
+def locked(folder: str) -> Iterator[None]:
     """Nobody else installs there meanwhile. Raises: CheckoutError, for whatever cannot be written in between."""
     try:
         os.makedirs(folder, mode=0o700, exist_ok=True)
-        with files.alone(folder):
+        with files.locked(folder):
             yield
     except OSError as error:
         raise CheckoutError(f"cannot write {error.filename or folder}: {error.strerror}. Make it writable") from error
@@ -140,7 +140,7 @@ def read(path: str) -> HookFile | None:
         return None
     version, _, kept = lines[1].removeprefix(_MARK).partition(_BEFORE)
     sides = tuple(installations.parse(content))
-    own = installations.chosen(sides)
+    own = installations.preferred(sides)
     return HookFile(os.fsdecode(kept), own.python, own.ask, version.decode("ascii", "replace"), own.release, sides)
 
 
@@ -176,7 +176,7 @@ def holds(path: str, wanted: bytes) -> bool:
     found = read(path)
     if found is None:
         return False
-    named_git = installations.chosen(found.sides).git
+    named_git = installations.preferred(found.sides).git
     if os.access(named_git, os.X_OK):
         wanted = _with_git(wanted, named_git)
     return files.holds(path, wanted, 0o755)
@@ -185,7 +185,7 @@ def holds(path: str, wanted: bytes) -> bool:
 def _with_git(hook: bytes, program: str) -> bytes:
     """Change the Git that the text of a hook names for this installation."""
     sides = installations.parse(hook)
-    own = installations.chosen(sides)
+    own = installations.preferred(sides)
     if own == sides[0]:
         return hook.replace(b"\ngit=" + quoted(own.git), b"\ngit=" + quoted(program), 1)
     return hook.replace(_call(own), _call(own._replace(git=program)), 1)
@@ -344,7 +344,7 @@ class Hook:
         return state(self.path, self._text(self.kept()))
 
 
-def furnish(directory: str, names: Collection[str] = OURS) -> None:
+def sync_links(directory: str, names: Collection[str] = OURS) -> None:
     """Have links where hooks are kept lead to what lies beside them in ``directory``; none where none are kept.
 
     ``names``: the hooks there that may be ours. Raises: OSError, where it cannot be written.

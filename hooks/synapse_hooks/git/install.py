@@ -36,7 +36,7 @@ class Repository:
         self.common_dir = found.common_dir
         self.env = env
         with suppress(SynapseError):  # then another hub is to grant from now on
-            self.env = checkout_ids.under(env, found.common_dir)
+            self.env = checkout_ids.env_for_hub(env, found.common_dir)
         self.hooks_dir = found.common_dir + "/hooks"
         self.config = found.common_dir + "/config"
         self.stand_ins = stand_ins.of(found.common_dir, self.env) or stand_ins.new(self.env)
@@ -140,7 +140,7 @@ def install(cwd: str, env: Mapping[str, str], *, strict: bool = False, keep_unus
     strict = strict or repository.strict()
     names = (*hook_files.USUAL, *((hook_files.STRICT,) if strict else ()))
     stranded = []
-    with hook_files.alone(repository.common_dir):
+    with hook_files.locked(repository.common_dir):
         repository = Repository(cwd, env)  # whoever held the lock may have made its stand-ins
         own_files = [config for config in stand_ins.config_files(repository.common_dir) if config != repository.config]
         including = [config for config in own_files if _sets_hooks_path(repository, config)]
@@ -172,7 +172,7 @@ def pin(cwd: str, env: Mapping[str, str]) -> None:
     Our include goes last, so its value wins, and the stand-ins look up the project's directory when they run.
     `install` takes it out again if it is not needed. Raises: CheckoutError, OSError.
     """
-    with hook_files.alone(checkout.locate(cwd, env).common_dir):
+    with hook_files.locked(checkout.locate(cwd, env).common_dir):
         repository = Repository(cwd, env)
         _include(repository, (), strict=repository.strict())
         repository.include(repository.config, repository.stand_ins.config)
@@ -187,7 +187,7 @@ def uninstall(cwd: str, env: Mapping[str, str]) -> dict[str, Any]:
     """
     repository = Repository(cwd, env)
     mode = repository.mode()
-    with hook_files.alone(repository.common_dir):
+    with hook_files.locked(repository.common_dir):
         including = stand_ins.config_files(repository.common_dir)
         written = _put_beside(repository, ())
         stranded = _remove_stand_ins(repository, repository.displaced() or repository.hooks_dir)
@@ -217,7 +217,7 @@ def _put_beside(repository: Repository, names: Sequence[str]) -> list[str]:
         os.mkdir(repository.hooks_dir)
     hooks = repository.hooks()
     written = [hook.path for hook in hooks if (hook.install() if hook.name in names else hook.uninstall())]
-    hook_files.furnish(repository.hooks_dir)
+    hook_files.sync_links(repository.hooks_dir)
     return written
 
 

@@ -48,7 +48,7 @@ def parse(hook: bytes) -> list[Installation]:
     return [Installation(*values), *(Installation(*shlex.split(words)) for words in later)]
 
 
-def chosen(installations: Sequence[Installation]) -> Installation:
+def preferred(installations: Sequence[Installation]) -> Installation:
     """The one that the hook starts on this side: the best fit, and of equals the latest. As `also` in git_hook.sh."""
     return max(reversed(installations), key=_fit)
 
@@ -64,7 +64,7 @@ def with_own(known: Sequence[Installation], own: Installation, common_dir: str) 
             kept.append(own)
         elif _is_elsewhere(one, own, common_dir):
             kept.append(one)
-    if own not in kept or chosen(kept) != own:
+    if own not in kept or preferred(kept) != own:
         kept = [one for one in kept if one != own]
         kept.append(own)
     return checkout_ids.thinned(kept, lambda one: one.state)

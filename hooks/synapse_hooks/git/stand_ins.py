@@ -65,7 +65,7 @@ class StandIns:
         for hook in self.hooks():
             if (hook.name in names or os.path.lexists(hook.path)) and hook.install():
                 written.append(hook.name)
-        hook_files.furnish(self.directory, hook_files.EVERY)
+        hook_files.sync_links(self.directory, hook_files.EVERY)
         if files.write(self.config, hook_config.leading_to(self.directory, self._env), 0o644):
             written.append(self.config)
         return written
@@ -80,7 +80,7 @@ class StandIns:
             return []
         for hook in self.hooks():
             hook.uninstall()
-        hook_files.furnish(self.directory, hook_files.EVERY)
+        hook_files.sync_links(self.directory, hook_files.EVERY)
         for name in os.listdir(self.directory):
             if destination and not os.path.lexists(f"{destination}/{name}"):
                 os.makedirs(destination, exist_ok=True)
@@ -118,7 +118,7 @@ def new(env: Mapping[str, str]) -> StandIns:
 
 def config_files(common_dir: str) -> list[str]:
     """The repository's configuration file, then those of its worktrees. They need not exist."""
-    return [common_dir + "/config", *(git_dir + "/config.worktree" for git_dir in checkout.every(common_dir))]
+    return [common_dir + "/config", *(git_dir + "/config.worktree" for git_dir in checkout.all_git_dirs(common_dir))]
 
 
 # ---- the directory that earlier releases shared ----
@@ -142,7 +142,7 @@ def refresh_shared(env: Mapping[str, str]) -> None:
             files.write(hook.path, text, 0o755)
 
 
-def strays(env: Mapping[str, str]) -> list[str]:
+def foreign_hooks(env: Mapping[str, str]) -> list[str]:
     """The hooks that other tools have written or added to there. Nothing says which repository they were meant for."""
     paths = [hook.path for hook in StandIns(hub_process.data_dir(env), env).hooks() if os.path.lexists(hook.path)]
     return [path for path in paths if not hook_files.read(path) or hook_files.additions(path)]

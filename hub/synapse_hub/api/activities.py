@@ -32,7 +32,7 @@ async def activities(services: Services, _: Request) -> Response:
     return responses.document(document, services.hub.state.seq, services.hub.now())
 
 
-async def waking(services: Services, request: Request) -> Response:
+async def note_waking(services: Services, request: Request) -> Response:
     """``POST /v2/waking``: an agent's wait has ended, so it is about to go on."""
     body = await requests.read(request, WakingBody)
     services.waiters.note_waking(body.agent, [*map(repo_paths.from_wire, body.awaited)])

@@ -16,7 +16,7 @@ from synapse_hub.core import path_index
 from synapse_hub.core.claim import Claim, TaskKey
 from synapse_hub.core.refusals import Rejected
 from synapse_hub.core.state import State
-from synapse_hub.service.callers import owner
+from synapse_hub.service.callers import deciding_peer
 from synapse_hub.service.services import Services
 
 DEFAULT_PAGE = "100"
@@ -29,7 +29,7 @@ async def claims(services: Services, request: Request) -> Response:
     most = requests.number(wanted.pop("limit", DEFAULT_PAGE), "limit", 1, LARGEST_PAGE)
     after = cursor(wanted.pop("after", None))
     if requests.peer(request):
-        owner(services, requests.peer(request), wanted.get("namespace", ""))
+        deciding_peer(services, requests.peer(request), wanted.get("namespace", ""))
     if not requests.peer(request):
         await services.peer_feeds.wait_for_feeds()
     state, now = services.hub.state, services.hub.now()

@@ -206,7 +206,7 @@ def filters(services: Services, request: Request, *known: str) -> dict[str, str]
     if unknown := set(given) - set(known):
         raise Rejected("INVALID_REQUEST", f"unknown filter {min(unknown)}", f"Filters are {', '.join(known)}")
     names = {name: given[name] for name in ("agent", "sender", "to") if given.get(name)}
-    return given | {field: services.team.names.meant(name, peer(request)) for field, name in names.items()}
+    return given | {field: services.team.names.local_name(name, peer(request)) for field, name in names.items()}
 
 
 def require_local_client(request: Request) -> None:

@@ -31,7 +31,7 @@ from synapse_hub.writer import Answered
 _SAVED_S = 2.0
 
 
-def proven(key: str, signature: str, statement: bytes) -> str:
+def verified_key(key: str, signature: str, statement: bytes) -> str:
     """``key``, base64 in the spelling that is compared, if its owner signed ``statement``. Raises: Rejected."""
     # A hub without pinned keys does without the library's weight.
     from cryptography.exceptions import InvalidSignature
@@ -101,7 +101,7 @@ AnyFrame = RegisterFrame | ProveFrame | ChatFrame | AckFrame | PresenceFrame | R
 _CLOSE_CODES = {"NAME_OWNED": constants.NAME_OWNED_CLOSE_CODE, "JOURNAL_UNAVAILABLE": 1013}
 
 
-async def converse(services: Services, websocket: WebSocket) -> None:
+async def serve_session(services: Services, websocket: WebSocket) -> None:
     """``WS /v2/session``, from the upgrade to the end."""
     services.roster.connections += 1
     try:
@@ -172,7 +172,7 @@ class _Conversation:
         if not isinstance(frame, ProveFrame):
             raise Rejected("NOT_AUTHORISED", "a challenge is answered by a frame of type prove")
         statement = "\n".join(("synapse-git session", hub.hub_id, agent, nonce))
-        return proven(key, frame.signature, statement.encode())
+        return verified_key(key, frame.signature, statement.encode())
 
     async def _listen(self, link: Link) -> None:
         clock, due = asyncio.get_running_loop().time, 0.0

@@ -66,7 +66,7 @@ def staged_since(env: Mapping[str, str], commit: str) -> set[str]:
     return set(_split(git.run([*_STAGED, commit, "--"], env)))
 
 
-def overtaken(env: Mapping[str, str], root: str, paths: Sequence[str]) -> bool:
+def is_overtaken(env: Mapping[str, str], root: str, paths: Sequence[str]) -> bool:
     """Has another commit come in since this ``git commit FILE`` began? Then it seems to undo that one, and would fail.
 
     Git reads ``HEAD`` before it locks the index, and builds the commit on what it read. ``paths``: what is `staged`.
@@ -241,7 +241,7 @@ def moved_checkouts(here: Checkout, lines: str) -> list[RefUpdate]:
 
 def _concerning(here: Checkout, lines: str) -> Iterator[RefUpdate]:
     standing = []
-    for git_dir in checkout.every(here.common_dir) if "refs/heads/" in lines else []:
+    for git_dir in checkout.all_git_dirs(here.common_dir) if "refs/heads/" in lines else []:
         with suppress(git.GitFailed):  # a worktree that is half made or half removed is on no branch
             standing.append((git_dir, f"refs/heads/{refs.branch(git_dir)}"))
     for line in lines.split("\n"):

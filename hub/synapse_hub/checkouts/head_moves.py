@@ -87,7 +87,7 @@ class _Seen(NamedTuple):
 class HeadMoves:
     """Remembers how far the reflog of each git dir was read. The first look finds nothing.
 
-    With reftable, `log_size` and `look` ask Git and may raise CheckoutError.
+    With reftable, `log_size` and `new_moves` ask Git and may raise CheckoutError.
     """
 
     def __init__(self) -> None:
@@ -96,7 +96,7 @@ class HeadMoves:
     def log_size(self, git_dir: str) -> int:
         """The position that the next move will have as `ReflogMove.at`."""
         if git_dir not in self._seen:
-            self.look(git_dir)
+            self.new_moves(git_dir)
         if refs.uses_reftable(git_dir):
             seen = self._seen[git_dir]
             return seen.size + _count_new(refs.head_log(git_dir, _WINDOW_ENTRIES), seen.recent)
@@ -106,11 +106,11 @@ class HeadMoves:
             return 0
 
     def stand_still(self, git_dir: str) -> bool:
-        """Is it certain that `look` would find nothing? Starts no process."""
+        """Is it certain that `new_moves` would find nothing? Starts no process."""
         seen = self._seen.get(git_dir)
         return seen is not None and seen.stamp == refs.stamp(git_dir)
 
-    def look(self, git_dir: str) -> list[ReflogMove]:
+    def new_moves(self, git_dir: str) -> list[ReflogMove]:
         """The moves since the last look, oldest first."""
         read = _read_tables if refs.uses_reftable(git_dir) else _read_file
         seen, moves = read(git_dir, self._seen.get(git_dir))

@@ -225,7 +225,7 @@ def offer_document(offer: ResourceOffered) -> dict[str, Any]:
     return {"offered_at": told.pop("at")} | told
 
 
-def noted(board: Board, seq: int, added: NoteAdded) -> Board:
+def with_note(board: Board, seq: int, added: NoteAdded) -> Board:
     """Add a note to ``board``. The limits for a task, for an agent and for all each evict the oldest."""
     notes = [note for note in board.notes if note.added.at > added.at - constants.NOTE_RETENTION_SECONDS]
     notes.append(Note(seq, added))
@@ -237,7 +237,7 @@ def noted(board: Board, seq: int, added: NoteAdded) -> Board:
     return replace(board, notes=tuple([note for note in notes if note.seq not in over][-constants.MAX_NOTES :]))
 
 
-def offered(board: Board, offer: ResourceOffered) -> Board:
+def with_offer(board: Board, offer: ResourceOffered) -> Board:
     """Add ``offer`` to ``board``, in place of the agent's earlier one of that name. Expired offers are dropped."""
     return replace(board, offers=(*_others(board, offer), offer)[-constants.MAX_RESOURCES :])
 
@@ -259,9 +259,9 @@ def restored_board(notes: Iterable[Note], offers: Iterable[ResourceOffered]) -> 
     """Rebuild the board from a snapshot, within today's limits."""
     board = Board()
     for note in notes:
-        board = noted(board, note.seq, note.added)
+        board = with_note(board, note.seq, note.added)
     for offer in offers:
-        board = offered(board, offer)
+        board = with_offer(board, offer)
     return board
 
 

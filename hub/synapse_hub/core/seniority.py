@@ -1,4 +1,4 @@
-"""Tell which of two claims had a path first: a shared claim, or a typed claim in a checkout. Pure.
+"""Tell which of two claims had a path first: a shared claim, or an explicit claim in a checkout. Pure.
 
 Each path counts by itself, from the grant that added it. Renewals and handoffs do not change that.
 Paths are compared folded, as in the shared tree. Spec: INV-ME-3
@@ -30,7 +30,7 @@ def is_checkout(worktree: str) -> bool:
 
 
 def is_plain(claim: Claim) -> bool:
-    """Is it a typed claim in a checkout?"""
+    """Is it an explicit claim in a checkout?"""
     return claim.kind is ClaimKind.EXPLICIT and is_checkout(claim.worktree)
 
 
@@ -46,7 +46,7 @@ def held_since(epochs: Epochs, path: str) -> float:
 
 
 def epochs_of_agent(state: State, agent: str, namespace: str, worktree: str, now: float) -> Epochs:
-    """Tell since when any typed claim of ``agent`` in ``worktree`` has held each path.
+    """Tell since when any explicit claim of ``agent`` in ``worktree`` has held each path.
 
     An agent that had a file before a shared claim may go on with it, also in another task such as a `run`.
     The result is empty where the order does not matter: in a team, and without shared claims.

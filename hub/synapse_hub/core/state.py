@@ -17,7 +17,7 @@ from synapse_git.base import constants, texts
 from synapse_hub.core import events, path_index
 from synapse_hub.core.claim import Claim, TaskKey, TreeKey
 from synapse_hub.core.expiring_map import ExpiringMap
-from synapse_hub.core.messages import Board, Mail, acknowledged, delivered, noted, offered, withdrawn
+from synapse_hub.core.messages import Board, Mail, acknowledged, delivered, with_note, with_offer, withdrawn
 from synapse_hub.core.names import Names
 from synapse_hub.core.namespace_owners import Team, with_ownership, with_report
 from synapse_hub.core.persistent_map import Map
@@ -148,9 +148,9 @@ def _change(state: State, event: events.Event) -> State:  # noqa: C901 - one cas
         case events.MessageAcknowledged():
             return replace(state, mail=acknowledged(state.mail, event))
         case events.NoteAdded():
-            return replace(state, board=noted(state.board, state.seq + 1, event))
+            return replace(state, board=with_note(state.board, state.seq + 1, event))
         case events.ResourceOffered():
-            return replace(state, board=offered(state.board, event))
+            return replace(state, board=with_offer(state.board, event))
         case events.ResourceWithdrawn():
             return replace(state, board=withdrawn(state.board, event))
         case _ if isinstance(event, events.NameEvent):

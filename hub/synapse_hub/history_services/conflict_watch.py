@@ -153,7 +153,7 @@ class ConflictWatch:
 
 
 def _as_name(text: str) -> str:
-    return texts.said(text)[:MAX_NAME_CHARACTERS]
+    return texts.safe(text)[:MAX_NAME_CHARACTERS]
 
 
 def _by_pair(conflicts: Sequence[Conflict], ids: Mapping[str, str]) -> dict[tuple[str, str], list[str]]:

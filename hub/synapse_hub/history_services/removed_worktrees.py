@@ -38,7 +38,7 @@ class RemovedWorktrees:
         # By repository: the ids that Git lists, and the stamp of its directories then.
         self._listed: dict[str, tuple[object, set[str]]] = {}
 
-    def tend(self) -> None:
+    def run_upkeep(self) -> None:
         """Periodic housekeeping. Returns at once, also while a disk hangs."""
         if time.monotonic() >= self._due and not self._services.hub.behind and self._sweeping.acquire(blocking=False):
             self._due = time.monotonic() + _EVERY_S
@@ -104,7 +104,7 @@ class RemovedWorktrees:
         return [entry for entry in entries if entry.at < self._services.hub.now() - HISTORY_RETENTION_SECONDS]
 
     def _ids(self, repository: str) -> set[str]:
-        git_dirs = checkout.every(repository)
+        git_dirs = checkout.all_git_dirs(repository)
         stamp = [files.stamp(f"{git_dir}/{checkout_ids.FOLDER}") for git_dir in git_dirs]
         known = self._listed.get(repository)
         if known is None or known[0] != stamp:

@@ -11,7 +11,7 @@ from synapse_git.agents.consent import Degree
 from synapse_git.agents.known_actors import KnownActors
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.uncommitted import approved_work
-from synapse_git.changes.uncommitted.checkout_work import Work, by
+from synapse_git.changes.uncommitted.checkout_work import Work, written_by
 from synapse_git.changes.uncommitted.relations import Viewpoint
 from synapse_git.changes.undo.request import UndoRequest, UndoResult
 from synapse_git.isolation.split import moving
@@ -40,8 +40,8 @@ def _check_writer(here: Checkout, work: Work, request: UndoRequest, view: Viewpo
     """An agent needs the person's approval to move changes that are not its to take. Raises: Rejected."""
     if not request.actor or view.may_act_for(request.writer, here.outer.root):
         return
-    work.take_handed(view)
-    paths = [file.path for file in work.files() if any(map(by(request.writer), file.owners))]
+    work.set_viewpoint(view)
+    paths = [file.path for file in work.files() if any(map(written_by(request.writer), file.owners))]
     call = asking_call.of(os.environ, request.actor)
     if not approved_work.is_approved(os.environ, call, request.writer, Degree.EDIT, here.root, paths):
         raise Rejected("NOT_OWNER", "an agent needs the user's approval to move another writer's changes")

@@ -15,7 +15,7 @@ _REASON = "the hub was restored from a backup that lacks all or part of it"
 
 
 def for_lost_claims(replaced: State, restored: State) -> Iterator[MessageSent]:
-    """Make a notice for each typed claim that this machine's agents lose. A team's members tell their own agents."""
+    """Make a notice for each explicit claim that this machine's agents lose. A team's members tell their own agents."""
     now = restored.last_at
     for key, claim in sorted(replaced.claims.items()):
         if claim.kind is not ClaimKind.EXPLICIT or not claim.live(now) or peer_of(claim.principal):

@@ -43,12 +43,12 @@ def named(services: Services, hub: str, name: str) -> str:
 
 def recipient(services: Services, hub: str, name: str) -> str:
     """Translate the name of a recipient to its name here. Raises: Rejected."""
-    meant = services.team.names.meant(name, hub)
+    meant = services.team.names.local_name(name, hub)
     agent_name(min(name, meant, key=len), "to")  # without the name of its hub it has to be one as well
     return meant
 
 
-def owner(services: Services, hub: str, namespace: str) -> str:
+def deciding_peer(services: Services, hub: str, namespace: str) -> str:
     """Find the peer that decides in ``namespace``; '' if this hub does. ``hub``: the calling hub, or ''.
 
     Raises:

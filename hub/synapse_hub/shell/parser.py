@@ -617,7 +617,7 @@ class _Shell:
         text = self._stdin() if items.is_current(self._typed[-1].strip()) else None
         if text is None or not items.is_current(text.strip()):
             return None
-        return text_filters.finds([*map(str, words)], text, self._disk)
+        return text_filters.grep_succeeds([*map(str, words)], text, self._disk)
 
     def _output(self, position: int, stdin: Output) -> Word:
         """What the command at ``position`` in the line prints."""

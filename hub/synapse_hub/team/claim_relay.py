@@ -92,13 +92,13 @@ class ClaimRelay:
     def _claimed(self, peer: str, claim: Claim) -> Claimed:
         host = self._team.names.host(claim.owner)
         checkpoint = claim.checkpoint if host == peer else None
-        renamed = claim.renamed(lambda name: self._team.names.told_to(peer, name))
+        renamed = claim.renamed(lambda name: self._team.names.name_at(peer, name))
         return Claimed(host, msgspec.structs.replace(renamed, principal="", checkpoint=checkpoint))
 
     def _letter(self, peer: str, message: Message) -> FeedMessage:
         sent, names = message.sent, self._team.names
-        sender = sent.sender if sent.sender == HUB_AGENT else names.told_to(peer, sent.sender)
-        return FeedMessage(message.seq, sender, names.told_to(peer, sent.to or ""), sent.body)
+        sender = sent.sender if sent.sender == HUB_AGENT else names.name_at(peer, sent.sender)
+        return FeedMessage(message.seq, sender, names.name_at(peer, sent.to or ""), sent.body)
 
 
 def _tasks(events: Iterable[Event]) -> Iterator[TaskKey]:

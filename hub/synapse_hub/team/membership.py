@@ -483,7 +483,7 @@ class Names(msgspec.Struct, frozen=True):
     me: str
     peers: Collection[str] = ()
 
-    def meant(self, name: str, peer: str = "") -> str:
+    def local_name(self, name: str, peer: str = "") -> str:
         """Translate a name that a caller gave to the name here. ``peer``: the calling hub, '' for a local client.
 
         A name without a hub means an agent on the caller's machine.
@@ -493,7 +493,7 @@ class Names(msgspec.Struct, frozen=True):
             return plain
         return f"{peer}/{name}" if peer and not (plain and hub in self.peers) else name
 
-    def told_to(self, peer: str, name: str) -> str:
+    def name_at(self, peer: str, name: str) -> str:
         """Translate the local ``name`` of an agent to its name at ``peer``."""
         hub, _, plain = name.partition("/")
         if plain and hub == peer:

@@ -94,7 +94,7 @@ class Dormancy:
         """Takes no lock, and looks at no disk."""
         return any(worktree.is_due for worktree in self._dormant.copy().values())
 
-    def awake_among(self, git_dirs: Collection[str]) -> list[str]:
+    def without_dormant(self, git_dirs: Collection[str]) -> list[str]:
         """Leave the dormant ones out of all ``git_dirs`` of the repository. It reads only those that are new."""
         if not self._known_git_dirs.issuperset(git_dirs):
             self._sort_new(git_dirs)
@@ -199,7 +199,7 @@ class Dormancy:
         if not all(map(_is_up_to_date, group)) or self._has_open_call(top.root):
             return
         for watched in group:
-            watched.beat()
+            watched.heartbeat()
         with self._lock:  # a hook notes its use before it asks for the watcher, so it never gets one that is closing
             if self._is_in_use(top.root):
                 return

@@ -22,11 +22,11 @@ def notes(parts: Sequence[Part], chosen: Chosen, result: str) -> list[str]:
     for part in parts:
         path = repo_paths.show(part.file.path)
         if part.own and part.own.imports:
-            names = ", ".join(map(texts.said, part.own.imports))
+            names = ", ".join(map(texts.safe, part.own.imports))
             importers = _listed(NOBODY.union(*part.own.imports.values()))
             found.append(f"{result} includes the import of {names} by {importers}, which these changes need in {path}")
         if left_out := dict(_side_effects_left_out(part, chosen)):
-            names = ", ".join(map(texts.said, left_out))
+            names = ", ".join(map(texts.safe, left_out))
             importers = _listed(NOBODY.union(*left_out.values()))
             found.append(f"{result} lacks the import of {names} by {importers} in {path}, which may have side effects")
         if writers := renames_left_out(part, chosen):
@@ -64,4 +64,4 @@ def renames_left_out(part: Part, chosen: Chosen) -> Writers:
 
 
 def _listed(writers: Writers) -> str:
-    return " and ".join(map(texts.said, names_of(writers)))
+    return " and ".join(map(texts.safe, names_of(writers)))

@@ -5,7 +5,7 @@ from __future__ import annotations
 from synapse_git.changes.commit import index_parts, planning, prerequisites
 from synapse_git.changes.commit.planning import CommitSpec, Plan
 from synapse_git.changes.turns.chosen_turns import TurnWork
-from synapse_git.changes.uncommitted.checkout_work import TakenDoubt, Work, by, matches
+from synapse_git.changes.uncommitted.checkout_work import TakenDoubt, Work, matches, written_by
 from synapse_git.history.lines.writers import BY_AGENTS_HOOK, YOU
 
 
@@ -14,7 +14,9 @@ def plan(work: Work, request: CommitSpec) -> Plan:
     planned = _with_doubts(work, request)
     if isinstance(work, TurnWork):  # what only the index has is in no turn
         return planned
-    return planned._replace(parts=index_parts.added_to(planned.parts, work, by(*request.writers), request.pathspecs))
+    return planned._replace(
+        parts=index_parts.added_to(planned.parts, work, written_by(*request.writers), request.pathspecs)
+    )
 
 
 def _with_doubts(work: Work, request: CommitSpec) -> Plan:

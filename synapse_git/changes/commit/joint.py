@@ -8,7 +8,7 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from synapse_git.agents import agent_names, agent_tasks
 from synapse_git.changes.commit.committing import Part
-from synapse_git.changes.uncommitted.checkout_work import Work, by
+from synapse_git.changes.uncommitted.checkout_work import Work, written_by
 from synapse_git.client.commit_requests import CommitRequest, RequestedCommit
 from synapse_git.history.lines import extensions, line_matching
 from synapse_git.history.storage.store import FileSet
@@ -23,19 +23,19 @@ def sources(work: Work, agent: str) -> frozenset[str]:
     recorded = work.store.files(work.worktree, FileSet.NOT_IGNORED)
     found: set[str] = set()
     for file in work.files():
-        if file.path not in recorded or not any(map(by(agent), file.owners)):
+        if file.path not in recorded or not any(map(written_by(agent), file.owners)):
             continue
         for writer in recorded[file.path].ownership.owners:
             if writer.passed_to:
                 found.add(writer.name)
-            elif by(agent)(writer):
+            elif written_by(agent)(writer):
                 found.update(filter(None, (writer.inherited, *writer.adopted_from)))
     return frozenset(found)
 
 
 def has_new_lines(work: Work, request: CommitRequest) -> bool:
     """Has the agent written or received changes since it asked? Its message may not describe those."""
-    is_own = by(request.agent)
+    is_own = written_by(request.agent)
     for stored in work.store.entries_naming(request.agent, request.terms.at, math.inf):
         entry = stored.entry
         is_edit = not (entry.moved or entry.late or entry.by_hooks)
@@ -48,13 +48,13 @@ def in_writing_order(env: Mapping[str, str], work: Work, requests: Sequence[Comm
     """Sort by each agent's first write to a file that they share, in its present task if it has made one in that."""
     entries = []
     for file in work.files():
-        writers = [request for request in requests if any(map(by(request.agent), file.owners))]
+        writers = [request for request in requests if any(map(written_by(request.agent), file.owners))]
         if len(writers) > 1:
             entries += [stored.entry for stored in work.store.latest_entries_of(work.worktree, file.path, _MAX_ENTRIES)]
 
     def first_write(request: CommitRequest) -> float:
         task = agent_tasks.of(env, agent_names.session_of(request.agent))
-        times = [entry.at for entry in entries if by(request.agent)(entry.writer)]
+        times = [entry.at for entry in entries if written_by(request.agent)(entry.writer)]
         in_task = [at for at in times if task and at >= task.request_start]
         return min(in_task) if in_task else max(times, default=request.terms.at)
 
@@ -87,7 +87,7 @@ def message(messages: Sequence[str]) -> str:
 
 def replaced_lines(parts: Sequence[Part], agent: str) -> Iterator[tuple[str, bytes]]:
     """Find the path and text of each line of ``agent`` that another writer has corrected or removed."""
-    is_own = by(agent)
+    is_own = written_by(agent)
     for part in parts:
         lines = part.file.owned.lines or ()
         extended = extensions.extended(lines)

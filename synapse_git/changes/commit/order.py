@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from synapse_git.changes.commit import doubtful_changes
 from synapse_git.changes.commit.planning import CommitSpec, Plan
-from synapse_git.changes.uncommitted.checkout_work import Work, by
+from synapse_git.changes.uncommitted.checkout_work import Work, written_by
 from synapse_git.history.lines.writers import NOBODY, PERSON, Writers, sessions_of
 
 # Among more agents, the number of groups is too large, and only single agents are tried.
@@ -89,7 +89,7 @@ class Trials:
         work = copy.copy(self._work)
         work.taken_doubts, work.corrected_paths = {}, set()
         if work.corrected_agents:
-            work.take_corrections(by(*writers))
+            work.take_corrections(written_by(*writers))
         return work
 
 

@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 
 from synapse_git.changes.commit import planning
 from synapse_git.changes.commit.planning import CommitSpec, Plan, WriterInFile
-from synapse_git.changes.uncommitted.checkout_work import Work, by, names_of
+from synapse_git.changes.uncommitted.checkout_work import Work, names_of, written_by
 
 
 def find(work: Work, request: CommitSpec, tied: Plan) -> list[WriterInFile]:
@@ -23,7 +23,7 @@ def find(work: Work, request: CommitSpec, tied: Plan) -> list[WriterInFile]:
     # A dependency tells where a name is used, but not which file defines it, nor what that file needs in turn.
     needed = []
     for file in work.files():
-        needed += [WriterInFile(name, file.path) for name in names_of(file.others(by(*request.writers)))]
+        needed += [WriterInFile(name, file.path) for name in names_of(file.others(written_by(*request.writers)))]
     if not suffices(needed):
         return at_ties
     while (fewer := _minimized(needed, suffices)) != needed:

@@ -13,7 +13,7 @@ from synapse_git.changes.turns import file_versions
 from synapse_git.changes.turns.chosen_turns import TurnSpan, TurnWork
 from synapse_git.changes.turns.file_versions import Write
 from synapse_git.changes.uncommitted import pending_renames
-from synapse_git.changes.uncommitted.checkout_work import Blob, FileWork, Work, by
+from synapse_git.changes.uncommitted.checkout_work import Blob, FileWork, Work, written_by
 from synapse_git.changes.uncommitted.separation import KeptLines
 from synapse_git.history.lines import extensions, import_owners, line_matching, line_owners
 from synapse_git.history.lines.line_matching import is_significant
@@ -102,7 +102,7 @@ def _renamed_or_extended(work: TurnWork, file: FileWork) -> set[bytes]:
     # A replay sees one file at a time, so only the recorded owners know all renames.
     plain = Work(work.store, work.worktree, work.tree)
     if (recorded := plain.file(file.path)) and (lines := recorded.owned.lines):
-        separated = pending_renames.left_out(lines, by(work.agent), plain.other_files)
+        separated = pending_renames.left_out(lines, written_by(work.agent), plain.other_files)
         texts.update(line.text for line in set(separated).difference(lines))
         texts.update(lines[index].text for index in extensions.committable(lines))
     return texts

@@ -13,7 +13,7 @@ from synapse_git.history.lines.line_matching import fingerprint, is_significant
 from synapse_git.history.lines.writers import Chosen
 
 
-def ties(skipped: Iterable[FileWork], files: Sequence[FileWork], chosen: Chosen) -> Iterator[Dependency]:
+def find_dependencies(skipped: Iterable[FileWork], files: Sequence[FileWork], chosen: Chosen) -> Iterator[Dependency]:
     """Tie such deletions to the move. ``skipped``: those of ``files`` that were asked for, and add nothing to HEAD."""
     for file in skipped:
         if not any(map(chosen, file.owners)):

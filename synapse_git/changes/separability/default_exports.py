@@ -19,7 +19,7 @@ _IMPORT = re.compile(
 )
 
 
-def ties(tree: WorkingTree, cuts: Sequence[Cut]) -> Iterator[Dependency]:
+def find_dependencies(tree: WorkingTree, cuts: Sequence[Cut]) -> Iterator[Dependency]:
     """Find the new imports of such an export. ``cuts``: as for `divide`. Raises: CheckoutError."""
     scripts = [cut for cut in cuts if parsers.family(cut.path) == "JavaScript" and cut.paths.result]
     exporters = {cut.path: lines for cut in scripts if (lines := _left_out_exports(cut))}

@@ -37,9 +37,9 @@ def divide(work: Work, cuts: Sequence[Cut]) -> list[Dependency]:
     for cut in cuts:
         if cut.is_divided and not cut.is_earlier:
             dependencies += _in_one_file(work, cut)
-    dependencies += names.ties(work.tree, cuts)
-    dependencies += default_exports.ties(work.tree, cuts)
-    dependencies += undeclared_packages.ties(cuts)
+    dependencies += names.find_dependencies(work.tree, cuts)
+    dependencies += default_exports.find_dependencies(work.tree, cuts)
+    dependencies += undeclared_packages.find_dependencies(cuts)
     dependencies += divided_lock_files.to_manifests(work, cuts)
     dependencies = moved_code.added_to(dependencies, cuts)
     return sorted(
@@ -57,7 +57,7 @@ def _in_one_file(work: Work, cut: Cut) -> list[Dependency]:
     # Changes that Git merges cleanly do not touch.
     if not git_agrees and (dependencies := _by_units(cut, versions)):
         return dependencies
-    if (dependencies := [*moved_blocks.ties(cut)]) and not versions.include_result:
+    if (dependencies := [*moved_blocks.find_dependencies(cut)]) and not versions.include_result:
         return dependencies
     if dependencies := _by_syntax(cut):
         return dependencies
@@ -77,7 +77,7 @@ def _by_syntax(cut: Cut) -> list[Dependency]:
 
 def _by_units(cut: Cut, versions: EarlierVersions) -> list[Dependency]:
     dependencies = {}
-    for block, dependency in touching.ties(cut):
+    for block, dependency in touching.find_dependencies(cut):
         if dependency.reason == "rewrite" or not layout.is_all_that_stays(cut, block):
             dependencies[block] = dependency
     new = versions.new_places(block for block, dependency in dependencies.items() if dependency.reason != "rewrite")

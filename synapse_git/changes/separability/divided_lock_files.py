@@ -30,7 +30,7 @@ def between_installs(cut: Cut, versions: EarlierVersions) -> list[Dependency]:
     if base is None or result is None or whole is None or base.keys() | whole.keys() == {PROJECT}:
         detail = "this lock file holds together only as an install has left it"
     elif shared := _shared_packages(base, result, whole):
-        detail = f"both installs need or change {texts.few([*map(texts.said, sorted(shared))])}"
+        detail = f"both installs need or change {texts.few([*map(texts.safe, sorted(shared))])}"
     else:
         return []
     return [Dependency(cut.path, 0, "needs", *versions.out_of_order(*_sides(cut)), detail)]
@@ -95,7 +95,7 @@ def _not_locked(manifest: Cut, lock: Cut, packages: Iterable[str]) -> Iterator[D
         if not declarers or (locked and overlap(declarers, kept_installers)):
             continue
         if locked == _mentions(lock.base, package) != _mentions(lock.whole, package):
-            detail = f"it changes the package {texts.said(package)}, and {repo_paths.show(lock.path)} would lack that"
+            detail = f"it changes the package {texts.safe(package)}, and {repo_paths.show(lock.path)} would lack that"
             yield Dependency(manifest.path, 0, "needs", declarers, installers, detail)
             return
 
@@ -111,7 +111,7 @@ def _not_declared(work: Work, manifest: Cut, lock: Cut, packages: Iterable[str])
             continue
         # Before the declaration, the install can have had the package only as a dependency of another.
         if EarlierVersions(work, manifest).last_write(declarers) < EarlierVersions(work, lock).last_write(installers):
-            detail = f"it locks a change of {texts.said(package)} that {repo_paths.show(manifest.path)} would lack"
+            detail = f"it locks a change of {texts.safe(package)} that {repo_paths.show(manifest.path)} would lack"
             yield Dependency(lock.path, 0, "needs", installers, declarers, detail)
             return
 
@@ -130,7 +130,7 @@ def _without_setting(work: Work, manifest: Cut, lock: Cut, left_out_packages: se
         # An install writes some settings of its own package, such as uv's sources. They go with its declaration.
         if left_out_packages.isdisjoint(keys):
             _, setters = undeclared_packages.declarers(manifest, keys[-1])
-            setting = texts.said(".".join(keys))
+            setting = texts.safe(".".join(keys))
             detail = f"it may lock a change of {setting} that {repo_paths.show(manifest.path)} would lack"
             yield Dependency(lock.path, 0, "needs", installers, setters or _sides(manifest)[1], detail)
             return

@@ -15,7 +15,7 @@ from synapse_git.history.lines.line_owners import Line, head_texts
 from synapse_git.history.lines.writers import NOBODY
 
 
-def ties(work: Work, cuts: Sequence[Cut]) -> Iterator[Dependency]:
+def find_dependencies(work: Work, cuts: Sequence[Cut]) -> Iterator[Dependency]:
     """Tie the extractions that the history could not record as a move."""
     for cut in cuts:
         if not cut.is_divided or cut.is_earlier:

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from itertools import pairwise
 
 from synapse_git.changes.separability.cuts import Cut, CutVersion
-from synapse_git.history.lines.line_matching import indentation, meaning
+from synapse_git.history.lines.line_matching import canonical, indentation
 from synapse_git.history.lines.line_owners import is_changed
 
 _SPACE = b" \t\r\n"
@@ -19,7 +19,7 @@ def is_all_that_stays(cut: Cut, block: range) -> bool:
     around = _with_neighbours(cut, block)
     base, result = _texts(cut, cut.base, around), _texts(cut, cut.result, around)
     old, new = b"".join(base), b"".join(result)
-    if _code(old) != _code(new) or meaning(old) != meaning(new):
+    if _code(old) != _code(new) or canonical(old) != canonical(new):
         return False
     old_depths, new_depths = _depths(base), _depths(result)
     for above, below in pairwise(sorted(old_depths.keys() & new_depths.keys())):

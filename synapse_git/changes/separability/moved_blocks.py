@@ -14,7 +14,7 @@ from synapse_git.history.lines.line_matching import is_significant
 MOVED = "one change is inside of code that the other has moved"
 
 
-def ties(cut: Cut) -> Iterator[Dependency]:
+def find_dependencies(cut: Cut) -> Iterator[Dependency]:
     """For each changed line of the result that is outside of its block, although the result has that block."""
     for origin in (cut.base, cut.whole):
         moved = _moved(cut, origin)

@@ -45,7 +45,7 @@ class _Lost(NamedTuple):
     is_in_whole: bool
 
 
-def ties(tree: WorkingTree, cuts: Sequence[Cut]) -> Iterator[Dependency]:
+def find_dependencies(tree: WorkingTree, cuts: Sequence[Cut]) -> Iterator[Dependency]:
     """Find the uses of names whose definitions would be missing. ``cuts``: all changed files. Raises: CheckoutError."""
     imports = cache(partial(_read_imports, tree, cuts))
     by_family = defaultdict[str, list[Cut]](list)
@@ -341,7 +341,7 @@ def _tie(cut: Cut, index: int, name: str, lost: _Lost) -> Dependency:
     definers = lost.cut.sides(range(len(lost.cut.lines)) if lost.at is None else [lost.at])
     where = "" if lost.cut is cut else f" in {repo_paths.show(lost.cut.path)}"
     what = "module" if lost.at is None else "definition"
-    detail = f"it uses {texts.said(name)}, whose {what}{where} would be missing"
+    detail = f"it uses {texts.safe(name)}, whose {what}{where} would be missing"
     return Dependency(cut.path, cut.line_number(index), "name", kept or definers[0], left_out | definers[1], detail)
 
 

@@ -28,7 +28,7 @@ _REVISION = re.compile(rb"""^(?:revision(?: *: *\w+)? *=| +"id":) *["']([^"']+)"
 _HAS_PARENT = re.compile(rb'^down_revision\b|^ +"prevId":', re.MULTILINE)
 
 
-def ties(work: Work, cuts: Sequence[Cut], missing: Sequence[FileWork]) -> Iterator[Dependency]:
+def find_dependencies(work: Work, cuts: Sequence[Cut], missing: Sequence[FileWork]) -> Iterator[Dependency]:
     """Find the added lines that need one of the new files ``missing``, which the result lacks.
 
     Raises: CheckoutError.

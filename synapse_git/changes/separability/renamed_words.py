@@ -29,7 +29,7 @@ class _Rename(NamedTuple):
     is_of_member: bool
 
 
-def ties(cuts: Sequence[Cut]) -> Iterator[Dependency]:
+def find_dependencies(cuts: Sequence[Cut]) -> Iterator[Dependency]:
     """At most one for each file."""
     code = [cut for cut in cuts if cut.lacks_parser or parsers.family(cut.path)]
     renames = _left_out_renames(code)
@@ -103,7 +103,7 @@ def _uses(cut: Cut, renames: dict[Swap, _Rename]) -> Iterator[Dependency]:
         words = names_in(_COMMENT.sub(b"", line.text))
         for swap, rename in renames.items():
             if swap.new in words and _follows_rename(cut, index, swap.new, rename):
-                old, new = texts.said(swap.old.decode()), texts.said(swap.new.decode())
+                old, new = texts.safe(swap.old.decode()), texts.safe(swap.new.decode())
                 detail = f"it uses {new}, which would still be called {old}"
                 yield Dependency(cut.path, cut.line_number(index), "name", line.added_by, rename.writers, detail)
 

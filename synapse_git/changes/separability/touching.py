@@ -19,7 +19,7 @@ _REWRITE = "one change rewrites the other"
 _TOUCH = "both changes are in the same statement or block"
 
 
-def ties(cut: Cut) -> Iterator[tuple[range, Dependency]]:
+def find_dependencies(cut: Cut) -> Iterator[tuple[range, Dependency]]:
     """At most one for each run of changed lines, with the indexes of that run."""
     units = None
     for block in separation.blocks(cut.lines):

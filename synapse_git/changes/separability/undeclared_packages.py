@@ -12,7 +12,7 @@ from synapse_git.history.lines.writers import Writers
 from synapse_git.languages.packages import declared, imported, lock_entries
 
 
-def ties(cuts: Sequence[Cut]) -> Iterator[Dependency]:
+def find_dependencies(cuts: Sequence[Cut]) -> Iterator[Dependency]:
     """Find the new imports of packages that only left-out changes declare. ``cuts``: as for `divide`."""
     manifests = [cut for cut in cuts if declared.ecosystem(cut.path)]
     incomplete = [cut for cut in manifests if cut.content != cut.whole.content]
@@ -63,7 +63,7 @@ def _first_import(cut: Cut, manifest: Cut, package: str) -> Iterator[Dependency]
     for index in names.added_code(cut):
         line = cut.lines[index]
         if pattern.search(line.text):
-            detail = f"it imports {texts.said(package)}, which {repo_paths.show(manifest.path)} would lack"
+            detail = f"it imports {texts.safe(package)}, which {repo_paths.show(manifest.path)} would lack"
             yield Dependency(
                 cut.path, cut.line_number(index), "needs", line.added_by, declarers(manifest, package)[1], detail
             )

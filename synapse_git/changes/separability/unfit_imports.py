@@ -14,7 +14,7 @@ from synapse_git.languages import parsers
 from synapse_git.languages.source import Role
 
 
-def ties(cuts: Sequence[Cut]) -> Iterator[Dependency]:
+def find_dependencies(cuts: Sequence[Cut]) -> Iterator[Dependency]:
     """Find the unused imports of Go, and the uses of a name that is now imported as something else."""
     for cut in cuts:
         if not cut.is_divided or cut.is_earlier:
@@ -34,7 +34,7 @@ def _unused(cut: Cut) -> Iterator[Dependency]:
         uses = _uses(cut.whole, alias)
         if uses and alias != "_" and not _uses(cut.result, alias):
             kept, left_out = cut.sides([index, *uses, *_uses(cut.base, alias)])
-            detail = f"the import of {texts.said(alias)} would be unused, which Go does not compile"
+            detail = f"the import of {texts.safe(alias)} would be unused, which Go does not compile"
             if kept:
                 yield Dependency(cut.path, cut.line_number(index), "name", kept, left_out, detail)
 
@@ -53,7 +53,7 @@ def _redefined(cut: Cut) -> Iterator[Dependency]:
         for index in _uses(cut.result, alias):
             line = cut.lines[index]
             if line.added_by and not line.removed_by and (is_other_object or _uses_value(line.text, old.alias)):
-                detail = f"it uses {texts.said(alias)}, whose changed import would be missing"
+                detail = f"it uses {texts.safe(alias)}, whose changed import would be missing"
                 yield Dependency(cut.path, cut.line_number(index), "name", *cut.sides([index, import_index]), detail)
                 break
 
@@ -75,7 +75,7 @@ def _shadowed(cut: Cut) -> Iterator[Dependency]:
                 continue
             rows = {binding.row for binding in use.bindings(mentions)}
             if len(rows) > 1 and max(rows) == row:
-                detail = f"it uses {texts.said(alias)}, whose new import would be missing"
+                detail = f"it uses {texts.safe(alias)}, whose new import would be missing"
                 sides = cut.sides([index, cut.whole.indexes[row]])
                 yield Dependency(cut.path, cut.line_number(index), "name", *sides, detail)
                 break

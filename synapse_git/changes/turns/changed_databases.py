@@ -26,7 +26,7 @@ class WayBack(NamedTuple):
     is_outdated: bool = False
 
 
-def among(store: Store, entries: Sequence[Stored]) -> dict[str, list[Stored]]:
+def changes_by_path(store: Store, entries: Sequence[Stored]) -> dict[str, list[Stored]]:
     """By the path of each database, the changes to it and its logs. ``entries``: of one worktree, oldest first.
 
     A database that these entries have created is left out, since it held nobody's data.

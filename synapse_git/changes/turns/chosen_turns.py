@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from synapse_git.changes.turns import file_versions, review, undo_reversals
 from synapse_git.changes.turns.file_versions import FileStep, FileVersions, VersionRef, Write
-from synapse_git.changes.uncommitted.checkout_work import Blob, FileWork, Work, by
+from synapse_git.changes.uncommitted.checkout_work import Blob, FileWork, Work, written_by
 from synapse_git.history.lines import line_matching, line_owners, new_head
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import PERSON, Writer, Writers
@@ -106,7 +106,7 @@ class TurnWork(Work):
 
     def _brings_others_lines(self, recorded: FileWork, found: Blob, left: Blob) -> bool:
         """Have the turns moved another writer's uncommitted lines here, as by renaming an untracked file?"""
-        is_agents = by(self.agent)
+        is_agents = written_by(self.agent)
         own, others = set[bytes](), set[bytes]()
         for line in recorded.owned.lines or ():
             if any(map(is_agents, line.added_by)):
@@ -133,7 +133,7 @@ class TurnWork(Work):
     def _relabelled(self, path: str, state: FileState) -> FileState:
         key = (path, state.base, state.copy.blob)
         if key not in self._known:
-            file = self._whole.file(path) if any(map(by(self.agent), state.ownership.owners)) else None
+            file = self._whole.file(path) if any(map(written_by(self.agent), state.ownership.owners)) else None
             self._known[key] = self._by_turn(file) if file else state.ownership
         return replace(state, ownership=self._known[key])
 
@@ -156,7 +156,7 @@ class TurnWork(Work):
             return self._given_to(ownership, next(iter(own)))
         if not file.mode and not self._is_renamed(file) and writes and writes[-1].writer in own:
             return self._given_to(ownership, writes[-1].writer)  # a deletion is its writer's alone
-        return Ownership(None, own | file.others(by(self.agent)))
+        return Ownership(None, own | file.others(written_by(self.agent)))
 
     def _replayed(self, file: FileWork, first: Blob, writes: Sequence[Write]) -> list[Line] | None:
         """Against the present HEAD. None for a file that is one piece, or if a version was not kept."""
@@ -177,7 +177,7 @@ class TurnWork(Work):
         return ownership.with_text(line_owners.current(lines)).lines or lines
 
     def _given_to(self, ownership: Ownership, turn: Writer) -> Ownership:
-        is_agents = by(self.agent)
+        is_agents = written_by(self.agent)
         return ownership.relabelled(lambda writer: turn if is_agents(writer) else writer)
 
     def _turns_among(self, writers: Iterable[Writer]) -> Writers:
@@ -244,7 +244,7 @@ class TurnWork(Work):
         if not is_explained or line_owners.current(lines) != line_owners.current(recorded):
             return False
         in_turns = line_owners.with_only(_without_rejected(lines), own.__contains__)
-        return in_turns == line_owners.with_only(_without_rejected(recorded), by(self.agent))
+        return in_turns == line_owners.with_only(_without_rejected(recorded), written_by(self.agent))
 
 
 def _fingerprints(blob: Blob) -> set[bytes]:

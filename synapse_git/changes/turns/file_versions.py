@@ -326,7 +326,7 @@ def written(lines: Sequence[Line], writer: Writer, texts: Sequence[bytes], place
     """The owners after an exact write. It is located by a diff, unless ``places`` fit."""
     hunks = hunks_at(places, line_owners.current(lines), texts)
     result = line_owners.write(lines, writer, texts, exact=True, hunks=hunks)
-    return line_owners.settle(result.lines, frozenset({writer}))
+    return line_owners.assign_fresh(result.lines, frozenset({writer}))
 
 
 def hunks_at(places: Sequence[Place], old: Sequence[bytes], new: Sequence[bytes]) -> list[Hunk] | None:

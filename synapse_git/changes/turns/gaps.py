@@ -10,7 +10,7 @@ from typing import NamedTuple
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes.turns.chosen_turns import TurnWork, turn_number
 from synapse_git.changes.turns.file_versions import MISSING, FileVersions, VersionRef
-from synapse_git.changes.uncommitted.checkout_work import FileWork, by, matches
+from synapse_git.changes.uncommitted.checkout_work import FileWork, matches, written_by
 from synapse_git.history.lines import line_matching
 from synapse_git.history.lines.line_matching import fingerprint, is_significant
 from synapse_git.history.lines.writers import NOBODY, Writers
@@ -77,7 +77,7 @@ class _Search:
 
     def __init__(self, work: TurnWork) -> None:
         self._work = work
-        self._chosen = by(work.agent)
+        self._chosen = written_by(work.agent)
         self._versions = FileVersions(work.store, work.tree, HISTORY_MAX_FILE_BYTES)
         self._head = refs.head(work.tree.git_dir)
 

@@ -33,7 +33,7 @@ class AdoptResult:
 
 @dataclass(frozen=True)
 class TakenOver:
-    """What a successor gets. ``tasks``: the documents of its new typed claims. ``freed``: of those that have ended.
+    """What a successor gets. ``tasks``: the documents of its new explicit claims. ``freed``: of those that have ended.
 
     ``expired``: the tasks whose leases had run out before, in words. ``stashed``: the files with work in the stash.
     """

@@ -47,7 +47,7 @@ REGULAR = 0o100644
 EXECUTABLE = 0o100755
 
 
-def by(*names: str) -> Chosen:
+def written_by(*names: str) -> Chosen:
     """Selects the changes of these writers: `YOU`, `GIT`, or an agent with its subagents.
 
     An uncertain change is selected only with all of its candidates, or by its name from `names_of`.
@@ -68,7 +68,7 @@ def is_called(agent: str, name: str) -> bool:
 
 
 def names_of(writers: Iterable[Writer]) -> list[str]:
-    """The names that `by` takes, sorted, with the person last. A subagent counts as its session.
+    """The names that `written_by` takes, sorted, with the person last. A subagent counts as its session.
 
     An uncertain writer has a name of its own: ``claude-1 or claude-2``, or ``claude-1 or you``.
     """
@@ -115,7 +115,7 @@ class TakenDoubt(NamedTuple):
         runs: list[Run] = []
         for _, group in groupby(ownership.runs, lambda run: bool(run.added_by or run.removed_by)):
             block = tuple(group)
-            if any(map(by(self.agent), Ownership(block).owners)):
+            if any(map(written_by(self.agent), Ownership(block).owners)):
                 block = taken.runs[len(runs) : len(runs) + len(block)]
             runs += block
         return replace(ownership, runs=tuple(runs))
@@ -221,7 +221,7 @@ class FileWork:
     def against(self, origin: Origin) -> Owned:
         """Work out a renamed file's line owners, relative to the file that it came from."""
         old, lines = origin.file, self._recorded.lines or ()
-        return Owned(renames.against(lines, origin.head, old.owners, old.state.ownership.removals), old.owners)
+        return Owned(renames.as_changes_to(lines, origin.head, old.owners, old.state.ownership.removals), old.owners)
 
     @cached_property
     def origin(self) -> Origin | None:
@@ -409,7 +409,7 @@ class Work:
         self._takers |= dict.fromkeys(paths, names)
         self._takes_doubtful = with_doubtful
 
-    def take_handed(self, handed: Viewpoint) -> None:
+    def set_viewpoint(self, handed: Viewpoint) -> None:
         """Count passed lines as their successor's. Nothing is stored."""
         self._handed = handed
 
@@ -425,8 +425,8 @@ class Work:
         self._uncorrected_agents = chosen
 
     def uncertain(self, names: Sequence[str], pathspecs: Collection[str] = ()) -> dict[str, list[str]]:
-        """The paths with changes that `by` leaves out although they may be theirs, by uncertain writer."""
-        chosen = by(*names)
+        """The paths with changes that `written_by` leaves out although they may be theirs, by uncertain writer."""
+        chosen = written_by(*names)
         paths: dict[str, list[str]] = {}
         for file in self.files(pathspecs):
             for name in names_of(owner for owner in file.others(chosen) if _taken(owner, names) != owner):

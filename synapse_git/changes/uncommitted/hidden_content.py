@@ -10,7 +10,7 @@ from synapse_git.changes.uncommitted import worktree_files
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
 
 
-def among(tree: WorkingTree, paths: Collection[str]) -> set[str]:
+def lossy_paths(tree: WorkingTree, paths: Collection[str]) -> set[str]:
     """Those of ``paths`` that staging and checking out again would not give back. Raises: CheckoutError."""
     contents = {path: read(tree, path) for path in filters.with_clean_filter(tree.root, paths)}
     present = {path: content for path, content in contents.items() if content is not None}

@@ -15,7 +15,7 @@ from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.plumbing.pack import Pack
 from synapse_git.changes.plumbing.scratch import scratch_directory
-from synapse_git.changes.uncommitted.checkout_work import Blob, Counts, FileWork, Work, by
+from synapse_git.changes.uncommitted.checkout_work import Blob, Counts, FileWork, Work, written_by
 from synapse_git.history.lines.writers import Chosen
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.repo import checkout, git, refs
@@ -91,8 +91,8 @@ def counts(work: Work, files: Iterable[FileWork], chosen: Chosen, *, after: Sequ
 
 
 def _by_any(names: Sequence[str]) -> Chosen:
-    """Select each name's changes. `by` with two names would also select what is uncertain between them."""
-    return lambda writer: any(by(name)(writer) for name in names)
+    """Select each name's changes. `written_by` with two names would also select what is uncertain between them."""
+    return lambda writer: any(written_by(name)(writer) for name in names)
 
 
 def _is_created_by(work: Work, file: FileWork, chosen: Chosen) -> bool:

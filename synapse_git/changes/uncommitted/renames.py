@@ -18,7 +18,9 @@ def moved_texts(lines: Iterable[Line], movers: Writers) -> list[bytes]:
     return [line.text for line in lines if line_order.overlap(line.added_by, movers)]
 
 
-def against(lines: Sequence[Line], head: Sequence[bytes], movers: Writers, removals: Sequence[Undone]) -> list[Line]:
+def as_changes_to(
+    lines: Sequence[Line], head: Sequence[bytes], movers: Writers, removals: Sequence[Undone]
+) -> list[Line]:
     """The new file's ``lines`` as changes to ``head``. ``removals``: those made before the move.
 
     Only a line that the movers have added can be one of ``head``.
@@ -43,4 +45,4 @@ def _with_missing(
     if any(line_order.overlap(line.added_by, movers) for line in lines) and not removals[1:]:
         replaced = next(index for index, line in enumerate(lines) if line_order.overlap(line.added_by, movers))
         return [*lines[:replaced], *(Line(text, NOBODY, movers) for text in missing), *lines[replaced:]]
-    return line_owners.settle(line_owners.diffed_against(lines, missing), movers, removals)
+    return line_owners.assign_fresh(line_owners.diffed_against(lines, missing), movers, removals)

@@ -284,7 +284,7 @@ def align(lines: Sequence[Line], texts: Sequence[bytes]) -> list[VersionLines]:
     spans, done = [], 0
     for index, found in enumerate(hunks):
         high = hunks[index + 1].start if index + 1 < len(hunks) else len(lines)
-        hunk = min(line_matching.slides(found, ended, done, high), key=unchanged)
+        hunk = min(line_matching.equivalent_hunks(found, ended, done, high), key=unchanged)
         unknown = [text.removesuffix(b"\0\n") for text in hunk.new]
         spans.append(VersionLines(lines[done : hunk.start], lines[hunk.start : hunk.end], unknown))
         done = hunk.end

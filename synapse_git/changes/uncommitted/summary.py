@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from synapse_git.agents.known_actors import KnownActors
 from synapse_git.changes.uncommitted import patches
-from synapse_git.changes.uncommitted.checkout_work import FileWork, Origin, Work, by, names_of
+from synapse_git.changes.uncommitted.checkout_work import FileWork, Origin, Work, names_of, written_by
 from synapse_git.changes.uncommitted.relations import Viewpoint
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import Chosen
@@ -58,12 +58,12 @@ def by_writer(store: Store, root: str) -> dict[str, Summary]:
         old_names = {*renamed.values(), *(origin.file.path for origin in edited.values())}
         for file in (file for file in files if file.path not in old_names):
             for name in names_of(file.owners):
-                if file.has_only_retractions(by(name)):
+                if file.has_only_retractions(written_by(name)):
                     continue
                 if origin := edited.get(file.path):
-                    added, removed = _count(file.against(origin).lines or (), by(name))
+                    added, removed = _count(file.against(origin).lines or (), written_by(name))
                 else:
-                    added, removed = (0, 0) if file.path in renamed else work.count(file, by(name))
+                    added, removed = (0, 0) if file.path in renamed else work.count(file, written_by(name))
                 found[name].append(ChangedFile(file.path, added, removed, file.state.copy.at))
     return {name: Summary(tuple(files)) for name, files in found.items()}
 
@@ -94,7 +94,7 @@ def _count(lines: Sequence[Line], chosen: Chosen) -> tuple[int, int]:
 def patch(store: Store, root: str, writer: str, options: Sequence[str] = patches.TO_READ) -> bytes:
     """``options``: those of `git diff-tree`. Raises: CheckoutError."""
     with opened(store, root) as work:
-        return patches.patch(work, work.files(), by(writer), options) if work else b""
+        return patches.patch(work, work.files(), written_by(writer), options) if work else b""
 
 
 @contextmanager
@@ -107,5 +107,5 @@ def opened(store: Store, root: str) -> Iterator[Work | None]:
         return
     with closing(GitObjects(checkout.shared(git_dir))) as objects:
         work = Work(store, known.id, WorkingTree(root, git_dir, objects))
-        work.take_handed(Viewpoint(KnownActors(os.environ)))
+        work.set_viewpoint(Viewpoint(KnownActors(os.environ)))
         yield work

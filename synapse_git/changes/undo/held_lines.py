@@ -23,7 +23,7 @@ def loses_changes(file: FileWork, target: Blob | None, writers: set[Writer]) -> 
     lines = file.owned.lines
     if lines is None or target is None or not target.mode:
         return bool(writers & file.owners)
-    lines = list(import_owners.by_way_of(lines, line_matching.split(target.content or b"")))
+    lines = list(import_owners.reorder_through(lines, line_matching.split(target.content or b"")))
     before = Counter(map(fingerprint, line_owners.current(lines)))
     after = Counter(map(fingerprint, line_matching.split(target.content or b"")))
     gone, back = before - after, after - before

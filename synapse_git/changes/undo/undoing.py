@@ -75,7 +75,7 @@ def undo(
             if request.dry_run or (accepts and not accepts(planned)):
                 return planned
         if request.force and require_yes:
-            at_stake = others_lines.persons_at_stake(work, request, [write.step for write in prepared.writes])
+            at_stake = others_lines.persons_paths(work, request, [write.step for write in prepared.writes])
             if at_stake:
                 require_yes(at_stake)
         before_writing()

@@ -53,7 +53,7 @@ def _where_it_went(work: Work, turn: Turn, pathspecs: Sequence[str]) -> str:
     if any(stored.status and stored.entry.stash in stashes for stored in later):
         return "its changes are in the stash"
     if branches := {stored.entry.branch for stored in last_writes.values()} - {"", refs.branch(work.tree.git_dir)}:
-        return f"its changes were made on the branch {texts.said(min(branches))}, and are not in the files here"
+        return f"its changes were made on the branch {texts.safe(min(branches))}, and are not in the files here"
     if any(stored.entry.reason == REWIND for stored in later):
         return "the agent's own rewind has taken its changes out"
     if len(later) == 1:  # of several changes, it is not known which one took them

@@ -38,7 +38,7 @@ class NextTurn(NamedTuple):
     halt: StopReason | None = None
 
 
-def among(
+def newest_undoable(
     store: Store, states: TurnStates, candidates: Sequence[Turn], actor: str, env: Mapping[str, str]
 ) -> NextTurn | None:
     """The newest of ``candidates`` (oldest first) that is left to undo. ``actor``: the agent that asks, or ''."""
@@ -75,7 +75,7 @@ def for_person(store: Store, states: TurnStates, env: Mapping[str, str]) -> list
             continue
         is_earlier = bool(newest_session_start) and actors.ended_before(agent, newest_session_start)
         newest_session_start = newest_session_start or _start_of_last_session(own)
-        step = among(store, states, own, "", env)
+        step = newest_undoable(store, states, own, "", env)
         if step is None:
             continue
         found.append(step._replace(halt=StopReason.EARLIER_SESSION) if is_earlier else step)
@@ -84,7 +84,7 @@ def for_person(store: Store, states: TurnStates, env: Mapping[str, str]) -> list
     return present or found[:1]
 
 
-def before(store: Store, states: TurnStates, turn: Turn) -> Iterator[Turn]:
+def earlier_undoable(store: Store, states: TurnStates, turn: Turn) -> Iterator[Turn]:
     """The agent's earlier turns with edits that are not undone and were no undo themselves, newest first."""
     for earlier in reversed(turns.of(store, turn.agent)):
         if earlier.number < turn.number and not earlier.is_undo and states.of(earlier) is TurnState.CHANGES:

@@ -45,14 +45,14 @@ def quoted(turn: Turn, writer: str = "") -> str:
 
 def all_quoted(some: Sequence[Turn], writer: str) -> str:
     """`quoted` for one or more turns, oldest first."""
-    name = f"{numbered([turn.number for turn in some])} of {texts.said(writer)}"
-    prompts = [f'"{texts.said(turn.prompt, most=_PROMPT_CHARACTERS)}"' for turn in some if turn.prompt]
+    name = f"{numbered([turn.number for turn in some])} of {texts.safe(writer)}"
+    prompts = [f'"{texts.safe(turn.prompt, most=_PROMPT_CHARACTERS)}"' for turn in some if turn.prompt]
     return f"{name} ({texts.few(prompts, _QUOTED_PROMPTS)})" if prompts else name
 
 
-def why(place: KeptChange, writer: str, reader: str = "") -> str:
+def explain(place: KeptChange, writer: str, reader: str = "") -> str:
     """Why the undo of ``writer`` leaves this place. ``reader``: the agent that reads it, '' for the person."""
-    detail = texts.said(place.detail, most=None)
+    detail = texts.safe(place.detail, most=None)
     if place.why == "unverified":
         return f"{detail}. Edit it by hand, or add --force and check the result"
     if place.why == "shared":
@@ -68,13 +68,16 @@ def why(place: KeptChange, writer: str, reader: str = "") -> str:
 def about_guesses(paths: Sequence[str], writer: str) -> str:
     """Warn that these files may hold a save of the person's."""
     return (
-        f"{_listed(paths)} changed while a command of {texts.said(writer)} ran. "
+        f"{_listed(paths)} changed while a command of {texts.safe(writer)} ran. "
         "If you saved there at that moment, some of it may be yours."
     )
 
 
 def about_new_ignored(outcome: UndoResult, reader: str = "") -> list[str]:
-    """Name the new ignored files that an undo leaves, and those that Git no longer ignores. ``reader``: as in `why`."""
+    """Name the new ignored files that an undo leaves, and those that Git no longer ignores.
+
+    ``reader``: as in `explain`.
+    """
     sentences = []
     if outcome.new_ignored:
         sentences.append(f"New files that Git ignores stay: {_listed(outcome.new_ignored)}")
@@ -113,5 +116,5 @@ def _others(place: KeptChange, writer: str, reader: str) -> str:
         elif name == YOU and reader:
             names.append("the user")
         else:
-            names.append(texts.said(name))
+            names.append(texts.safe(name))
     return " and ".join(dict.fromkeys(names))

@@ -35,7 +35,7 @@ def needed_before(
     return needed
 
 
-def turns_in_the_way(work: Work, undo: StandingUndo, paths: Collection[str]) -> list[Turn]:
+def blocking_turns(work: Work, undo: StandingUndo, paths: Collection[str]) -> list[Turn]:
     """Find the turns since which ``undo`` no longer fits into these files, newest first. Raises: CheckoutError."""
     versions = FileVersions(work.store, work.tree)
     found = set[Turn]()

@@ -183,7 +183,7 @@ def _persons_at_stake(work: Work, undo: StandingUndo, writes: Sequence[_Write]) 
             steps.append(UndoStep(version.path, file.state, None))
         else:
             steps.append(UndoStep(version.path, None, target))
-    return others_lines.persons_at_stake(work, UndoRequest(undo.writer), steps)
+    return others_lines.persons_paths(work, UndoRequest(undo.writer), steps)
 
 
 def _newest_in(undos: Sequence[StandingUndo], paths: Sequence[str]) -> str:

@@ -55,7 +55,7 @@ def named(undos: Sequence[StandingUndo], undo_id: str) -> StandingUndo:
     for undo in undos:
         if undo.id == undo_id:
             return undo
-    raise CheckoutError(f"no undo with the ID {texts.said(undo_id)} stands here. Nothing was changed")
+    raise CheckoutError(f"no undo with the ID {texts.safe(undo_id)} stands here. Nothing was changed")
 
 
 def _of_entries(store: Store, entries: Sequence[Stored]) -> StandingUndo:
@@ -78,7 +78,7 @@ def why_outdated(store: Store, undo: StandingUndo) -> str:
     """What has happened since that makes a redo a surprise unless the undo is named; '' if nothing has."""
     branch = max(stored.entry.branch for stored in undo.entries)
     if branch != refs.branch(checkout.at(undo.root)):
-        return f"it was undone on the branch {texts.said(branch)}" if branch else "it was undone on a detached HEAD"
+        return f"it was undone on the branch {texts.safe(branch)}" if branch else "it was undone on a detached HEAD"
     for agent, own_turns in turns.by_agent(store).items():
         for stored in review.entries_of(store, agent, undo.at, math.inf):
             if stored.worktree != undo.entries[0].worktree or stored.entry.ignored:

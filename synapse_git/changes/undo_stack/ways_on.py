@@ -281,7 +281,7 @@ def _builder_first(work: Work, request: UndoRequest, refusal: UndoResult, attemp
         if name.rpartition(" or ")[2] == YOU:
             continue
         everything = UndoRequest(name, pathspecs=_pathspecs([place for place in conflicts if name in place.writers]))
-        candidates = {f"all of {texts.said(name)}'s changes": everything}
+        candidates = {f"all of {texts.safe(name)}'s changes": everything}
         if newest := turns.newest(work.store, name):  # the two may have built on each other
             candidates[reasons.quoted(newest, name)] = everything._replace(turn=newest.number)
         for what, first in candidates.items():

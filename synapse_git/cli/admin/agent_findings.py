@@ -15,7 +15,7 @@ from synapse_git.cli.common.agent_setup import title
 from synapse_git.repo import setup_scope
 from synapse_hooks.agents import newer_events
 from synapse_hooks.agents.configuration import Configuration
-from synapse_hooks.agents.install import CHECKOUT, USER, act, is_present, plugin_hooks, plugin_path
+from synapse_hooks.agents.install import CHECKOUT, USER, is_present, plugin_hooks, plugin_path, run_verb
 from synapse_hooks.git import hook_config
 
 # What `agents status` reports of one agent in one scope.
@@ -26,7 +26,7 @@ def find(root: str, env: Mapping[str, str]) -> Iterator[Diagnosis]:
     """``root``: the checkout, '' outside of any."""
     scopes = (CHECKOUT, USER) if root else (USER,)
     directory = root or "/"
-    statuses = [status for scope in scopes for status in act("status", (), scope, directory, env)]
+    statuses = [status for scope in scopes for status in run_verb("status", (), scope, directory, env)]
     for name in PROGRAMS:
         own = [status for status in statuses if status["name"] == name]
         existing = [status for status in own if status["state"] != "missing"]
@@ -43,7 +43,7 @@ def _unknown_trigger(env: Mapping[str, str]) -> Iterator[Diagnosis]:
         name, trigger = recorded
         yield Diagnosis(
             None,
-            f"{title(name)} began a turn with the unknown trigger {texts.said(trigger)}, so its prompt allowed nothing",
+            f"{title(name)} began a turn with the unknown trigger {texts.safe(trigger)}, so its prompt allowed nothing",
             "if you typed that prompt, upgrade synapse-git. Until then, approve calls with: synapse-git allow",
         )
 
@@ -51,7 +51,7 @@ def _unknown_trigger(env: Mapping[str, str]) -> Iterator[Diagnosis]:
 def _unreadable_senders(env: Mapping[str, str]) -> Iterator[Diagnosis]:
     for one in unchecked_calls.recent(env):
         if one.why.startswith(unchecked_calls.UNREADABLE):
-            why = texts.said(one.why, most=None)
+            why = texts.safe(one.why, most=None)
             yield Diagnosis(
                 None,
                 f"the calls of an agent in {repo_paths.show(one.root)} are not checked: {why}",
@@ -129,7 +129,7 @@ def _install_command(status: Status) -> str:
 
 
 def _installer(status: Status, directory: str, env: Mapping[str, str]) -> Callable[[], object]:
-    return partial(act, "install", (status["name"],), status["scope"], directory, env)
+    return partial(run_verb, "install", (status["name"],), status["scope"], directory, env)
 
 
 def _awaits_first_use(status: Status, env: Mapping[str, str]) -> bool:

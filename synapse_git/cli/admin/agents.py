@@ -12,7 +12,7 @@ from synapse_git.cli.common.agent_setup import describe_installation, title
 from synapse_git.cli.common.command import Group
 from synapse_git.cli.common.context import Context
 from synapse_git.repo import setup_scope
-from synapse_hooks.agents.install import INSTRUCTIONS, act
+from synapse_hooks.agents.install import INSTRUCTIONS, run_verb
 from synapse_hooks.agents.install import plugin_path as make_plugin
 
 NAMES = tuple(PROGRAMS)
@@ -71,7 +71,7 @@ def uninstall(context: Context, which: tuple[str, ...], place: str | None) -> No
 
 
 def _change(context: Context, verb: str, which: tuple[str, ...], place: str | None) -> None:
-    found, lines = act(verb, which, place or "checkout", context.directory, context.env), []
+    found, lines = run_verb(verb, which, place or "checkout", context.directory, context.env), []
     for one in found:
         copy = f"; backup: {one['copy']}" if one["copy"] else ""
         if verb == "install" and (one["changed"] or one["state"] != "installed"):
@@ -93,7 +93,7 @@ def status(context: Context, which: tuple[str, ...], place: str | None) -> None:
     Where hooks are installed but do not run, it says why.
     """
     places = [place] if place else ["checkout", "user"] if context.checkout_if_any else ["user"]
-    found = [one for each in places for one in act("status", which, each, context.directory, context.env)]
+    found = [one for each in places for one in run_verb("status", which, each, context.directory, context.env)]
     # That hooks are missing in one place says nothing where they are in the other.
     there = {one["name"] for one in found if one["state"] != "missing"}
     shown = [one for one in found if one["state"] != "missing" or one["name"] not in there]
@@ -119,7 +119,7 @@ def status(context: Context, which: tuple[str, ...], place: str | None) -> None:
 @_user
 def print_(context: Context, which: tuple[str, ...], place: str | None) -> None:
     """Print what `agents install` would write, and where."""
-    found = act("print", which, place or "checkout", context.directory, context.env)
+    found = run_verb("print", which, place or "checkout", context.directory, context.env)
     if context.json:
         output.structure({"agents": found})
         return

@@ -79,7 +79,7 @@ def guard_repository(context: Context, here: Checkout, *, strict: bool = False, 
 
 def check_it_stays(env: Mapping[str, str]) -> None:
     """Raises: UsageError, where what is installed would start a program that is deleted one day."""
-    typed = way_to_keep()
+    typed = install_advice()
     if typed and not hub_process.home(env).startswith(tempfile.gettempdir()):  # the demo's is gone before
         raise UsageError(
             "this copy of synapse-git is in a temporary cache, and the hooks would break when that is cleared. "
@@ -87,7 +87,7 @@ def check_it_stays(env: Mapping[str, str]) -> None:
         )
 
 
-def way_to_keep() -> str:
+def install_advice() -> str:
     """What to type to have the program for good, where `uvx` or `pipx run` has fetched it; else ''."""
     cache = os.path.dirname(sys.prefix)
     if os.path.basename(cache).startswith("archive-v"):

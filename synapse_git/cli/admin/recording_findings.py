@@ -63,7 +63,7 @@ def _faults(context: Context, worktree: str, root: str) -> Iterator[Diagnosis]:
 
 
 def _not_recorded(context: Context, root: str, failure: str) -> Diagnosis:
-    what = f"changes in {root} are not recorded, so lost work could not be recovered: {texts.said(failure, most=None)}"
+    what = f"changes in {root} are not recorded, so lost work could not be recovered: {texts.safe(failure, most=None)}"
     try:
         git.output(root, "status", "--porcelain", "--untracked-files=no")
     except CheckoutError:
@@ -82,8 +82,8 @@ def _not_recorded(context: Context, root: str, failure: str) -> Diagnosis:
 
 def _failing_filter(context: Context, root: str, driver: str, complaint: str) -> Diagnosis:
     what = (
-        f"the hub cannot run the filter {texts.said(driver)} in {root}, so its files are copied, "
-        f"but cannot be compared or undone: {texts.said(complaint)}"
+        f"the hub cannot run the filter {texts.safe(driver)} in {root}, so its files are copied, "
+        f"but cannot be compared or undone: {texts.safe(complaint)}"
     )
     hubs_env = {**context.env, "PATH": trusted_programs.search_path(context.env)}
     if driver not in clean_filters.failing(root, hubs_env):

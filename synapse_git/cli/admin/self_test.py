@@ -56,7 +56,7 @@ def refused_commit(context: Context, here: Checkout | None) -> str:
             with _worktree(place, here, env) as root:
                 return _try(context, root, env)
         root = f"{place}/repository"
-        must(["git", "init", "-q", "--template=", root], env, place)
+        run_checked(["git", "init", "-q", "--template=", root], env, place)
         git_hooks.install(root, env)
         try:
             return _try(context, root, env)
@@ -70,8 +70,8 @@ def _worktree(place: str, here: Checkout, env: Mapping[str, str]) -> Iterator[st
     root = f"{place}/worktree"
     quiet = ["git", "-C", here.root, *_WITHOUT_HOOKS, "worktree"]
     try:
-        must([*quiet, "add", "-q", "--detach", "--no-checkout", root, "HEAD"], env, here.root)
-        must(["git", *_WITHOUT_HOOKS, "read-tree", "HEAD"], env, root)
+        run_checked([*quiet, "add", "-q", "--detach", "--no-checkout", root, "HEAD"], env, here.root)
+        run_checked(["git", *_WITHOUT_HOOKS, "read-tree", "HEAD"], env, root)
         yield root
     finally:
         run_program([*quiet, "remove", "--force", root], env, here.root)
@@ -87,7 +87,7 @@ def _try(context: Context, root: str, env: Mapping[str, str]) -> str:
     try:
         with open(f"{root}/{path}", "w", encoding="utf-8") as file:
             file.write("made by synapse-git doctor, safe to remove\n")
-        must(["git", *_WITHOUT_HOOKS, "add", "-f", "--", path], env, root)
+        run_checked(["git", *_WITHOUT_HOOKS, "add", "-f", "--", path], env, root)
         # --no-verify skips the project's own pre-commit hook, which would miss its files here. It does not skip ours.
         commit = ["git", *_COMMIT, "commit", "-q", "--no-verify", "-m", "synapse-git doctor"]
         ended = run_program(commit, {**env, "SYNAPSE_AGENT": f"{holder}-other"}, root)
@@ -100,7 +100,7 @@ def _try(context: Context, root: str, env: Mapping[str, str]) -> str:
     return ""
 
 
-def must(argv: Sequence[str], env: Mapping[str, str], cwd: str) -> None:
+def run_checked(argv: Sequence[str], env: Mapping[str, str], cwd: str) -> None:
     """Run it. Raises: CheckoutError, where it fails."""
     ended = run_program(argv, env, cwd)
     if ended.status:

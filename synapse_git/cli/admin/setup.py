@@ -17,7 +17,7 @@ from synapse_git.cli.common.command import command
 from synapse_git.cli.common.context import Context
 from synapse_git.repo import setup_scope
 from synapse_git.repo.settings import SETUP_EXCLUDE
-from synapse_hooks.agents.install import USER, act, is_present
+from synapse_hooks.agents.install import USER, is_present, run_verb
 
 
 @command()
@@ -78,13 +78,13 @@ def setup(context: Context, yes: bool) -> int:
 
 
 def _install(context: Context, name: str) -> dict[str, Any]:
-    """Add an agent's hooks to the user's settings, and report as `act` does. Raises: CheckoutError."""
-    (report,) = act("install", [name], USER, "/", context.env)
+    """Add an agent's hooks to the user's settings, and report as `run_verb` does. Raises: CheckoutError."""
+    (report,) = run_verb("install", [name], USER, "/", context.env)
     here = context.checkout_if_any
     if here is None or agent_setup.is_ignored(report):
         return report
     # The current project's own settings may switch the hooks off. This call finds them installed, and changes nothing.
-    (in_project,) = act("install", [name], USER, here.root, context.env)
+    (in_project,) = run_verb("install", [name], USER, here.root, context.env)
     if agent_setup.is_ignored(in_project):
         return report | {"state": in_project["state"], "note": in_project["note"]}
     return report

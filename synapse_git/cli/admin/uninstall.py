@@ -189,13 +189,13 @@ def _remove_hooks(root: str, env: Mapping[str, str]) -> dict[str, Any]:
 
 def _forget_ids(context: Context, here: Checkout) -> tuple[list[str], str]:
     """Remove from the git dirs of a repository what claims went by; what has to stay there, and why."""
-    git_dirs, why = checkout.every(here.common_dir), ""
+    git_dirs, why = checkout.all_git_dirs(here.common_dir), ""
     try:
         trees = {f"wt:{found}" for git_dir in git_dirs if (found := checkout_ids.lookup(git_dir, "worktree"))}
         project = f"local:{checkout_ids.lookup(here.common_dir, 'repository')}"
         known = hub_client.claims(context.hub)
         if claims := [one for one in known if one["worktree"] in trees or one["namespace"] == project]:
-            who = output.listed([f"{texts.said(one['owner'])} (task {one['task_id']})" for one in claims], most=3)
+            who = output.listed([f"{texts.safe(one['owner'])} (task {one['task_id']})" for one in claims], most=3)
             why = f"these files serve the claims of {who}. To remove them once those end: synapse-git uninstall"
     except SynapseError as error:
         why = f"the hub cannot say whether anything is claimed here: {error}"
@@ -220,7 +220,7 @@ def _remove_landing_state(here: Checkout) -> str:
     if not os.path.isdir(folder):
         return ""
     try:
-        with files.alone(folder, patience_s=0.0):
+        with files.locked(folder, patience_s=0.0):
             running = landing_state.read(here).running
             if running and os.path.isdir(running.root) and not checkout.branch(checkout.at(running.root)):
                 branch = texts.shell(running.ref.removeprefix("refs/heads/"))

@@ -13,12 +13,12 @@ from synapse_git.agents.background_waits import WaitEnd
 from synapse_git.base import repo_paths
 from synapse_git.base.errors import HubUnreachable
 from synapse_git.changes.commit import joint
-from synapse_git.changes.uncommitted.checkout_work import Work, by
+from synapse_git.changes.uncommitted.checkout_work import Work, written_by
 from synapse_git.cli.commit import commit_wait_advice
 from synapse_git.cli.commit.commit_wait import BeingJoined, Blocked, CommitWait, Progress, Waiting
 from synapse_git.cli.common import holder_waits, output, work_access
 from synapse_git.cli.common.context import Context
-from synapse_git.cli.common.own_writer import take_handed
+from synapse_git.cli.common.own_writer import apply_viewpoint
 from synapse_git.client import claiming
 from synapse_git.client.commit_requests import CommitRequest, JointResult
 from synapse_git.languages import parsers
@@ -48,11 +48,11 @@ def run(context: Context, request: CommitRequest, wait_s: float) -> bool:
 def _see_as_commit_does(context: Context, work: Work, request: CommitRequest) -> None:
     names = [request.agent]
     with_corrections = "--no-corrections" not in request.terms.flags
-    take_handed(context, work, names)
+    apply_viewpoint(context, work, names)
     if with_corrections:
-        work.take_corrections(by(*names))
+        work.take_corrections(written_by(*names))
     else:
-        work.leave_corrections(by(*names))
+        work.leave_corrections(written_by(*names))
     work.take_uncertain(names, map(repo_paths.from_wire, request.terms.pathspecs), with_doubtful=with_corrections)
 
 

@@ -49,7 +49,7 @@ def check_protection(context: Context, granted: ClaimReply, *, mentions_reach: b
 def _has_other_worktrees(context: Context) -> bool:
     """Is there another worktree on disk? Git keeps the record of a deleted one, and a bare repository is none."""
     here = context.checkout.outer
-    for git_dir in checkout.every(here.common_dir):
+    for git_dir in checkout.all_git_dirs(here.common_dir):
         with suppress(OSError):
             root = os.path.dirname(git_dir) if git_dir == here.common_dir else checkout.linked(git_dir)
             if not os.path.samefile(git_dir, here.git_dir) and os.path.samefile(layout.git_dir_of(root), git_dir):
@@ -70,8 +70,8 @@ def _overlaps_with_shared(context: Context, granted: ClaimReply) -> Iterator[str
         if not other["worktree"] and claiming.is_inside(other, context.hub):
             continue  # the run around this command lets it commit
         place = worktree_setup.root_of(context, other["worktree"]) or "the tree that all worktrees share"
-        is_typed_in_checkout = other["worktree"] and ClaimKind.of(other["task_id"]) is ClaimKind.EXPLICIT
-        if is_typed_in_checkout and context.checkout.project() is None:
+        is_explicit_in_checkout = other["worktree"] and ClaimKind.of(other["task_id"]) is ClaimKind.EXPLICIT
+        if is_explicit_in_checkout and context.checkout.project() is None:
             effect = (
                 "Your claim does not stop its holder from committing the files that it had first. "
                 "You cannot commit those there until it has released them."
@@ -110,7 +110,7 @@ def _holders_in_other_worktrees(context: Context, agent: str, paths: Sequence[st
             continue
         files = output.listed(path_display.spelling().all(common))
         place = worktree_setup.root_of(context, other["worktree"]) or "another worktree"
-        notes.append(f"{texts.said(other['owner'])} {verb} {files}, in {place}")
+        notes.append(f"{texts.safe(other['owner'])} {verb} {files}, in {place}")
         if len(notes) == _MAX_NAMED_HOLDERS:
             break
     if notes:

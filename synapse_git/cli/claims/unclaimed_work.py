@@ -9,7 +9,7 @@ from contextlib import contextmanager, suppress
 from synapse_git.base import repo_paths
 from synapse_git.base.constants import MINIMUM_TTL_SECONDS
 from synapse_git.base.errors import SynapseError
-from synapse_git.changes.uncommitted.checkout_work import by
+from synapse_git.changes.uncommitted.checkout_work import written_by
 from synapse_git.cli.common import own_claims, work_access
 from synapse_git.cli.common.context import Context
 from synapse_git.client import claiming
@@ -45,5 +45,5 @@ def _unclaimed_paths(context: Context) -> list[str]:
     if not agent or own_claims.claims_here(context) or own_claims.names_here(context):
         return []
     with work_access.open_work(context) as work:
-        work.take_handed(work_access.viewpoint(context))
-        return [file.path for file in work.files() if any(map(by(agent), file.owners))]
+        work.set_viewpoint(work_access.viewpoint(context))
+        return [file.path for file in work.files() if any(map(written_by(agent), file.owners))]

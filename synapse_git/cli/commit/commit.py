@@ -15,7 +15,7 @@ from synapse_git.changes.commit import planning as commit_plan
 from synapse_git.changes.commit.committing import CommitSetup
 from synapse_git.changes.turns.chosen_turns import TurnWork
 from synapse_git.changes.uncommitted import moves
-from synapse_git.changes.uncommitted.checkout_work import Work, by
+from synapse_git.changes.uncommitted.checkout_work import Work, written_by
 from synapse_git.cli.commit import (
     commit_attempts,
     commit_hooks,
@@ -29,10 +29,10 @@ from synapse_git.cli.common import confirmation, turn_access, work_access
 from synapse_git.cli.common.command import complete_files
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.own_writer import (
+    apply_viewpoint,
     mention_passed_on,
     own_writer,
     own_writers,
-    take_handed,
     writers_option,
 )
 from synapse_git.client.commit_requests import JointResult
@@ -127,12 +127,12 @@ def commit(
         pathspecs = work_access.pathspecs(context, work, call.paths)
         names = [*writers] or own_writers(context, work)
         if not turns:
-            take_handed(context, work, names, pathspecs)
+            apply_viewpoint(context, work, names, pathspecs)
             mention_passed_on(context, work)
         partners = _check_writers(context, work, call, pathspecs)
         request = commit_plan.CommitSpec(names, pathspecs, force=force, without_corrections=no_corrections)
         if no_corrections:
-            work.leave_corrections(by(*names))
+            work.leave_corrections(written_by(*names))
         if turns:
             work = TurnWork(work, _only_agent(names), turns)
         # A yes to a partner's changes is none to the person's corrections of them.
@@ -234,12 +234,12 @@ def _is_joined(context: Context, work: Work, other: str, writers: Sequence[str],
     agent = work_access.acting_agent(context)
     if agent not in writers or other in (agent, YOU):
         return False
-    files = [file for file in work.files(pathspecs) if any(map(by(other), file.owners))]
-    joined = moves.joined_files(work.lines(), by(agent))
-    return bool(files) and all(any(map(by(other), joined.get(file.path, ()))) for file in files)
+    files = [file for file in work.files(pathspecs) if any(map(written_by(other), file.owners))]
+    joined = moves.joined_files(work.lines(), written_by(agent))
+    return bool(files) and all(any(map(written_by(other), joined.get(file.path, ()))) for file in files)
 
 
 def _failure(context: Context, made: commit_attempts.Finished) -> BaseException:
     if made.outcome.status < 0:
         return KeyboardInterrupt()
-    return commit_hooks.refusal(context, made.outcome, by(*made.writers))
+    return commit_hooks.refusal(context, made.outcome, written_by(*made.writers))

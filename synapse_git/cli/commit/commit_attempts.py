@@ -15,7 +15,7 @@ from synapse_git.changes.commit.committing import CommitResult, CommitSetup, Ove
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.turns import gaps as turn_gaps
 from synapse_git.changes.turns.chosen_turns import TurnWork, turn_number
-from synapse_git.changes.uncommitted.checkout_work import Work, by
+from synapse_git.changes.uncommitted.checkout_work import Work, written_by
 from synapse_git.cli.commit import commit_hooks, commit_left_overs, commit_refusal, commit_report, commit_tested
 from synapse_git.cli.commit.commit_call import CommitCall, read_message
 from synapse_git.cli.commit.commit_in_order import CommitInOrder
@@ -118,7 +118,7 @@ def _attempt(
                 return _Postponed(plan, head)
             output.flush()
             try:
-                outcome = committing.commit(work, head, by(*request.writers), plan.parts, invocation)
+                outcome = committing.commit(work, head, written_by(*request.writers), plan.parts, invocation)
             except Overtaken as error:
                 overtaken += 1
                 if overtaken < _ATTEMPTS:
@@ -139,7 +139,7 @@ def _attempt(
 def _plan(context: Context, work: Work, request: commit_plan.CommitSpec, call: CommitCall) -> commit_plan.Plan:
     """Plan the commit, which may have ties. Raises: Refused, if it would be empty; UsageError."""
     names, pathspecs = request.writers, list(request.pathspecs)
-    chosen = by(*names)
+    chosen = written_by(*names)
     work_access.check_paths(work, pathspecs)
     for name in names:
         work_access.check_known(context, work, name)

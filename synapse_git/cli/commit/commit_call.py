@@ -130,7 +130,7 @@ def _read(path: str) -> str:
         with open(path, "rb") as file:
             content = file.read(_MAX_MESSAGE_BYTES + 1)
     except OSError as error:
-        raise UsageError(f"the message in {texts.said(path)} cannot be read: {error.strerror}") from None
+        raise UsageError(f"the message in {texts.safe(path)} cannot be read: {error.strerror}") from None
     if len(content) > _MAX_MESSAGE_BYTES or b"\0" in content:
         raise UsageError(f"a commit that has to wait needs a text of at most {_MAX_MESSAGE_BYTES} bytes as its message")
     return os.fsdecode(content)

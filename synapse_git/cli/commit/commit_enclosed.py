@@ -22,13 +22,13 @@ def mention(context: Context, work: Work, agent: str, enclosed: Sequence[Enclose
         place = f"{repo_paths.show(lines.path)}:{lines.number}"
         if lines.size > 1:
             place += f" and {lines.size - 1} more"
-        quote = texts.said(lines.text.decode(errors="replace").strip())
+        quote = texts.safe(lines.text.decode(errors="replace").strip())
         adopt = work_access.for_files(context, work, ["adopt", names[0], "--to", agent], [lines.path])
         amend = work_access.for_files(context, work, ["commit", "--amend", "--no-edit", "--of", agent], [lines.path])
-        output.message(f"Left out between lines by {texts.said(agent)}: {place}: {quote}")
+        output.message(f"Left out between lines by {texts.safe(agent)}: {place}: {quote}")
         output.message(
             f"It counts as written by {work_access.all_called(context, names)}. "
-            f"If all of that writer's changes in the file are by {texts.said(agent)}: {adopt} && {amend}"
+            f"If all of that writer's changes in the file are by {texts.safe(agent)}: {adopt} && {amend}"
         )
     if len(enclosed) > _SHOWN:
         output.message(f"The same applies to {len(enclosed) - _SHOWN} more places.")

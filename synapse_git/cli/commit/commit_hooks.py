@@ -105,7 +105,7 @@ def _by_writer(context: Context, drafts: Sequence[FileWork], chosen: Chosen) -> 
     for file in drafts:
         for name in names_of(file.others(chosen)):
             paths.setdefault(name, []).append(file.path)
-    return "; ".join(f"{output.listed(paths[name])} by {work_access.called(context, name)}" for name in paths)
+    return "; ".join(f"{output.listed(paths[name])} by {work_access.label(context, name)}" for name in paths)
 
 
 def _checkout(work: Work) -> Checkout:

@@ -12,7 +12,7 @@ from synapse_git.base import deadlines, repo_paths, texts
 from synapse_git.base.errors import CheckoutError, HubUnreachable, Refused
 from synapse_git.changes.commit import joint
 from synapse_git.changes.commit.planning import CommitSpec, Plan
-from synapse_git.changes.uncommitted.checkout_work import Work, by, matches
+from synapse_git.changes.uncommitted.checkout_work import Work, matches, written_by
 from synapse_git.cli.commit import commit_refusal, commit_report, commit_wait_advice
 from synapse_git.cli.commit.commit_call import CommitCall
 from synapse_git.cli.commit.commit_wait import (
@@ -109,7 +109,7 @@ class CommitInOrder:
         """Tell everybody of the joint commit that this agent has made."""
         maker = self._wait.request.agent
         members = (maker, *(partner.agent for partner in self.partners))
-        files = tuple(commit_report.file_document(part, by(*members)) for part in plan.parts)
+        files = tuple(commit_report.file_document(part, written_by(*members)) for part in plan.parts)
         results = {}
         for name in members[1:]:
             results[name] = JointResult(commit, maker, members, files, _report(name, members, commit, plan))
@@ -167,7 +167,7 @@ class CommitInOrder:
 
 def _request_for(context: Context, work: Work, request: CommitSpec, call: CommitCall, message: str) -> CommitRequest:
     (agent,), pathspecs = request.writers, request.pathspecs
-    own_paths = [file.path for file in work.files() if any(map(by(agent), file.owners))]
+    own_paths = [file.path for file in work.files() if any(map(written_by(agent), file.owners))]
     is_whole_work = all(matches(path, pathspecs) for path in own_paths) and not request.without_corrections
     terms = RequestedCommit(
         at=time.time(),
@@ -186,13 +186,13 @@ def _request_for(context: Context, work: Work, request: CommitSpec, call: Commit
 
 
 def _report(agent: str, members: Sequence[str], commit: str, plan: Plan) -> str:
-    others = " and ".join(texts.said(name) for name in members if name != agent)
+    others = " and ".join(texts.safe(name) for name in members if name != agent)
     lines = [f"Commit {commit[:7]} has your work and message, with those of {others}: you built on each other."]
     replaced = list(joint.replaced_lines(plan.parts, agent))
     if replaced:
         lines.append("These lines of yours were replaced, and are not in it. Check that your work is complete:")
     for path, text in replaced[:_SHOWN_LINES]:
-        lines.append(f"  {repo_paths.show(path)}: {texts.said(text.decode(errors='replace').strip())}")
+        lines.append(f"  {repo_paths.show(path)}: {texts.safe(text.decode(errors='replace').strip())}")
     if len(replaced) > _SHOWN_LINES:
         lines.append(f"  and {texts.count(len(replaced) - _SHOWN_LINES, 'more line')}")
     return "\n".join(lines)

@@ -11,12 +11,12 @@ from synapse_git.base import os_paths, repo_paths, texts
 from synapse_git.base.errors import CheckoutError, HubUnreachable, Refused
 from synapse_git.changes.commit import planning as commit_plan
 from synapse_git.changes.commit import prerequisites
-from synapse_git.changes.uncommitted.checkout_work import Work, by, is_called, names_of
+from synapse_git.changes.uncommitted.checkout_work import Work, is_called, names_of, written_by
 from synapse_git.cli.commit.commit_call import CommitCall
 from synapse_git.cli.common import output, work_access
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.own_claims import claims_here
-from synapse_git.cli.common.own_writer import take_handed
+from synapse_git.cli.common.own_writer import apply_viewpoint
 from synapse_git.client.claiming import paths_of
 
 _SHOWN = 10
@@ -39,13 +39,13 @@ def adopt_needed(context: Context, work: Work, request: commit_plan.CommitSpec) 
 def mention(context: Context, work: Work, pathspecs: Sequence[str], call: CommitCall) -> None:
     """Name the left-over files that stay uncommitted. Raises: CheckoutError."""
     work = Work(work.store, work.worktree, work.tree)
-    take_handed(context, work, [work_access.acting_agent(context)])
+    apply_viewpoint(context, work, [work_access.acting_agent(context)])
     earlier = _earlier_sessions(context, work)
     if earlier:
         with suppress(CheckoutError):  # a commit that was made must not look like a failure
             work_access.refresh(context, work.store, work.tree.root)
     if len(earlier) > _MAX_SESSIONS:
-        paths = [file.path for file in work.files(pathspecs) if any(map(by(*earlier), file.owners))]
+        paths = [file.path for file in work.files(pathspecs) if any(map(written_by(*earlier), file.owners))]
         if paths:
             output.message(
                 f"{len(earlier)} ended sessions have left changes in {output.listed(paths)}. They stay uncommitted. "
@@ -53,11 +53,11 @@ def mention(context: Context, work: Work, pathspecs: Sequence[str], call: Commit
             )
         return
     for name in earlier:
-        paths = [file.path for file in work.files(pathspecs) if any(map(by(name), file.owners))]
+        paths = [file.path for file in work.files(pathspecs) if any(map(written_by(name), file.owners))]
         if paths:
             typed = call._replace(turns=(), paths=call.paths if pathspecs else ()).of([name])
             output.message(
-                f"An ended session, {texts.said(name)}, has left changes in {output.listed(paths, most=_SHOWN)}. "
+                f"An ended session, {texts.safe(name)}, has left changes in {output.listed(paths, most=_SHOWN)}. "
                 f"They stay uncommitted. If the user wants them too: {typed}"
             )
 
@@ -80,7 +80,7 @@ def mention_in_task(context: Context, work: Work) -> None:
         if held := _held(context, paths):
             typed = " ".join(work_access.typed_path(work.tree.full(path)) for path in held)
             output.message(
-                f"An ended session, {texts.said(names[0])}, has left changes in your task. "
+                f"An ended session, {texts.safe(names[0])}, has left changes in your task. "
                 f"To commit them: git add -- {typed} && git commit -m TEXT -- {typed}"
             )
 
@@ -117,4 +117,4 @@ def _adopt(context: Context, work: Work, name: str, pathspecs: Sequence[str]) ->
         return
     if adopted:
         paths = output.listed([repo_paths.from_wire(path) for path in adopted])
-        output.message(f"What an earlier session, {texts.said(name)}, left in {paths} is yours now.")
+        output.message(f"What an earlier session, {texts.safe(name)}, left in {paths} is yours now.")

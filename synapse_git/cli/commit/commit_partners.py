@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from synapse_git.agents import process_calls
 from synapse_git.agents.consent import Degree
 from synapse_git.changes.uncommitted import approved_work
-from synapse_git.changes.uncommitted.checkout_work import Work, by
+from synapse_git.changes.uncommitted.checkout_work import Work, written_by
 from synapse_git.cli.common import work_access
 from synapse_git.cli.common.context import Context
 
@@ -22,7 +22,7 @@ def agreed(context: Context, work: Work, writers: Sequence[str], pathspecs: Sequ
     for writer in writers:
         if work_access.may_act_for(context, work, writer):
             continue
-        paths = {file.path for file in work.files(pathspecs) if any(map(by(writer), file.owners))}
+        paths = {file.path for file in work.files(pathspecs) if any(map(written_by(writer), file.owners))}
         if paths and approved_work.is_approved(context.hub, call, writer, Degree.KEEP, work.tree.root, paths):
             partners.append(writer)
         elif not paths:

@@ -16,7 +16,7 @@ from synapse_git.changes.commit.planning import CommitSpec, Plan, WriterInFile
 from synapse_git.changes.separability.cuts import DOUBTS
 from synapse_git.changes.turns.chosen_turns import TurnWork, turn_number
 from synapse_git.changes.uncommitted import moves
-from synapse_git.changes.uncommitted.checkout_work import Work, by, matches, names_of
+from synapse_git.changes.uncommitted.checkout_work import Work, matches, names_of, written_by
 from synapse_git.cli.commit import commit_tested
 from synapse_git.cli.commit.commit_call import CommitCall
 from synapse_git.cli.commit.commit_wait import will_commit
@@ -31,7 +31,7 @@ _MAX_TYPED_PATHS = 100
 
 def refusal(context: Context, work: Work, request: CommitSpec, plan: Plan, call: CommitCall) -> Refused:
     """The refusal of a ``plan`` with dependencies. Raises: CheckoutError."""
-    own = " and ".join(map(texts.said, request.writers))
+    own = " and ".join(map(texts.safe, request.writers))
     if isinstance(work, TurnWork):
         own = " and ".join(f"turn {number}" for number in sorted(work.numbers))
     if isinstance(work, TurnWork):
@@ -82,7 +82,7 @@ def adoption(context: Context, work: Work, plan: Plan) -> str:
     for name, paths in work.uncertain([work_access.acting_agent(context)]).items():
         if name in tied_to:
             adopt = work_access.for_files(context, work, ["adopt", name], paths)
-            return f"If you made all the changes that count as by {texts.said(name)}, run `{adopt}`, and commit again."
+            return f"If you made all the changes that count as by {texts.safe(name)}, run `{adopt}`, and commit again."
     return ""
 
 
@@ -184,7 +184,7 @@ def _together(
     rest = [part.file for part in plan.parts if part.file.path not in shared]
     # --of applies to every path, and naming a file takes its uncertain lines. Such files need a commit of their own.
     owners = NOBODY.union(*(file.owners for file in rest))
-    takes_more = any(owner.is_uncertain or by(*partners)(owner) for owner in owners)
+    takes_more = any(owner.is_uncertain or written_by(*partners)(owner) for owner in owners)
     if takes_more or len(rest) > _MAX_TYPED_PATHS:
         command = work_access.for_files(context, work, words, shared)
         return f"commit a part together with {taken}, and then try again: {command}"
@@ -222,13 +222,13 @@ def _for_working_agents(context: Context, work: Work, plan: Plan, call: CommitCa
         if work_access.is_elsewhere(context, work):
             whole = whole._replace(directory=work.tree.root)
         return f"A new commit of all your work waits for theirs by itself: {whole}"
-    paths = [file.path for file in work.files() if any(map(by(*awaited), file.owners))]
+    paths = [file.path for file in work.files() if any(map(written_by(*awaited), file.owners))]
     return wait_advice(context, work.tree.root, paths[:_SHOWN])
 
 
 def _for_joined_files(context: Context, work: Work, request: CommitSpec, plan: Plan, call: CommitCall) -> str:
     """Where the agent and another have rewritten each other's lines, either may commit both. '' elsewhere."""
-    joined = moves.joined_files(work.lines(), by(*request.writers))
+    joined = moves.joined_files(work.lines(), written_by(*request.writers))
     paths = {path for path in joined if matches(path, request.pathspecs)}
     if not any(dependency.path in paths for dependency in plan.ties):
         return ""

@@ -9,7 +9,7 @@ from synapse_git.changes.commit import adjustments, enclosed_lines
 from synapse_git.changes.commit import planning as commit_plan
 from synapse_git.changes.commit.committing import CommitResult, Part
 from synapse_git.changes.separability import unchecked
-from synapse_git.changes.uncommitted.checkout_work import Work, by, names_of
+from synapse_git.changes.uncommitted.checkout_work import Work, names_of, written_by
 from synapse_git.cli.commit import commit_enclosed, commit_numbers, commit_tested
 from synapse_git.cli.commit.commit_call import CommitCall
 from synapse_git.cli.common import output, work_access
@@ -33,7 +33,7 @@ def show(
     """Print the result. ``names``: the writers of ``request``, and their partners in a joint commit."""
     # The person's own commit, one of single turns and one without corrections leave lines out on purpose.
     is_whole_work = YOU not in names and not call.turns and not request.without_corrections
-    enclosed = enclosed_lines.find(plan.parts, by(*names)) if is_whole_work else []
+    enclosed = enclosed_lines.find(plan.parts, written_by(*names)) if is_whole_work else []
     if context.json:
         document = _document(work, names, plan, outcome, call.amended)
         if enclosed:
@@ -57,7 +57,7 @@ def _document(
     work: Work, names: Sequence[str], plan: commit_plan.Plan, outcome: CommitResult, amended: str
 ) -> dict[str, object]:
     planned, unchecked_paths = plan.parts, unchecked.paths(plan.cuts)
-    chosen = by(*names)
+    chosen = written_by(*names)
     files = [file_document(part, chosen) for part in planned]
     unstaged = [{"path": repo_paths.to_wire(path), "blob": blob} for path, blob in outcome.unstaged]
     extra: dict[str, object] = {"unstaged": unstaged} if unstaged else {}
@@ -102,7 +102,7 @@ def _report(
         output.result(f"No changes by {listed(names)} were added to the commit.")
         return
     planned, unchecked_paths = plan.parts, unchecked.paths(plan.cuts)
-    chosen = by(*names)
+    chosen = written_by(*names)
     notes = _on_shared_files(context, work, planned, chosen)
     notes += [f"{note}." for note in adjustments.notes(planned, chosen, "The commit")]
     touched_up = {part.file.path: writers for part in planned if (writers := _touched_up_by(part, chosen))}
@@ -169,4 +169,4 @@ def _called(context: Context, writers: Writers) -> str:
 
 
 def listed(names: Sequence[str]) -> str:
-    return " and ".join(map(texts.said, names))
+    return " and ".join(map(texts.safe, names))

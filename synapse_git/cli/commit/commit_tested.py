@@ -10,7 +10,7 @@ from synapse_git.base.errors import CheckoutError, Refused
 from synapse_git.changes.commit import committing, doubtful_changes, own_commits
 from synapse_git.changes.commit.committing import CommitResult, Part
 from synapse_git.changes.commit.planning import CommitSpec
-from synapse_git.changes.uncommitted.checkout_work import Work, by
+from synapse_git.changes.uncommitted.checkout_work import Work, written_by
 from synapse_git.cli.commit.commit_call import CommitCall
 from synapse_git.cli.common import output, work_access
 from synapse_git.cli.common.command_lines import CommandLine, repeated
@@ -64,7 +64,7 @@ def check(
     try:
         compared = _compare(context, work, writers, head, parts)
     except (CheckoutError, OSError) as error:
-        why = f"this commit cannot be compared with the last `alone`: {texts.said(error, most=None)}"
+        why = f"this commit cannot be compared with the last `alone`: {texts.safe(error, most=None)}"
         raise _refused(why, f"Test again, then commit: {test}") from error
     if compared is None:
         raise _refused("`alone` has not tested these changes", f"Test them, then commit: {test}")
@@ -98,7 +98,7 @@ def report_if_done(context: Context, work: Work, request: CommitSpec, call: Comm
     Returns False if the command must go on as usual. Raises: Refused, if HEAD is untested; CheckoutError.
     """
     names = request.writers
-    if OPTION not in call.flags or call.amended or committing.parts(work.files(), by(*names)):
+    if OPTION not in call.flags or call.amended or committing.parts(work.files(), written_by(*names)):
         return False
     committing.check_possible(work.tree)
     work_access.check_paths(work, list(request.pathspecs))

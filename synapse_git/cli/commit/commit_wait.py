@@ -21,7 +21,7 @@ from synapse_git.changes.commit import joint
 from synapse_git.changes.commit.order import Order, Trials
 from synapse_git.changes.commit.planning import CommitSpec, Plan
 from synapse_git.changes.plumbing import index_lock
-from synapse_git.changes.uncommitted.checkout_work import Work, by, is_called
+from synapse_git.changes.uncommitted.checkout_work import Work, is_called, written_by
 from synapse_git.cli.commit import commit_tested
 from synapse_git.cli.common import work_access
 from synapse_git.cli.common.context import Context
@@ -224,14 +224,14 @@ class CommitWait:
     def _wait_for(self, agents: Sequence[str], *, is_circle: bool) -> Waiting | Blocked:
         """Wait, unless one of ``agents`` will not commit by itself."""
         files = self._work.files()
-        paths = [file.path for file in files if any(map(by(*agents), file.owners))]
+        paths = [file.path for file in files if any(map(written_by(*agents), file.owners))]
         tied = [dependency.path for dependency in self.plan.ties]
         path = next(filter(paths.__contains__, tied), (paths or tied)[0])
         self.request = replace(self.request, waits_for=tuple(agents), path=repo_paths.to_wire(path))
         active = will_commit(self._context, agents)
         for name in set(agents).difference(active):
             # If it only may have written an uncertain line, another candidate can still adopt that.
-            if not active or any(any(map(by(name), file.owners)) for file in files):
+            if not active or any(any(map(written_by(name), file.owners)) for file in files):
                 return Blocked()
         self.request = replace(self.request, waits_for=tuple(active))
         return Waiting(active, is_circle)

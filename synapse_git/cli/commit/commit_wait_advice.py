@@ -33,7 +33,7 @@ def must_wait(context: Context, wait: CommitWait, waiting: Waiting, adoption: st
         f"You need not send a message: {why_waiting(waiting)}.",
         _printed_wait(context, request),
     ]
-    detail = commit_refusal.reason(context, texts.said(request.agent), wait.plan)
+    detail = commit_refusal.reason(context, texts.safe(request.agent), wait.plan)
     return refused(detail, " ".join(filter(None, sentences)))
 
 

@@ -15,7 +15,7 @@ def title(name: str) -> str:
 
 
 def is_ignored(report: Mapping[str, Any]) -> bool:
-    """Will the agent ignore the hooks that were just installed? ``report``: of `install.act`."""
+    """Will the agent ignore the hooks that were just installed? ``report``: of `install.run_verb`."""
     return report["state"] not in ("installed", "untrusted")
 
 
@@ -27,7 +27,7 @@ def describe_installation(report: Mapping[str, Any]) -> str:
     return f"{done}, but they do not run yet" if report["state"] == "untrusted" else done
 
 
-def asking(root: str, env: Mapping[str, str]) -> list[str]:
+def asking_programs(root: str, env: Mapping[str, str]) -> list[str]:
     """The coding agents that ask before they edit in the checkout at ``root``."""
     return _asking(install.states(root, env))
 

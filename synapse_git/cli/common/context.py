@@ -95,7 +95,7 @@ class Context:
     @cached_property
     def _led(self) -> Mapping[str, str]:
         here = self.checkout_if_any
-        return checkout_ids.under(self.env, here.outer.common_dir) if here else self.env
+        return checkout_ids.env_for_hub(self.env, here.outer.common_dir) if here else self.env
 
     def query(self, route: str, **filters: str) -> Answer:
         """``GET route``. Raises: Refused, HubUnreachable."""
@@ -112,7 +112,7 @@ class Context:
         else:
             output.result(text)
 
-    def typed(self, words: str) -> str:
+    def next_command(self, words: str) -> str:
         """What to type next to run ``words`` under the same name."""
         agent = f" --agent {texts.shell(self.agent_option)}" if self.agent_option else ""
         return f"synapse-git {words}{agent}"

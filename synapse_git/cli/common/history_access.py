@@ -120,7 +120,7 @@ def _of_deleted(context: Context, full: str, around: str) -> tuple[str, str]:
     found = "", around
     if around == full:
         return found
-    for folder in location.every(context.env):
+    for folder in location.all_histories(context.env):
         with suppress(CheckoutError), closing(Store(folder)) as store:
             for one in store.worktrees():
                 if repo_paths.covers(one.root, full) and len(one.root) > len(found[1]):

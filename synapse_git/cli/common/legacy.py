@@ -38,9 +38,9 @@ def checkpoint_file(context: Context, name: str) -> bytes:
             with open(os.path.join(context.directory, name), "rb") as file:
                 content = file.read(MAX_BODY_BYTES + 1)
     except OSError as error:
-        raise UsageError(f"cannot read {texts.said(name)}: {error.strerror}") from None
+        raise UsageError(f"cannot read {texts.safe(name)}: {error.strerror}") from None
     if len(content) > MAX_BODY_BYTES:
-        raise UsageError(f"{texts.said(name)} is too large for a checkpoint. Save the file's name instead")
+        raise UsageError(f"{texts.safe(name)} is too large for a checkpoint. Save the file's name instead")
     return content
 
 
@@ -75,7 +75,7 @@ def withdraw(context: Context, name: str) -> None:
     here = context.checkout_if_any
     body = {"agent": context.agent, "name": name, "namespace": here.namespace() if here else ""}
     reply = context.command("/v2/resources/withdraw", body)
-    context.answer(reply.body, f"{texts.said(name)} is not offered any more")
+    context.answer(reply.body, f"{texts.safe(name)} is not offered any more")
 
 
 @command(hidden=True)
@@ -116,13 +116,13 @@ def worktree_keys(worktree: Mapping[str, Any], env: Mapping[str, str]) -> dict[s
     ``silenced``: coding agent → the setting that keeps its installed hooks from running.
     ``unguarded``: the submodules without Git hooks, in a worktree that has them.
     """
-    from synapse_hooks.agents.install import act  # slow to import, and only `status` needs it
+    from synapse_hooks.agents.install import run_verb  # slow to import, and only `status` needs it
 
     root = repo_paths.from_wire(worktree["root"])
     guarded = worktree_setup.GUARD in worktree["layers"]
     silenced = {}
     if guarded or worktree["displaced"]:
-        found = [one for place in ("checkout", "user") for one in act("status", (), place, root, env)]
+        found = [one for place in ("checkout", "user") for one in run_verb("status", (), place, root, env)]
         silenced = {one["name"]: one["detail"] for one in found if one["state"] == "off"}
     submodules = worktree_setup.submodules([root], env) if guarded else []
     unguarded = [os.path.relpath(one, root) for one in submodules if not worktree_setup.hooks(one, env).active]

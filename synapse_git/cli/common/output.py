@@ -107,7 +107,7 @@ def _status_and_note(claim: Claim) -> str:
     note = repo_paths.show(claim["note"]) if claim["note"] else ""
     if claim.get("status", "claimed") in ("", "claimed", "revoked"):
         return note
-    return f"({texts.said(claim['status'])}) {note}".rstrip()
+    return f"({texts.safe(claim['status'])}) {note}".rstrip()
 
 
 def error(error: SynapseError, *, json: bool) -> None:
@@ -190,5 +190,5 @@ def warn_unknown(headers: Mapping[str, str], to: str) -> None:
     if near is not None:
         from urllib.parse import unquote
 
-        meant = "" if near == "*" else f". Did you mean {' or '.join(map(texts.said, map(unquote, near.split(','))))}?"
-        message(f"note: no agent called {texts.said(to)} has done anything here yet{meant}")
+        meant = "" if near == "*" else f". Did you mean {' or '.join(map(texts.safe, map(unquote, near.split(','))))}?"
+        message(f"note: no agent called {texts.safe(to)} has done anything here yet{meant}")

@@ -45,7 +45,7 @@ def _wait(context: Context, base: str) -> None:
         announced = ""
         ahead = _ask(context, request, "join")
         while ahead:
-            names = texts.few([texts.said(agent) for agent in ahead])
+            names = texts.few([texts.safe(agent) for agent in ahead])
             left_s = deadline - time.monotonic()
             if left_s <= 0:
                 output.message(f"Going on without waiting longer for {names}.")

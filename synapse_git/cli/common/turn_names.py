@@ -69,7 +69,7 @@ def parse(words: Sequence[str]) -> TurnNames:
 
 
 def _no_turn(word: str) -> UsageError:
-    return UsageError(f"{texts.said(word) or 'an empty word'} names no turn. To see the numbers: synapse-git turns")
+    return UsageError(f"{texts.safe(word) or 'an empty word'} names no turn. To see the numbers: synapse-git turns")
 
 
 def split_place(operand: str) -> list[tuple[str, str]]:

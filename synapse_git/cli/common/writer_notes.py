@@ -7,7 +7,7 @@ from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
 from synapse_git.base import texts
-from synapse_git.changes.uncommitted.checkout_work import FileWork, by, names_of
+from synapse_git.changes.uncommitted.checkout_work import FileWork, names_of, written_by
 from synapse_git.cli.common import output, work_access
 from synapse_git.cli.common.context import Context
 from synapse_git.history.lines.writers import NOBODY
@@ -47,7 +47,7 @@ def touch_ups(context: Context, files: Iterable[FileWork], writers: Sequence[str
     """Say whose changes the touch-ups of ``writers`` in others' lines count as, and why; '' if there are none."""
     owners, paths = NOBODY, []
     for file in files:
-        if found := file.writers_touched_up_by(by(*writers)):
+        if found := file.writers_touched_up_by(written_by(*writers)):
             owners |= found
             paths.append(file.path)
     if not paths:

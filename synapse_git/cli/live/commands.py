@@ -53,7 +53,7 @@ class Commands:
     def run_on_terminal(self, row: Row, *words: str) -> str:
         """Run a command that may open an editor, run hooks or ask for a passphrase. Returns a line to show."""
         command = command_line(row, *words)
-        with self._terminal.lent(pause=True), subprocess.Popen(command, env=dict(self._env)) as process:
+        with self._terminal.suspended(pause=True), subprocess.Popen(command, env=dict(self._env)) as process:
             _finish(process)
         return f"{words[0]} exited with status {process.returncode}" if process.returncode else ""
 

@@ -76,7 +76,7 @@ class Drafts:
         recipient = draft.recipient if earlier else self._recipient(row, selected, draft)
         if recipient is None:
             return ""
-        text = self._dialogs.ask(f"Comment for {texts.said(recipient.name)}: ", draft.text)
+        text = self._dialogs.ask(f"Comment for {texts.safe(recipient.name)}: ", draft.text)
         if not text:
             self._drafts.pop(key, None)
         else:

@@ -56,7 +56,7 @@ class Dialogs:
         if all(cell_len(line) <= self._terminal.size[0] for line in lines):
             self.report(Panel(heading, [Text(line) for line in lines]))
             return
-        with self._terminal.lent(pause=True):
+        with self._terminal.suspended(pause=True):
             output.result("\n".join(["", *lines]))
 
     def announce(self, text: str) -> None:

@@ -120,7 +120,7 @@ def _wrapped(line: PatchLine, words: Ranges, width: int) -> Iterator[Text]:
     for start, end in words:  # tabs and escapes make the text longer
         text.stylize(_CHANGED_WORD, len(visible(line.text[:start])), len(visible(line.text[:end])))
     number, sign = str(line.number or ""), "⋯" if line.sign == "@" else line.sign
-    for piece in widgets.chopped(text, width):
+    for piece in widgets.hard_wrap(text, width):
         signed = Text.assemble(sign, piece, style=_STYLES[line.sign])
         yield Text.assemble((f"{number:>{_NUMBER_WIDTH}} ", "dim"), signed)
         number, sign = "", " "

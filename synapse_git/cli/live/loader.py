@@ -48,7 +48,7 @@ class Loader(Generic[T]):
         try:
             loaded = Loaded(load())
         except (SynapseError, OSError) as error:
-            loaded = Loaded(problem=texts.said(error, most=None))
+            loaded = Loaded(problem=texts.safe(error, most=None))
         with self._lock:
             self._running.discard(key)
             self._kept.pop(key, None)

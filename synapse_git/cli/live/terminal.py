@@ -35,7 +35,7 @@ class Terminal:
         return self._console.size
 
     @contextmanager
-    def taken(self) -> Iterator[None]:
+    def full_screen(self) -> Iterator[None]:
         """Switch to the alternate screen, and receive each key at once."""
         signal.signal(signal.SIGWINCH, lambda *_: self.wake())
         try:
@@ -45,7 +45,7 @@ class Terminal:
             self._restore()
 
     @contextmanager
-    def lent(self, *, pause: bool = False) -> Iterator[None]:
+    def suspended(self, *, pause: bool = False) -> Iterator[None]:
         """Go back to the normal screen meanwhile, for a pager, an editor or the shell. ``pause``: until Enter."""
         try:
             self._restore()
@@ -90,7 +90,7 @@ class Terminal:
         termios.tcflush(sys.stdin, termios.TCIFLUSH)
 
     def _suspend(self, pid: int) -> None:
-        with self.lent():
+        with self.suspended():
             os.kill(pid, signal.SIGTSTP)
 
     def _note_stop_signal(self, *_: object) -> None:

@@ -38,7 +38,7 @@ def rule(heading: str, width: int, *, has_focus: bool) -> Text:
     return Text.assemble(("─", "dim"), (label, "bold blue" if has_focus else "bold"), (rest, "dim"))
 
 
-def chopped(text: Text, width: int) -> list[Text]:
+def hard_wrap(text: Text, width: int) -> list[Text]:
     """Break a line into rows of at most ``width`` cells, with its styles and all its blanks."""
     if text.cell_len <= width:
         return [text]

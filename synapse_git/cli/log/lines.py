@@ -78,11 +78,11 @@ def _released(event: Event) -> str:
     if event.get("forced") and event["by"] != event["owner"]:
         return _revoked(event)
     released = f"{event['by']} released {texts.task(event['task_id'])}"
-    return f'{released}: "{texts.said(event["reason_text"])}"' if event.get("reason_text") else released
+    return f'{released}: "{texts.safe(event["reason_text"])}"' if event.get("reason_text") else released
 
 
 def _revoked(event: Event) -> str:
-    reason = texts.said(event["reason_text"])
+    reason = texts.safe(event["reason_text"])
     if event["by"] == HUB_AGENT:
         return f"{texts.task(event['task_id'])} was taken away from {event['owner']}, since {reason}"
     return f'{event["by"]} took task {event["task_id"]} away from {event["owner"]}: "{reason}"'
@@ -109,9 +109,9 @@ def wait(denial: Event, reader: Reader, *, is_over: bool) -> str:
 
 def run_ended(release: Event, claim: Claim) -> str:
     """Describe the release of a run's ``claim``. Without a chosen name, its note says what it ran."""
-    run = texts.task(claim["task_id"]) if texts.is_chosen(claim["task_id"]) else f"`{texts.said(claim['note'])}`"
+    run = texts.task(claim["task_id"]) if texts.is_chosen(claim["task_id"]) else f"`{texts.safe(claim['note'])}`"
     if why := release.get("reason_text"):
-        return f"{run} failed, and released {output.paths(claim)}: {texts.said(why)}"
+        return f"{run} failed, and released {output.paths(claim)}: {texts.safe(why)}"
     return f"{run} ended, and released {output.paths(claim)}"
 
 
@@ -130,14 +130,14 @@ def _guard_denied(event: Event) -> str:
 
 def _overridden(event: Event) -> str:
     if event["action"] == "allowed":
-        return f'{event["agent"]} was allowed by {event["person"]}: "{texts.said(event["reason_text"], most=None)}"'
+        return f'{event["agent"]} was allowed by {event["person"]}: "{texts.safe(event["reason_text"], most=None)}"'
     when = f" at {date(event['spooled_at'])}" if event.get("spooled_at") else ""
     on = f" on {_changed(event)}" if event["paths"] else ""
     total = event.get("changed_total", 0)
     of = f", in a change of {total} paths" if total > event["paths_total"] else ""
     if cause := unchecked_changes.cause(event["reason_text"]):
         return f"{event['agent']} made an unchecked change ({event['action']}){when}{on}{_owners(event)}{of}: {cause}"
-    why = texts.said(event["reason_text"])
+    why = texts.safe(event["reason_text"])
     return f'{event["agent"]} overrode the refusal ({event["action"]}){when}{on}{_owners(event)}{of}: "{why}"'
 
 

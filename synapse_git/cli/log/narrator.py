@@ -125,7 +125,7 @@ class Narrator:
             known.told = []
         known.told += new_paths
         purpose = (
-            f' for a command: "{texts.said(claim["note"])}"'
+            f' for a command: "{texts.safe(claim["note"])}"'
             if ClaimKind.of(claim["task_id"]) is ClaimKind.COMMAND
             else ""
         )
@@ -147,7 +147,7 @@ class Narrator:
         if not is_forced:
             return LogLine(event["at"], f"{self._reader.name(by)} released {files}")
         actor = "the hub" if by == HUB_AGENT else self._reader.name(by)
-        why = texts.said(event["reason_text"])
+        why = texts.safe(event["reason_text"])
         return LogLine(event["at"], f'{actor} took {files} away from {self._reader.name(owner)}: "{why}"')
 
     def _refused(self, event: Event, line: LogLine) -> LogLine | None:

@@ -36,7 +36,7 @@ def watch(context: Context) -> None:
 
 def _tell_state(context: Context, here: Checkout) -> None:
     state, reason = _watcher_state(context, here)
-    told = f"watching {repo_paths.show(here.root)}" if state == "live" else f"{state}: {texts.said(reason)}"
+    told = f"watching {repo_paths.show(here.root)}" if state == "live" else f"{state}: {texts.safe(reason)}"
     output.result(f"{texts.moment(time.time())}  {told}")
     output.flush()
 

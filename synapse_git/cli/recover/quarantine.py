@@ -33,10 +33,10 @@ def list_entries(context: Context) -> None:
         return
     rows = [
         (
-            texts.said(entry.name),
+            texts.safe(entry.name),
             repo_paths.show(entry.path),
-            texts.said(entry.writer or "–"),
-            texts.said(entry.about.get("owner") or "–"),
+            texts.safe(entry.writer or "–"),
+            texts.safe(entry.about.get("owner") or "–"),
             texts.moment(entry.at),
         )
         for entry in found
@@ -49,15 +49,15 @@ def list_entries(context: Context) -> None:
 def show(context: Context, name: str) -> None:
     """Show one entry, and how it differs from the file in its place."""
     entry = _named(context, name)
-    lines = [f"path:        {repo_paths.show(entry.path)}", f"written by:  {texts.said(entry.writer or 'unknown')}"]
+    lines = [f"path:        {repo_paths.show(entry.path)}", f"written by:  {texts.safe(entry.writer or 'unknown')}"]
     if owner := entry.about.get("owner"):
-        lines.append(f"held by:     {texts.said(owner)} (task {texts.said(entry.about.get('task_id', ''))})")
+        lines.append(f"held by:     {texts.safe(owner)} (task {texts.safe(entry.about.get('task_id', ''))})")
     lines.append(f"kept at:     {texts.moment(entry.at)}")
     lines.append(f"content:     {'none, the file was gone' if entry.deleted else repo_paths.show(entry.file)}")
     if not entry.deleted and not context.json:
         if difference := _difference(entry):
             lines += ["", *difference]
-        lines += ["", f"put it in place: {context.typed(f'quarantine apply {texts.shell(entry.name)}')}"]
+        lines += ["", f"put it in place: {context.next_command(f'quarantine apply {texts.shell(entry.name)}')}"]
     context.answer(_document(entry), "\n".join(lines))
 
 
@@ -85,7 +85,7 @@ def _named(context: Context, name: str) -> QuarantinedFile:
         if entry.name == name:
             ReadAccess(context.env, context.checkout.common_dir).check(os.path.realpath(entry.root), entry.path)
             return entry
-    raise CheckoutError(f"nothing is kept as {texts.said(name)} here. See what is: synapse-git quarantine list")
+    raise CheckoutError(f"nothing is kept as {texts.safe(name)} here. See what is: synapse-git quarantine list")
 
 
 def _refuse_if_held(context: Context, entry: QuarantinedFile) -> None:
@@ -98,7 +98,7 @@ def _refuse_if_held(context: Context, entry: QuarantinedFile) -> None:
         output.message(f"note: claims on {repo_paths.show(entry.path)} were not checked: {error}")
         return
     if verdict["verdict"] != "allow":
-        claim = context.typed(f"claim --wait 10m {texts.shell_path(entry.path)}")
+        claim = context.next_command(f"claim --wait 10m {texts.shell_path(entry.path)}")
         raise Refused({"fix": f"Claim it first: {claim}", **verdict})
 
 

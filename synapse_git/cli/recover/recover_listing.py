@@ -72,7 +72,7 @@ def _replaced_lines(opened: Opened, reader: Reader) -> Section:
     for one in found:
         documents.append(document_of(one) | {"command": command_for_copy(one.full, one.copy, one.left)})
     for one in found[:_SHOWN_REPLACED]:
-        lines.append(f"  {_both_times(one)}  {repo_paths.show(one.path)}{whence(opened.root, one)}")
+        lines.append(f"  {_both_times(one)}  {repo_paths.show(one.path)}{fate_and_place(opened.root, one)}")
         lines.append(
             f"    To write {reader.whose(YOU)} version beside it: {command_for_copy(one.full, one.copy, one.left)}"
         )
@@ -185,7 +185,7 @@ def _rows(found: Sequence[Version], root: str, *, lost: bool) -> list[str]:
         size = "repo" if one.copy.mode == GITLINK else texts.size(one.copy.size) if one.copy.mode else "deletion"
         state = "  (no copy)" if not one.is_kept else "  (an earlier copy)" if one.copy.outdated else ""
         when = _both_times(one) if lost else f"saved {moment(one.copy.at)}"
-        rows.append(f"  {when}  {size:>8}  {repo_paths.show(one.path)}{whence(root, one)}{state}")
+        rows.append(f"  {when}  {size:>8}  {repo_paths.show(one.path)}{fate_and_place(root, one)}{state}")
     return rows + [f"  and {len(found) - _SHOWN} more: add --json"] * (len(found) > _SHOWN)
 
 
@@ -193,9 +193,9 @@ def _both_times(version: Version) -> str:
     return f"lost {moment(version.until)}  saved {moment(version.copy.at)}"
 
 
-def whence(root: str, version: Version) -> str:
+def fate_and_place(root: str, version: Version) -> str:
     """What happened next to it, and in which worktree it was, if that is another one."""
-    why = f"  ({texts.said(version.reason)})" if version.reason else ""
+    why = f"  ({texts.safe(version.reason)})" if version.reason else ""
     if version.root == root:
         return why
     branch = f", branch {repo_paths.show(version.branch)}" if version.branch else ""

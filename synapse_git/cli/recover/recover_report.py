@@ -14,7 +14,7 @@ from synapse_git.base.errors import EXIT_CHECKOUT, CheckoutError
 from synapse_git.cli.common import output
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.history_access import Opened
-from synapse_git.cli.recover.recover_listing import document_of, whence
+from synapse_git.cli.recover.recover_listing import document_of, fate_and_place
 from synapse_git.history.recovery.moments import moment
 from synapse_git.history.recovery.recover import Failure, Recovered
 from synapse_git.history.storage.versions import Version
@@ -116,7 +116,7 @@ def _recovered_lines(recovered: Sequence[Recovered], earlier: int) -> Iterator[s
         version = one.version
         if one.beside:
             copy = f"{repo_paths.show(one.beside)} is {repo_paths.show(version.path)} as it was"
-            yield f"{copy} at {_saved_at(version)}{whence(one.root, version)}"
+            yield f"{copy} at {_saved_at(version)}{fate_and_place(one.root, version)}"
             yield "  Git ignores it. Copy what you need, then delete it"
             if one.has_earlier:
                 yield "  the file lost other work before. To write that version too, keep this copy and run this again"
@@ -124,7 +124,7 @@ def _recovered_lines(recovered: Sequence[Recovered], earlier: int) -> Iterator[s
         back = f"is back as it was at {_saved_at(version)}" if version.copy.mode else "is deleted again"
         if one.is_merged:
             back = "has its lost lines back, and keeps the later changes"
-        yield f"{repo_paths.show(version.path)} {back}{whence(one.root, version)}"
+        yield f"{repo_paths.show(version.path)} {back}{fate_and_place(one.root, version)}"
         yield from _other_names(one)
         if one.has_earlier:
             yield "  the file lost other work before. To bring that back too, run this again"

@@ -31,6 +31,6 @@ def check_write(context: Context, store: Store, version: Version) -> None:
         successor = view.successor(writer)
         if successor and not agent_names.related(successor, agent) and not view.may_act_for(successor, version.root):
             raise CheckoutError(
-                f"that would reverse an undo, and the work in this file has passed to {texts.said(successor)}. "
+                f"that would reverse an undo, and the work in this file has passed to {texts.safe(successor)}. "
                 "Ask the user to run this command"
             )

@@ -57,7 +57,7 @@ def allow(context: Context, which: str | None, only_list: bool, yes: bool) -> in
         context.answer(_document(None, chosen), _listed(chosen) or "no call is waiting for approval")
         return 0
     if not chosen:
-        what = f"no call {texts.said(which)} is waiting" if which else "no call is waiting"
+        what = f"no call {texts.safe(which)} is waiting" if which else "no call is waiting"
         fix = "To list them: synapse-git allow --list" if waiting else _HOW_LONG
         raise refused("NOT_HELD", f"{what} for approval", fix)
     if len(chosen) > 1:
@@ -74,7 +74,7 @@ def _decide(context: Context, call: PendingCall, waiting: Sequence[PendingCall],
             context.answer(_document(None, waiting), "Not allowed.")
             return EXIT_REFUSED
     pending_calls.allow(context.hub, call)
-    allowed = f"Allowed once. Tell {texts.said(call.agent)} to repeat it within ten minutes."
+    allowed = f"Allowed once. Tell {texts.safe(call.agent)} to repeat it within ten minutes."
     others = [other for other in waiting if other is not call]
     context.answer(_document(call, others), allowed if asks else f"{_shown(call)}\n{allowed}")
     return 0
@@ -97,7 +97,7 @@ def _listed(calls: Sequence[PendingCall]) -> str:
 
 def _shown(call: PendingCall) -> str:
     age = texts.span(time.time() - call.at)
-    heading = f"{texts.said(call.agent)}, {age} ago, in {repo_paths.show(call.directory)}:"
+    heading = f"{texts.safe(call.agent)}, {age} ago, in {repo_paths.show(call.directory)}:"
     return "\n".join([heading, *call.for_person()])
 
 

@@ -74,7 +74,7 @@ def writer_of(context: Context, remark: Comment) -> Recipient:
     if len(writer.agents) == 1:
         return comment_delivery.resolve(context.hub, writer.agents[0], writer.session)
     if writer.agents:
-        why = f"{' or '.join(map(texts.said, writer.agents))} wrote {remark.place}"
+        why = f"{' or '.join(map(texts.safe, writer.agents))} wrote {remark.place}"
     elif writer.commit:
         why = f"{remark.place} is from the commit {writer.commit[:7]}, which no agent is known to have made"
     else:

@@ -67,7 +67,7 @@ def find(context: Context, typed: str, to: str | None) -> CommentPlace:
     if len(written) > 1:
         lines = str(first) if first == last else f"{first}-{last}"
         choices = "".join(f"\n  {texts.shell(f'{place.full}:{lines}')}" for place in written)
-        raise UsageError(f"{texts.said(typed)} fits several worktrees. Nothing was sent. Use one of these:{choices}")
+        raise UsageError(f"{texts.safe(typed)} fits several worktrees. Nothing was sent. Use one of these:{choices}")
     return written[0] if written else literal
 
 
@@ -75,7 +75,7 @@ def _parse(typed: str) -> tuple[str, int, int]:
     found = _PLACE.fullmatch(typed)
     if not found:
         raise UsageError(
-            f"{texts.said(typed)} names no line. Write it as PATH:LINE, such as src/cart.py:30 or src/cart.py:30-42"
+            f"{texts.safe(typed)} names no line. Write it as PATH:LINE, such as src/cart.py:30 or src/cart.py:30-42"
         )
     first, last = int(found[2]), int(found[3] or found[2])
     if last < first:

@@ -10,12 +10,12 @@ import click
 
 from synapse_git.base import repo_paths
 from synapse_git.changes.uncommitted import patches
-from synapse_git.changes.uncommitted.checkout_work import Counts, FileWork, Work, by, matches, names_of
+from synapse_git.changes.uncommitted.checkout_work import Counts, FileWork, Work, matches, names_of, written_by
 from synapse_git.cli.common import output, pager, turn_access, turn_names, work_access, writer_notes
 from synapse_git.cli.common.command import complete_files, text
 from synapse_git.cli.common.command_lines import CommandLine
 from synapse_git.cli.common.context import Context
-from synapse_git.cli.common.own_writer import take_handed
+from synapse_git.cli.common.own_writer import apply_viewpoint
 
 
 @click.command(cls=work_access.WriterCommand)
@@ -81,7 +81,7 @@ def _show_uncommitted(context: Context, work: Work, writer: str | None, paths: S
     typed = CommandLine(["diff", *writers], paths, context.directory_option)
     work = work_access.where_lines_are(context, work, writers, typed)
     pathspecs = work_access.pathspecs(context, work, paths)
-    take_handed(context, work, writers, pathspecs)
+    apply_viewpoint(context, work, writers, pathspecs)
     changed = work.files(pathspecs)
     files = _files_of(context, work, changed, writer) if writer else changed
     unreadable = work_access.unreadable(context, work, files)
@@ -104,7 +104,7 @@ def _show_uncommitted(context: Context, work: Work, writer: str | None, paths: S
 
 def _files_of(context: Context, work: Work, changed: Sequence[FileWork], writer: str) -> list[FileWork]:
     """Select the files in which ``writer`` has lines. Refuse a name that nobody has."""
-    files = [file for file in changed if any(map(by(writer), file.owners))]
+    files = [file for file in changed if any(map(written_by(writer), file.owners))]
     if not files:
         work_access.check_known(context, work, writer)
     return files
@@ -127,7 +127,7 @@ def _mention_no_changes(context: Context, writer: str | None) -> None:
     if not sys.stdout.isatty():
         return
     if writer:
-        output.message(f"No uncommitted changes by {work_access.called(context, writer)}.")
+        output.message(f"No uncommitted changes by {work_access.label(context, writer)}.")
     else:
         output.message("No uncommitted changes.")
 
@@ -140,7 +140,7 @@ def _mention_left_out(
         work_access.mention_uncertain(context, work, [writer], pathspecs)
     if touch_ups := writer_notes.touch_ups(context, changed, [writer]):
         output.message(f"Left out: {touch_ups}.")
-    if any(file.others(by(writer)) for file in work.files()):
+    if any(file.others(written_by(writer)) for file in work.files()):
         _mention_ties(context, work, writer, pathspecs)
 
 
@@ -171,11 +171,11 @@ def _text(
     color = "--color" in options
     sections = []
     for position, name in enumerate(names):
-        heading = f"# {work_access.called(context, name)}"
+        heading = f"# {work_access.label(context, name)}"
         if not stat:
-            heading += f": {summary(patches.counts(work, files, by(name), after=names[:position]))}"
+            heading += f": {summary(patches.counts(work, files, written_by(name), after=names[:position]))}"
         heading = f"\x1b[1;33m{heading}\x1b[m" if color else heading
-        section = patches.patch(work, files, by(name), options, after=names[:position])
+        section = patches.patch(work, files, written_by(name), options, after=names[:position])
         sections.append(f"{heading}\n".encode() + section if headings else section)
     return b"\n".join(sections)
 
@@ -186,7 +186,7 @@ def summary(counts: Counts) -> str:
 
 
 def _document(work: Work, files: Sequence[FileWork], name: str, *, stat: bool) -> dict[str, Any]:
-    chosen = by(name)
+    chosen = written_by(name)
     rows = []
     for file in (file for file in files if any(map(chosen, file.owners))):
         added, removed = work.count(file, chosen)

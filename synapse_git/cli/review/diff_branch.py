@@ -75,5 +75,5 @@ def _comparison(context: Context, work: Work, name: str | None) -> Comparison:
         return comparison
     if turns.of(work.store, name):
         fix = f"To see what it did: synapse-git turns {texts.shell(name)}"
-        raise UsageError(f"the worktree and the branch of {texts.said(name)} are gone. {fix}")
-    raise UsageError(f"no agent or branch here is called {texts.said(name)}. To see the agents: synapse-git status")
+        raise UsageError(f"the worktree and the branch of {texts.safe(name)} are gone. {fix}")
+    raise UsageError(f"no agent or branch here is called {texts.safe(name)}. To see the agents: synapse-git status")

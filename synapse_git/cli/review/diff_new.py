@@ -101,15 +101,15 @@ def _suggest_seen(context: Context, agent: str | None) -> None:
 
 
 def _mention_nothing_new(context: Context, agent: str | None, paths: Sequence[str]) -> None:
-    whose = f" by {texts.said(agent)}" if agent else ""
+    whose = f" by {texts.safe(agent)}" if agent else ""
     where = " in those paths" if paths else ""
-    person = work_access.called(context, YOU)
+    person = work_access.label(context, YOU)
     output.message(f"No finished turn{whose} has changes{where} that are new to {person}.")
 
 
 def _heading(work: Work, unseen: UnseenTurn, *, show_task: bool, color: bool) -> bytes:
     turn = unseen.turn
-    lines = [f"# {turn_access.called(turn.agent, turn.number)}"]
+    lines = [f"# {turn_access.label(turn.agent, turn.number)}"]
     if unseen.root != work.tree.root:
         lines[0] += f" in {work_access.typed_path(unseen.root)}"
     if show_task and turn.prompt:

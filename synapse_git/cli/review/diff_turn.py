@@ -39,7 +39,7 @@ def show_turns(
         raise UsageError("diff --json shows one turn at a time. Give one number")
     for number in numbers:
         if len(numbers) > 1:
-            output.result(f"# {turn_access.called(agent, number)}")
+            output.result(f"# {turn_access.label(agent, number)}")
             output.flush()
         _show_turn(context, work, agent, number, paths, stat=stat)
 
@@ -92,12 +92,12 @@ def text(work: Work, review: TurnReview, summary: TurnSummary, options: Sequence
 
 
 def _explain(context: Context, work: Work, agent: str, summary: TurnSummary, *, in_paths: bool) -> None:
-    name = turn_access.called(agent, summary.turn.number)
+    name = turn_access.label(agent, summary.turn.number)
     if not summary.parts:
         output.message(f"No changes{' in those paths' * in_paths} in {name}.")
         earlier = next(turn_review.earlier_with_changes(work.store, agent, summary.turn), None)
         if earlier and not in_paths:
-            output.message(f"The previous turn with changes: {turn_access.typed('diff', agent, earlier.number)}")
+            output.message(f"The previous turn with changes: {turn_access.command_for('diff', agent, earlier.number)}")
     elif len(summary.parts) == 1 and summary.parts[0].root != work.tree.root:
         output.message(f"These changes were made in {work_access.typed_path(summary.parts[0].root)}.")
     mention_left_out(context, agent, summary)
@@ -115,11 +115,11 @@ def mention_left_out(context: Context, agent: str, summary: TurnSummary) -> None
                 output.message(f"Not shown, since {why}: {output.listed(paths)}")
         for doubt in sorted(set(part.doubts.values())):
             paths = sorted(path for path in part.doubts if part.doubts[path] == doubt)
-            why = explain_doubt(doubt, work_access.called(context, YOU))
+            why = explain_doubt(doubt, work_access.label(context, YOU))
             output.message(f"Not shown, since {why}: {output.listed(paths)}")
         if repeated := sorted(path for path, count in part.patch_counts.items() if count > 1):
             why = "Git or another writer changed the files in between"
             output.message(f"Shown in several patches, since {why}: {output.listed(repeated)}")
     if not summary.is_complete:
-        name = turn_access.called(agent, summary.turn.number)
+        name = turn_access.label(agent, summary.turn.number)
         output.message(f"The history may have dropped some of the changes of {name}.")

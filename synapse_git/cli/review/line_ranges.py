@@ -90,7 +90,7 @@ def _checked_range(work: Work, operand: str, path: str, numbers: str) -> LineRan
         first, last = int(found[1]), int(found[2] or found[1])
     if not 0 < first <= last:
         raise UsageError(
-            f"{texts.said(operand)} is no range of lines. Use PATH:LINE or PATH:FROM-TO, "
+            f"{texts.safe(operand)} is no range of lines. Use PATH:LINE or PATH:FROM-TO, "
             "counted from 1 and with the lower number first"
         )
     count = _count_lines(work, path)

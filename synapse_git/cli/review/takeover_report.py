@@ -18,7 +18,7 @@ _MAX_UNFINISHED = 3
 
 def show(context: Context, name: str, answer: Mapping[str, Any]) -> None:
     """Print the hub's ``answer`` to the takeover from the session ``name``."""
-    name, files = texts.said(name), [repo_paths.from_wire(path) for path in answer["adopted"]]
+    name, files = texts.safe(name), [repo_paths.from_wire(path) for path in answer["adopted"]]
     output.result(f"You have taken over the task of {name}.")
     if answer["requests"]:
         output.result(f"The user's requests to {name}, oldest first. Check which parts are done, and do the rest:")
@@ -32,7 +32,7 @@ def show(context: Context, name: str, answer: Mapping[str, Any]) -> None:
         )
     if files:
         output.result(f"Its uncommitted changes are yours to edit and commit: {output.listed(files, most=_MAX_FILES)}")
-        output.result(f"  To see them: {context.typed('diff ' + texts.shell_operand(answer['to']))}")
+        output.result(f"  To see them: {context.next_command('diff ' + texts.shell_operand(answer['to']))}")
     else:
         output.result("No further uncommitted changes have passed to you.")
     if stashed := [repo_paths.from_wire(path) for path in answer["stashed"]]:
@@ -40,14 +40,14 @@ def show(context: Context, name: str, answer: Mapping[str, Any]) -> None:
             f"It has stashed work in {output.listed(stashed)}. See `git stash list`, and use `git stash apply`."
         )
     for task in answer["tasks"]:
-        output.result(f"You hold task {texts.said(task['task_id'])} ({output.paths(task)}). Release it at the end.")
+        output.result(f"You hold task {texts.safe(task['task_id'])} ({output.paths(task)}). Release it at the end.")
         _show_checkpoint(task)
     for task in answer["freed"]:
-        output.result(f"Its task {texts.said(task['task_id'])} ({output.paths(task)}) is free for you to claim.")
+        output.result(f"Its task {texts.safe(task['task_id'])} ({output.paths(task)}) is free for you to claim.")
         _show_checkpoint(task)
     for tasks in answer["expired"]:
         output.result(
-            f"Its lease had run out on {texts.said(tasks)}. "
+            f"Its lease had run out on {texts.safe(tasks)}. "
             "To get that back, with any checkpoint: synapse-git claim -t TASK PATH…"
         )
     _show_unfinished(context, name, answer)
@@ -63,13 +63,13 @@ def _show_unfinished(context: Context, name: str, answer: Mapping[str, Any]) -> 
     if tasks:
         output.result("It may have worked on an unfinished task. To read one, with its checkpoint:")
     for task in tasks[:_MAX_UNFINISHED]:
-        output.result(f"  {context.typed('status ' + texts.shell_operand(task))}")
+        output.result(f"  {context.next_command('status ' + texts.shell_operand(task))}")
 
 
 def _show_checkpoint(task: Claim) -> None:
     if owner := task.get("unconfirmed_by"):
         show = f"synapse-git checkpoint --show -t {texts.shell(task['task_id'])}"
-        output.result(f"  It may have a checkpoint. Read it when {texts.said(owner)} can be reached again: {show}")
+        output.result(f"  It may have a checkpoint. Read it when {texts.safe(owner)} can be reached again: {show}")
     elif task["checkpoint"] is not None:
         output.result(f"  Its checkpoint: {_quoted(task['checkpoint'])}")
 

@@ -101,9 +101,9 @@ def turns(context: Context, agent: str | None, paths: tuple[str, ...], limit: in
     elif listing.rows:
         _print_listing(context, listing, show_prompts=show_prompts)
     elif listing.paths:
-        output.result(f"No turn on record has changed {texts.few([*map(texts.said, listing.paths)])}.")
+        output.result(f"No turn on record has changed {texts.few([*map(texts.safe, listing.paths)])}.")
     elif listing.agent:
-        output.result(f"No turn of {texts.said(listing.agent)} is on record in this repository.")
+        output.result(f"No turn of {texts.safe(listing.agent)} is on record in this repository.")
     else:
         output.result("No turn is on record in this repository.")
 
@@ -235,7 +235,7 @@ def _print_listing(context: Context, listing: _Listing, *, show_prompts: bool) -
 def _print_table(rows: Sequence[_TurnRow], reader: Reader, *, with_agent: bool, with_prompt: bool) -> None:
     summaries = [row.summary for row in rows]
     columns = {
-        "AGENT": [texts.said(summary.turn.agent) for summary in summaries],
+        "AGENT": [texts.safe(summary.turn.agent) for summary in summaries],
         "TURN": [f"{summary.turn.number}{'' if summary.is_complete else '*'}" for summary in summaries],
         "TIME": [*map(_time, rows)],
         "PROMPT": [_shortened(summary.turn.prompt) for summary in summaries],

@@ -97,7 +97,7 @@ def find_scope(context: Context, *, everywhere: bool) -> StatusScope:
 
 
 def _trees(here: Checkout) -> set[str]:
-    return {f"wt:{checkout_ids.lookup(one, 'worktree')}" for one in checkout.every(here.outer.common_dir)}
+    return {f"wt:{checkout_ids.lookup(one, 'worktree')}" for one in checkout.all_git_dirs(here.outer.common_dir)}
 
 
 def gather(context: Context, scope: StatusScope, *, all_hosts: bool, verbose: bool) -> Overview:
@@ -253,7 +253,7 @@ def _rows(
             agents=worktree_rows.agents_by_urgency(agents),
             conflicts=status_conflicts.local(conflicts, worktrees),
         )
-        rivals = [conflict_items.rival(conflict) for conflict in conflicts if conflict.files]
+        rivals = [conflict_items.other_side_name(conflict) for conflict in conflicts if conflict.files]
         breaks = any(conflict.breaks for conflict in conflicts)
         has_losses = any(item.kind is Kind.LOSS and item.root == worktree.root for item in items)
         rows.append(worktree_rows.with_branch(row, worktree.branch, conflicts=rivals, losses=has_losses, breaks=breaks))

@@ -57,7 +57,7 @@ def find(context: Context, here: Checkout | None) -> Warnings:
             calls = "1 call of an agent was" if one.calls == 1 else f"{one.calls} calls of agents were"
             warnings.other.append(
                 f"{calls} not checked in {repo_paths.show(one.root)}, "
-                f"the last one {texts.span(time.time() - one.at)} ago: {texts.said(one.why, most=None)}"
+                f"the last one {texts.span(time.time() - one.at)} ago: {texts.safe(one.why, most=None)}"
             )
     return warnings
 

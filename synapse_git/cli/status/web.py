@@ -102,7 +102,7 @@ def _grant(context: Context, url: str) -> str:
         return ""
     (token,) = parse_qs(urlsplit(url).query)["link"]
     try:
-        return page_grants.give(context.hub, token, here.outer.common_dir)
+        return page_grants.grant(context.hub, token, here.outer.common_dir)
     except Refused:
         output.message("The page is read-only, since a coding agent runs this command.")
         output.message(_OWN_TERMINAL)

@@ -267,7 +267,7 @@ def _about_turns_in_the_way(
 
     asked = UndoRequest("", work_access.acting_agent(context), dry_run="--dry-run" in typed.words)
     lines = []
-    for turn in redo_order.turns_in_the_way(work, undo, {file.path for file in redone.blocked}):
+    for turn in redo_order.blocking_turns(work, undo, {file.path for file in redone.blocked}):
         lines.append(f"In the way is {reasons.quoted(turn)}.")
         if work_access.may_act_for(context, work, turn.agent):
             lines += UndoAdvice(context, work, asked).for_turn(turn)

@@ -36,7 +36,7 @@ def choose(
     pathspecs = work_access.pathspecs(context, work, whole_files, changed)
     undos = [undo for undo in undos if any(matches(path, pathspecs) for path in undo.paths)]
     if pathspecs and not undos:
-        raise Declined(f"Nothing to redo in {texts.few([*map(texts.said, whole_files)])}.")
+        raise Declined(f"Nothing to redo in {texts.few([*map(texts.safe, whole_files)])}.")
     typed = typed._replace(paths=whole_files)
     chosen = _by_name(context, work, undos, operands, typed)
     if whole_files != list(operands.paths):
@@ -70,7 +70,7 @@ def _by_name(
         found = _newest_of_each_turn(found, operands.turns)
     if not found:
         words = " ".join([*filter(None, [name]), *operands.turns.words])
-        message = f"Nothing to redo: {texts.said(words)} names no undo that stands in this repository."
+        message = f"Nothing to redo: {texts.safe(words)} names no undo that stands in this repository."
         if undos and not work_access.acting_agent(context):
             message += f"\nTo bring back {subject(context, work, undos[0])}: {typed.adding(undos[0].id)}"
         raise Declined(message)
@@ -140,4 +140,4 @@ def subject(context: Context, work: Work, undo: StandingUndo) -> str:
     if undone := [turn for turn in turns.of(work.store, undo.writer) if turn.number in undo.touched_turns]:
         quoted = reasons.all_quoted(undone, undo.writer)
         return quoted if undo.turns else f"a part of {quoted}"
-    return f"changes by {work_access.called(context, undo.writer)}"
+    return f"changes by {work_access.label(context, undo.writer)}"

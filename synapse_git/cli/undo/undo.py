@@ -217,7 +217,7 @@ def _check_not_a_file(context: Context, work: Work, request: UndoRequest, paths:
         return
     if exists or work.files(work_access.pathspecs(context, work, [word])):
         command = _typed(context, request._replace(writer=""), [word, *paths])
-        raise UsageError(f"{texts.said(word)} is a path, not a writer. Put it after --: {command}")
+        raise UsageError(f"{texts.safe(word)} is a path, not a writer. Put it after --: {command}")
 
 
 def _check_own_session(context: Context, work: Work, request: UndoRequest, paths: Sequence[str]) -> None:
@@ -261,7 +261,7 @@ def _of_turns(context: Context, work: Work, request: UndoRequest, typed: Command
     present = [root for root in roots if os.path.lexists(f"{root}/.git")]
     what = f"the changes of {reasons.all_quoted(named, agent)}"
     if roots and not (present or request.committed):
-        fix = f"To see them: {turn_access.typed('diff', agent, named[0].number)}"
+        fix = f"To see them: {turn_access.command_for('diff', agent, named[0].number)}"
         fix += f"\nIf they have landed here: {typed.adding('--committed')}"
         raise CheckoutError(f"{what} were made in {work_access.typed_path(roots[0])}, which is gone. {fix}")
     worktrees = [root for root in present if whereabouts.is_worktree_of(work.tree.common_dir, root)]

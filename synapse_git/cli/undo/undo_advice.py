@@ -94,7 +94,7 @@ class UndoAdvice(NamedTuple):
     def for_previous_turn(self, turn: Turn) -> list[str]:
         """`for_turn` for the last one before ``turn`` that has something to undo."""
         with closing(TurnStates(self.work, self.asked.pathspecs)) as states:
-            for earlier in islice(next_turn.before(self.work.store, states, turn), _MAX_SEARCHED_TURNS):
+            for earlier in islice(next_turn.earlier_undoable(self.work.store, states, turn), _MAX_SEARCHED_TURNS):
                 if lines := self.for_turn(earlier):
                     return lines
         return []

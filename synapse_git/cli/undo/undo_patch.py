@@ -89,7 +89,7 @@ def show(offer: Offer, env: Mapping[str, str]) -> None:
     output.message(f"\n{offer.place}: {offer.whole}" if offer.whole else f"\n{offer.place}")
     for line in offer.diff:
         sign = line[0]
-        shown = sign + texts.said_indented(line[1:].expandtabs(4), most=_SHOWN_CHARACTERS)
+        shown = sign + texts.safe_indented(line[1:].expandtabs(4), most=_SHOWN_CHARACTERS)
         if has_color and sign in _COLORS:
             shown = click.style(shown, fg=_COLORS[sign])
         output.message(shown)

@@ -149,7 +149,7 @@ def _way_past_obstacles(found: UndoOptions) -> UndoOption | None:
 
 
 def _choose_way(call: UndoCall, report: UndoReport, found: UndoOptions) -> UndoRequest:
-    way, agent = _way_past_obstacles(found), texts.said(report.request.writer)
+    way, agent = _way_past_obstacles(found), texts.safe(report.request.writer)
     _show_obstacles(report, found, way)
     if found.alone:
         _show_alone(found.alone)
@@ -196,7 +196,7 @@ def _show_obstacles(report: UndoReport, found: UndoOptions, way: UndoOption | No
         lines.append("These lines depend on it:")
     rows = []
     for path, number, text in found.at_stake:
-        rows.append(f"  {repo_paths.show(path)}:{number} | {texts.said_indented(text.expandtabs(4))}")
+        rows.append(f"  {repo_paths.show(path)}:{number} | {texts.safe_indented(text.expandtabs(4))}")
     output.message("\n".join([*lines, *limited(rows)]))
     if way is None:
         return
@@ -213,7 +213,7 @@ def _show_alone(alone: UndoOption) -> None:
     patch = alone.plan.preview.patch if alone.plan.preview else b""
     lines = ["The changes may just be neighbours. To undo only this turn, this patch would be applied:"]
     for line in patch.decode(errors="replace").splitlines():
-        lines.append(f"  {texts.said_indented(line.expandtabs(4))}")
+        lines.append(f"  {texts.safe_indented(line.expandtabs(4))}")
     output.message("\n".join(lines))
     _mention_guesses(alone.request, alone.plan)
 

@@ -56,7 +56,7 @@ class UndoReport(NamedTuple):
     @property
     def subject(self) -> str:
         """What was asked for, with the prompt of each turn."""
-        what = f"the changes by {work_access.called(self.context, self.request.writer)}"
+        what = f"the changes by {work_access.label(self.context, self.request.writer)}"
         if chosen := self.turns:
             what = reasons.all_quoted(chosen, self.request.writer)
         if self.outcome.changes:
@@ -113,7 +113,7 @@ class UndoReport(NamedTuple):
         """Explain why there was nothing to undo."""
         request = self.request
         if not self.outcome.turns:
-            return [f"Nothing to undo: no uncommitted changes by {work_access.called(self.context, request.writer)}."]
+            return [f"Nothing to undo: no uncommitted changes by {work_access.label(self.context, request.writer)}."]
         report = []
         for turn in self.turns:
             why = absence.explain(self.work, turn, request.pathspecs, request.actor)
@@ -129,7 +129,7 @@ class UndoReport(NamedTuple):
             report += ["Check these conflicts, which --force overrides:", *self.places(outcome.forced)]
         for file in outcome.done:
             if file.kept_imports:
-                names, path = ", ".join(map(texts.said, file.kept_imports)), repo_paths.show(file.path)
+                names, path = ", ".join(map(texts.safe, file.kept_imports)), repo_paths.show(file.path)
                 report.append(f"note: the import of {names} stays in {path}, since other changes need it")
         for path in outcome.unparsable:
             report.append(f"warning: after this undo, {repo_paths.show(path)} no longer parses")
@@ -163,12 +163,12 @@ class UndoReport(NamedTuple):
     def _changes_of(self, name: str) -> str:
         if name.endswith(f" or {YOU}"):
             return "changes that may be the user's" if self.request.actor else "changes that may be yours"
-        called = work_access.called(self.context, name)
+        called = work_access.label(self.context, name)
         whose = "your" if called == YOU else f"{called}'s"
         return f"{whose} other changes" if name == self.request.writer else f"{whose} changes"
 
     def _why(self, place: KeptChange) -> str:
-        why = reasons.why(place, self.request.writer, self.request.actor)
+        why = reasons.explain(place, self.request.writer, self.request.actor)
         if place.why != "submodule":
             return why
         git = f"git -C {work_access.typed_path(self.work.tree.root)} --literal-pathspecs"

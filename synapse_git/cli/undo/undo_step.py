@@ -35,7 +35,7 @@ def choose(context: Context, work: Work, request: UndoRequest, paths: Sequence[s
     if request.writer and not recorded:
         raise turn_review.no_turns(agent)
     if agent and not request.actor and not recorded:
-        raise Declined(f"Nothing to undo: {texts.said(agent)} has no turn here. To see others: synapse-git turns")
+        raise Declined(f"Nothing to undo: {texts.safe(agent)} has no turn here. To see others: synapse-git turns")
     if not recorded:
         raise Declined("Nothing to undo: no turn is on record here. To see who has changes: synapse-git diff --stat")
     names: list[str] = []
@@ -46,7 +46,9 @@ def choose(context: Context, work: Work, request: UndoRequest, paths: Sequence[s
         names = place_turns.with_earlier_names(work, [*pathspecs, *(lines.path for lines in ranges)])
     with closing(TurnStates(work, names, UndoCall(context, work).plan)) as states:
         if agent or paths:
-            steps = [*filter(None, [next_turn.among(work.store, states, recorded, request.actor, context.hub)])]
+            steps = [
+                *filter(None, [next_turn.newest_undoable(work.store, states, recorded, request.actor, context.hub)])
+            ]
         else:
             steps = next_turn.for_person(work.store, states, context.hub)
     if not steps:
@@ -88,8 +90,8 @@ def _preferring_here(work: Work, found: Sequence[Turn]) -> list[Turn]:
 def _why_none(request: UndoRequest, agent: str, paths: Sequence[str], candidates: Sequence[Turn]) -> str:
     subject = "turn"
     if agent and not request.writer:
-        subject = "turn of yours" if request.actor else f"turn of {texts.said(agent)}"
-    place = texts.few([*map(texts.said, paths)])
+        subject = "turn of yours" if request.actor else f"turn of {texts.safe(agent)}"
+    place = texts.few([*map(texts.safe, paths)])
     if not paths:
         return f"Nothing to undo: no {subject} has changes that are not undone."
     if candidates:

@@ -9,10 +9,10 @@ from synapse_git.base import repo_paths, texts
 from synapse_git.changes.commit import adjustments, doubtful_changes, order
 from synapse_git.changes.commit import planning as commit_plan
 from synapse_git.changes.turns import whereabouts
-from synapse_git.changes.uncommitted.checkout_work import Work, by, names_of
+from synapse_git.changes.uncommitted.checkout_work import Work, names_of, written_by
 from synapse_git.cli.common import output, work_access, writer_notes
 from synapse_git.cli.common.context import Context
-from synapse_git.cli.common.own_writer import own_writers, take_handed
+from synapse_git.cli.common.own_writer import apply_viewpoint, own_writers
 from synapse_git.history.lines.writers import YOU
 from synapse_git.isolation.alone.private_copy import Layer
 
@@ -40,7 +40,7 @@ def choose(context: Context, work: Work, writers: Sequence[str], *, clean: bool)
     for writer in writers:
         work_access.check_known(context, work, writer)
     names = [] if clean else [*dict.fromkeys(writers)] or own_writers(context, work)
-    take_handed(context, work, names)
+    apply_viewpoint(context, work, names)
     work_access.take_corrections(context, work, names)
     tested = Tested(names)
     if not (writers or clean or YOU in names):
@@ -58,19 +58,19 @@ def choose(context: Context, work: Work, writers: Sequence[str], *, clean: bool)
 def notes(context: Context, work: Work, layers: Sequence[Layer], tested: Tested) -> Iterator[str]:
     """Where the copy is not exactly what the caller may expect. Raises: CheckoutError."""
     names = tested.writers
-    chosen = by(*names)
+    chosen = written_by(*names)
     if tested.earlier:
         whose = work_access.all_called(context, tested.earlier)
         yield f"the copy also has the uncommitted work of {whose}, since yours cannot be committed without it"
     if names and not any(layer.parts for layer in layers):
-        yield f"there are no uncommitted changes by {' and '.join(map(texts.said, names))}, so this runs on HEAD"
+        yield f"there are no uncommitted changes by {' and '.join(map(texts.safe, names))}, so this runs on HEAD"
         if touch_ups := writer_notes.touch_ups(context, work.files(), names):
             yield touch_ups
         elsewhere = whereabouts.with_lines(work.store, work.tree.common_dir, chosen) if YOU not in names else []
         if elsewhere := [root for root in elsewhere if root != work.tree.root]:
             yield f"there are some in another worktree. To use those, add: -C {work_access.typed_path(elsewhere[0])}"
     for name, paths in work.uncertain(names).items():
-        yield f"the copy lacks changes in {output.listed(paths)} that {work_access.called(context, name)} made"
+        yield f"the copy lacks changes in {output.listed(paths)} that {work_access.label(context, name)} made"
     for layer in layers:
         if corrected := sorted(layer.content.prefix + path for path in layer.work.corrected_paths):
             yield f"the copy includes the user's corrections of your lines in {output.listed(corrected)}"
@@ -82,7 +82,7 @@ def notes(context: Context, work: Work, layers: Sequence[Layer], tested: Tested)
                 yield f"{path} cannot be divided, so the copy also has the changes by {whose}"
 
 
-def lacking(context: Context, layers: Sequence[Layer], tested: Tested) -> Iterator[str]:
+def missing_work(context: Context, layers: Sequence[Layer], tested: Tested) -> Iterator[str]:
     """Where the changes in the copy build on others that it lacks. Raises: CheckoutError."""
     names, dependencies = tested.writers, []
     unchecked = layers[1:] if tested.is_complete else layers

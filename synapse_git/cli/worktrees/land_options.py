@@ -41,7 +41,7 @@ def remote_base(context: Context, known: dict[str, Branch], into: str) -> Remote
         return named
     remote = main.remote if main else remotes.primary(common_dir)
     if not remote:
-        raise UsageError(f"name the remote too: --into REMOTE/{texts.said(name)}    See: git remote -v")
+        raise UsageError(f"name the remote too: --into REMOTE/{texts.safe(name)}    See: git remote -v")
     return RemoteBranch(remote, name)
 
 

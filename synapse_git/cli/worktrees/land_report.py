@@ -141,7 +141,7 @@ def _commit_lines(commits: Sequence[UnmergedCommit]) -> Iterator[str]:
     """List the inherited commits by their branch, and then the branch's own."""
     for source, inherited in inherited_commits.by_source(commits).items():
         for line in _first_commits(inherited):
-            yield f"{line}, inherited from {texts.said(source)}"
+            yield f"{line}, inherited from {texts.safe(source)}"
     yield from _first_commits([commit for commit in commits if not commit.source])
 
 

@@ -66,10 +66,10 @@ def new(context: Context, branch: str, words: tuple[str, ...], start: str | None
     if here.outer is not here:
         raise CheckoutError("new does not work in a submodule. Run it in the superproject")
     if words and "/" not in words[0] and not shutil.which(words[0], path=context.env.get("PATH")):
-        raise UsageError(f"{texts.said(words[0])} is not on PATH, so nothing was made")
+        raise UsageError(f"{texts.safe(words[0])} is not on PATH, so nothing was made")
     existing = branches.read(here).get(branch)
     if existing and not reuse:
-        raise UsageError(f"the branch {texts.said(branch)} already exists. Choose another name, or add --reuse")
+        raise UsageError(f"the branch {texts.safe(branch)} already exists. Choose another name, or add --reuse")
     place, along = options.directory(context, at), ""
     if existing:
         root, commit, env, notes = _reuse(context, existing, place, words)
@@ -89,7 +89,7 @@ def new(context: Context, branch: str, words: tuple[str, ...], start: str | None
     if context.json:
         output.structure({"branch": branch, "worktree": repo_paths.to_wire(root), "commit": commit, "notes": notes})
     else:
-        output.message(f"{texts.said(branch)} is at {commit[:10]}, in {repo_paths.show(root)}")
+        output.message(f"{texts.safe(branch)} is at {commit[:10]}, in {repo_paths.show(root)}")
     for note in on_start if context.json else notes:
         output.message(f"note: {note}")
     if words:
@@ -132,7 +132,7 @@ def _prepare(
         notes = preparation.finish()
         _run_step(root, preparation)
         if words and not shutil.which(os.path.join(root, words[0])) and "/" in words[0]:
-            raise UsageError(f"{texts.said(words[0])} is no program in the worktree. {_NOTHING_LEFT}")
+            raise UsageError(f"{texts.safe(words[0])} is no program in the worktree. {_NOTHING_LEFT}")
     except BaseException:
         with uninterrupted(), suppress(SynapseError, OSError):
             worktree.roll_back()
@@ -170,13 +170,13 @@ def _subdirectory_note(context: Context, root: str) -> str:
 def _start_point(here: Checkout, lines: Mainlines, branch: str, start: str, *, reuse: bool) -> str:
     """``--from``, in which the name of a branch that only the remote has means that one. Raises: UsageError."""
     if lines.remote_branch(FETCHED + branch):
-        raise UsageError(f"{texts.said(branch)} would look like a remote's branch. To start there, use --from")
+        raise UsageError(f"{texts.safe(branch)} would look like a remote's branch. To start there, use --from")
     namesakes = [] if start else _fetched(lines, branch)
     if reuse and len(namesakes) == 1:
         return namesakes[0]
     if namesakes:
         way = f"synapse-git new {texts.shell_operand(branch)} --from {texts.shell(namesakes[0])}"
-        raise UsageError(f"{texts.said(namesakes[0])} exists. Choose another name, or go on with it: {way}")
+        raise UsageError(f"{texts.safe(namesakes[0])} exists. Choose another name, or go on with it: {way}")
     if start and not git.commit_id(here.root, start) and len(candidates := _fetched(lines, start)) == 1:
         return candidates[0]
     return start
@@ -219,7 +219,7 @@ def _run_step(root: str, preparation: Preparation) -> None:
     step = project_step.command(root)
     if not step or prepared_state.has_run(root, step):
         return
-    output.message(f"Running {PREPARE_RUN.key}: {texts.said(step)}")
+    output.message(f"Running {PREPARE_RUN.key}: {texts.safe(step)}")
     try:
         status = project_step.run(step, root, preparation.command_env())
     except OSError as error:
@@ -240,5 +240,5 @@ def _become(words: Sequence[str], root: str, env: Mapping[str, str]) -> None:
         os.chdir(root)
         os.execvpe(words[0], [*words], {**env, "PWD": root})  # noqa: S606 - the user's own command
     except OSError as error:
-        why = f"{texts.said(words[0])} cannot be started: {error.strerror}"
+        why = f"{texts.safe(words[0])} cannot be started: {error.strerror}"
         raise CheckoutError(f"{why}. The worktree is ready: cd {texts.shell(root)}") from error

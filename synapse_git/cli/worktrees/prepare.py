@@ -70,12 +70,12 @@ def _find_root(context: Context, given: str | None) -> str:
     if named and os.path.samefile(named, directory):
         return os.path.realpath(named)
     if here := context.checkout_if_any:
-        for git_dir in checkout.every(here.outer.common_dir):
+        for git_dir in checkout.all_git_dirs(here.outer.common_dir):
             root = checkout.work_tree(git_dir, context.env)
             if root != git_dir and refs.branch(git_dir) == given:
                 return os.path.realpath(root)
     if not named:
-        raise UsageError(f"{texts.said(given)} is neither a worktree nor the branch of one. See: git worktree list")
+        raise UsageError(f"{texts.safe(given)} is neither a worktree nor the branch of one. See: git worktree list")
     return os.path.realpath(named)
 
 
@@ -126,7 +126,7 @@ def _listed(paths: list[str]) -> str:
 
 def _run_step(step: str, root: str, preparation: Preparation) -> int:
     """Raises: CheckoutError."""
-    output.message(f"Running {PREPARE_RUN.key}: {texts.said(step)}")
+    output.message(f"Running {PREPARE_RUN.key}: {texts.safe(step)}")
     try:
         status = project_step.run(step, root, preparation.command_env())
     except OSError as error:

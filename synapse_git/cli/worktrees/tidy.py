@@ -114,7 +114,7 @@ def _line(verdict: TidyDecision, *, dry_run: bool) -> str:
     branch = verdict.branch
     if verdict.kept:
         return f"kept {branch.shown}: {verdict.kept}"
-    root = texts.said(branch.root, most=None)
+    root = texts.safe(branch.root, most=None)
     if verdict.why_branch_stays:
         verb = "would remove" if dry_run else "removed"
         return f"{verb} the worktree {root} of {branch.shown}; {verdict.why_branch_stays}"

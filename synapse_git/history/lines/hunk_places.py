@@ -49,7 +49,7 @@ def _slid(hunks: list[Hunk], old: Sequence[bytes], cost: Callable[[Hunk], int]) 
         if cost(hunk):
             low = hunks[index - 1].end + 1 if index else 0
             high = hunks[index + 1].start - 1 if index + 1 < len(hunks) else len(old)
-            places = list(line_matching.slides(hunk, old, low, high))
+            places = list(line_matching.equivalent_hunks(hunk, old, low, high))
             whole_blocks = [place for place in places if not _starts_inside_a_block(place, old)]
             hunks[index] = min(whole_blocks or places, key=cost)
     return hunks

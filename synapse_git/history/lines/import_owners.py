@@ -123,7 +123,7 @@ def reordered(lines: Sequence[Line], choose: Callable[[ChangedImport], FirstChan
     return lines
 
 
-def by_way_of(lines: Sequence[Line], texts: Sequence[bytes], *, is_head: bool = False) -> Sequence[Line]:
+def reorder_through(lines: Sequence[Line], texts: Sequence[bytes], *, is_head: bool = False) -> Sequence[Line]:
     """Reorder the changes so that each statement has once been as in ``texts``. ``is_head``: that is HEAD's now."""
     statements = import_statements.read(texts)
 

@@ -69,7 +69,7 @@ def strings(text: bytes) -> tuple[bytes, ...]:
     return tuple(content.translate(_QUOTES, b"\\") for content in contents if content)
 
 
-def meaning(line: bytes) -> tuple[bytes, ...]:
+def canonical(line: bytes) -> tuple[bytes, ...]:
     """Equal for two lines that differ only in layout outside of strings."""
     return fingerprint(line), *strings(line)
 
@@ -111,7 +111,7 @@ def hunks(old: Sequence[bytes], new: Sequence[bytes]) -> list[Hunk]:
     return found
 
 
-def slides(hunk: Hunk, old: Sequence[bytes], low: int, high: int) -> Iterator[Hunk]:
+def equivalent_hunks(hunk: Hunk, old: Sequence[bytes], low: int, high: int) -> Iterator[Hunk]:
     """The same insertion or deletion at each place between ``low`` and ``high`` that gives the same text."""
     yield hunk
     if hunk.new and hunk.start < hunk.end:

@@ -18,7 +18,7 @@ from synapse_git.history.lines.line_touch_ups import Swap
 _CODE = re.compile(rb"[(,;=@<]|\w_\w|[a-z][A-Z]")
 
 
-def among(block: Sequence[Line]) -> dict[int, bytes]:
+def find_originals(block: Sequence[Line]) -> dict[int, bytes]:
     """HEAD's text of such lines in a run of changed lines, by index. One that was replaced since counts too."""
     originals_by_index = {}
     for writers in {line.added_by for line in block if line.added_by}:
@@ -38,7 +38,7 @@ def free_to_replace(lines: Sequence[Line], new: Sequence[bytes]) -> set[bytes]:
     A name that was changed in one line only may be a bug fix, so that line is free only if the new text keeps the name.
     """
     blocks = ([*block] for _, block in groupby(lines, lambda line: bool(line.added_by or line.removed_by)))
-    changes = [(original, block[index].text) for block in blocks for index, original in among(block).items()]
+    changes = [(original, block[index].text) for block in blocks for index, original in find_originals(block).items()]
     repeated = line_touch_ups.repeated_swaps(changes)
     live = [line.text for line in lines if not line.removed_by]
     free = set[bytes]()
@@ -62,7 +62,7 @@ def replaced(lines: Sequence[Line]) -> Iterator[int]:
         if not is_chain:
             continue
         needs_no_replacement = line.is_crossing or is_reformatted(original, line)
-        if not (needs_no_replacement or among([original, line])):
+        if not (needs_no_replacement or find_originals([original, line])):
             continue
         if needs_no_replacement or _has_replacement(lines, index) or _is_part_of_rename(lines, index):
             yield index

@@ -13,7 +13,14 @@ from typing import NamedTuple
 
 import msgspec
 
-from synapse_git.history.lines.line_matching import DECLARATIONS, fingerprint, indentation, meaning, strings, unwrapped
+from synapse_git.history.lines.line_matching import (
+    DECLARATIONS,
+    canonical,
+    fingerprint,
+    indentation,
+    strings,
+    unwrapped,
+)
 from synapse_git.history.lines.writers import Writers
 
 # These are compiled at their first use. Most commands load this module only to decode a `TouchUp`.
@@ -79,9 +86,9 @@ def names_in(text: bytes) -> set[bytes]:
     return {*re.findall(_NAME, text)}
 
 
-def shape(line: bytes) -> tuple[bytes, ...]:
+def touch_up_key(line: bytes) -> tuple[bytes, ...]:
     """What no touch-up of a single line changes."""
-    return meaning(_masked(line))
+    return canonical(_masked(line))
 
 
 def is_shape_in(line: bytes, texts: Iterable[bytes]) -> bool:
@@ -91,11 +98,11 @@ def is_shape_in(line: bytes, texts: Iterable[bytes]) -> bool:
 
 def swaps(old: bytes, new: bytes) -> list[Swap] | None:
     """The names that differ, each pair once; None if anything else does but the layout."""
-    return _swaps(old, new) if shape(old) == shape(new) else None
+    return _swaps(old, new) if touch_up_key(old) == touch_up_key(new) else None
 
 
 def is_touch_up(old: bytes, new: bytes, is_rename: IsRename) -> bool:
-    return shape(old) == shape(new) and _are_renames(_swaps(old, new), is_rename)
+    return touch_up_key(old) == touch_up_key(new) and _are_renames(_swaps(old, new), is_rename)
 
 
 def is_keyword_swap(swap: Swap) -> bool:
@@ -106,7 +113,7 @@ def repeated_swaps(changes: Iterable[tuple[bytes, bytes]]) -> set[Swap]:
     """The swaps that these old and new lines have in more than one place."""
     counts = Counter[Swap]()
     for old, new in changes:
-        if shape(old) == shape(new):
+        if touch_up_key(old) == touch_up_key(new):
             counts.update(_every_swap(old, new))
     return {swap for swap, count in counts.items() if count > 1}
 
@@ -120,8 +127,8 @@ def is_made_in(swap: Swap, before: bytes, after: bytes) -> bool:
     lost = [line for line in old_lines - new_lines if swap.old in line]
     by_shape = defaultdict[tuple[bytes, ...], list[bytes]](list)
     for line in gained:
-        by_shape[shape(line)].append(line)
-    return any(swap in _swaps(old, new) for old in lost for new in by_shape[shape(old)][:_MAX_CANDIDATES])
+        by_shape[touch_up_key(line)].append(line)
+    return any(swap in _swaps(old, new) for old in lost for new in by_shape[touch_up_key(old)][:_MAX_CANDIDATES])
 
 
 def repeated_on(text: bytes, touch_up: TouchUp) -> bytes:
@@ -139,7 +146,7 @@ def pairs(old: Sequence[bytes], new: Sequence[bytes], is_rename: IsRename) -> li
     by_shape = defaultdict[tuple[bytes, ...], tuple[list[int], list[int]]](lambda: ([], []))
     for side, lines in enumerate((old, new)):
         for index, line in enumerate(lines):
-            by_shape[shape(line)][side].append(index)
+            by_shape[touch_up_key(line)][side].append(index)
     candidates: list[tuple[int, int]] = []
     for old_indexes, new_indexes in by_shape.values():
         if len(old_indexes) == len(new_indexes):

@@ -139,7 +139,7 @@ def is_reformatted(original: Line, line: Line) -> bool:
     if original.added_by or not line_order.overlap(original.removed_by, line.added_by):
         return False
     is_same_depth = line_matching.indentation(original.text) == line_matching.indentation(line.text)
-    return is_same_depth and line_matching.meaning(original.text) == line_matching.meaning(line.text)
+    return is_same_depth and line_matching.canonical(original.text) == line_matching.canonical(line.text)
 
 
 def is_foreign(line: Line, writer: Writer) -> bool:

@@ -37,7 +37,7 @@ def rebase(lines: Sequence[Line], head: Sequence[bytes]) -> list[Line]:
     attempts = []
     for old_texts in (head_texts(lines), unchanged):
         gained = Counter(map(fingerprint, head)) - Counter(map(fingerprint, old_texts))
-        restated = import_owners.by_way_of(_with_touch_ups_left_out(lines, gained, layouts), head, is_head=True)
+        restated = import_owners.reorder_through(_with_touch_ups_left_out(lines, gained, layouts), head, is_head=True)
         if restated != lines and (result := _by_writers(restated, head)) is not None:
             return result
         attempts.append(restated)

@@ -57,7 +57,7 @@ def follow_moves(segments: Sequence[Segment], writer: Writer) -> None:
     leaving = defaultdict[object, list[tuple[Segment, int]]](list)
 
     def key(segment: Segment, text: bytes) -> object:
-        return line_matching.meaning(text) if is_significant(text) else (segment.low, fingerprint(text))
+        return line_matching.canonical(text) if is_significant(text) else (segment.low, fingerprint(text))
 
     for segment in reversed(segments):
         for index in reversed(segment.leaving):
@@ -83,7 +83,7 @@ def follow_redeclarations(segments: Sequence[Segment], writer: Writer) -> None:
         for side, texts in enumerate((leaving, arriving)):
             for at, text in texts:
                 if keyword := _DECLARATION.match(text):
-                    sides[line_matching.meaning(text[keyword.end() :])][side].append((segment, at))
+                    sides[line_matching.canonical(text[keyword.end() :])][side].append((segment, at))
     for pair in sides.values():
         match pair:
             case [(source, at)], [(target, index)] if is_foreign(source.old[at], writer):

@@ -98,7 +98,7 @@ class Segment:
         if not self.foreign(writer) or all(self.old[index].added_by for index in leaving):
             return
         old_texts, new_texts = (self.old[at].text for at in leaving), (self.new[at] for at in arriving)
-        if [*map(line_matching.meaning, old_texts)] != [*map(line_matching.meaning, new_texts)]:
+        if [*map(line_matching.canonical, old_texts)] != [*map(line_matching.canonical, new_texts)]:
             return
         for at_old, at_new in zip(leaving, arriving, strict=True):
             if self.old[at_old].added_by:

@@ -41,7 +41,7 @@ class Authorship:
             if item and item[0] not in self._inherited:  # the value of a new argument may read like an old one's
                 self._inherited.difference_update(item)
 
-    def own_among(self, tokens: Sequence[Token], rows: Iterable[tuple[int, int]]) -> list[Token]:
+    def select_added(self, tokens: Sequence[Token], rows: Iterable[tuple[int, int]]) -> list[Token]:
         """Select the added tokens in another reading of the same lines.
 
         ``rows``: for each line, its index in that reading and in the change.

@@ -224,7 +224,7 @@ class Calls:
             confirmed = self._confirmed.get(writer.seen, set())
             if file_writers.confirms(call, writer):
                 confirmed = confirmed | {call.agent}
-            result = file_writers.settled(writer, call, others, confirmed)
+            result = file_writers.revised_writer(writer, call, others, confirmed)
             if result.seen and confirmed:
                 self._confirmed[result.seen] = confirmed
             return result

@@ -35,7 +35,7 @@ class Copier:
     def _state(self, draft: Draft) -> FileState:
         one, writers = draft.reading, frozenset({draft.cause.writer})
         blob, stored = self._write_blobs(one, changed=draft.changed)
-        ownership = Ownership.of(file_owners.settle(draft.owned, writers, draft.returned))
+        ownership = Ownership.of(file_owners.assign_fresh(draft.owned, writers, draft.returned))
         if not ownership.owners:
             ownership = replace(ownership, whole=writers)
         since = one.old.since if one.old else one.changed_at

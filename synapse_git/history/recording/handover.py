@@ -14,7 +14,7 @@ from synapse_git.history.recording.relabel import Relabel
 from synapse_git.history.storage.store import Store, Stored
 
 
-def owners(store: Store, worktree: int) -> set[str]:
+def agents_with_work(store: Store, worktree: int) -> set[str]:
     """The agents that have uncommitted work in the worktree."""
     states = store.files(worktree).values()
     return {name for state in states for name in names(state.ownership.owners) if name}

@@ -168,7 +168,9 @@ class MovedOwners:
                 continue
             owned = Owned(self._file(path).result(), state.ownership.whole)
             if draft := self._drafts.get(path):
-                owned = file_owners.settle(owned, frozenset({draft.cause.writer}), returned.get(path, draft.returned))
+                owned = file_owners.assign_fresh(
+                    owned, frozenset({draft.cause.writer}), returned.get(path, draft.returned)
+                )
             if not owned.owners:  # a new file that the move has emptied
                 removers = NOBODY.union(*(run.removed_by for run in state.ownership.runs or ()))
                 owned = owned._replace(whole=removers)

@@ -53,7 +53,7 @@ def keep(recorders: Sequence[Recorder], entry: str, cause: Cause) -> None:
     excluded = home.tree.selection().excluded
     for path in changed_paths(home.tree, commit)[:_MAX_FILES]:
         stashed = commit.entry(home.tree.objects, path)
-        if stashed is None or stashed.mode == GITLINK or excluded.cover(path):
+        if stashed is None or stashed.mode == GITLINK or excluded.covers(path):
             continue
         raw = home.tree.objects.read(stashed.id, HISTORY_MAX_FILE_BYTES)
         content = content_of(raw, stashed.mode)
@@ -87,7 +87,7 @@ def _content(recorder: Recorder, entry: TreeEntry | None) -> Content:
 
 def _changes(base: Content, content: Content, owner: Writer) -> list[Undone]:
     """What ``content`` adds to ``base``."""
-    owned = file_owners.settle(file_owners.first_write(base, content, owner).owned, frozenset({owner}))
+    owned = file_owners.assign_fresh(file_owners.first_write(base, content, owner).owned, frozenset({owner}))
     return file_owners.all_added(owned, content)
 
 

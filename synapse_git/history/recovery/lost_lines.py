@@ -73,7 +73,7 @@ def _is_edit(gone: Sequence[bytes], new: Sequence[bytes], lost: Collection[bytes
 def _takes_any(hunk: Hunk, lines: Sequence[bytes], uncommitted: Sequence[Hunk]) -> bool:
     """Does it take out an uncommitted line, or put back a deleted one? Among equal lines it may have several places."""
     arriving = set(filter(is_significant, map(without_end, hunk.new)))
-    for place in line_matching.slides(hunk, lines, 0, len(lines)):
+    for place in line_matching.equivalent_hunks(hunk, lines, 0, len(lines)):
         for edit in uncommitted:
             if max(place.start, edit.start) < min(place.end, edit.end):
                 return True

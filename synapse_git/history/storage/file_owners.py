@@ -142,7 +142,7 @@ def rebase(owned: Owned, head: Content, new: Content) -> Owned:
         whole = owned.whole if head.mode and _mode_differs(head, new) else NOBODY
         return Owned(lines, whole if line_owners.owners(lines) else owned.whole or FRESH)
     fresh = first_write(head, new, Writer()).owned
-    return fresh if owned.whole == FRESH else settle(fresh, owned.whole)
+    return fresh if owned.whole == FRESH else assign_fresh(fresh, owned.whole)
 
 
 def fresh_change(owned: Owned, new: Content) -> tuple[Counter[bytes], Counter[bytes]]:
@@ -154,7 +154,7 @@ def fresh_change(owned: Owned, new: Content) -> tuple[Counter[bytes], Counter[by
     return added, removed
 
 
-def settle(owned: Owned, writers: Writers, returned: Sequence[Undone] = ()) -> Owned:
+def assign_fresh(owned: Owned, writers: Writers, returned: Sequence[Undone] = ()) -> Owned:
     """Give the fresh changes to ``writers``, except those that bring back one of ``returned``."""
     as_whole = [hunk.owners for hunk in returned if any(text[:1] == b"\0" for text in (*hunk.added, *hunk.removed))]
     writers = NOBODY.union(*as_whole) or writers
@@ -163,7 +163,7 @@ def settle(owned: Owned, writers: Writers, returned: Sequence[Undone] = ()) -> O
         removals = (replace(_DELETION, owners=writers), *owned.removals[1:], *earlier)
         return Owned(None, NOBODY.union(*(hunk.owners for hunk in removals)), removals)
     whole = owned.whole - FRESH | writers if owned.whole >= FRESH else owned.whole
-    lines = None if owned.lines is None else line_owners.settle(owned.lines, writers, returned)
+    lines = None if owned.lines is None else line_owners.assign_fresh(owned.lines, writers, returned)
     return Owned(lines, whole, owned.removals)
 
 

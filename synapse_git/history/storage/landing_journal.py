@@ -115,7 +115,7 @@ def finished(git_dir: str) -> Journal | None:
 @contextmanager
 def changing_files(git_dir: str) -> Iterator[None]:
     """Make the recorder wait, and repeat a pass that it has already begun. Raises: OSError."""
-    with files.alone(folder(git_dir)):
+    with files.locked(folder(git_dir)):
         now_ns = time.time_ns()
         os.utime(folder(git_dir), ns=(now_ns, now_ns))
         yield

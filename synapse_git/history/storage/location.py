@@ -16,7 +16,7 @@ DAMAGED = "damaged.db"
 DAMAGED_OBJECTS = "damaged-objects"
 
 
-def top(env: Mapping[str, str]) -> str:
+def base_folder(env: Mapping[str, str]) -> str:
     """The directory that holds all histories of this user."""
     return f"{hub_process.data_dir(env)}/history"
 
@@ -25,7 +25,7 @@ def folder(env: Mapping[str, str], common_dir: str) -> str:
     """It depends on the repository's path alone, so a new clone at the same place finds it."""
     real = os.path.realpath(common_dir)
     name = re.sub(r"[^\w-]", "_", os.path.basename(real.removesuffix("/.git")), flags=re.ASCII)[:40]
-    return f"{top(env)}/{name}-{digests.of('sha256', os.fsencode(real)).hex()[:16]}"
+    return f"{base_folder(env)}/{name}-{digests.of('sha256', os.fsencode(real)).hex()[:16]}"
 
 
 def stamp(path: str) -> list[tuple[int, int]]:
@@ -42,14 +42,14 @@ def exists(path: str) -> bool:
     return os.path.exists(f"{path}/{DATABASE}")
 
 
-def every(env: Mapping[str, str]) -> list[str]:
+def all_histories(env: Mapping[str, str]) -> list[str]:
     """The folders of all histories, without those that the user has moved aside."""
     return list(filter(exists, folders(env)))
 
 
 def folders(env: Mapping[str, str]) -> list[str]:
-    """`every`, and the folders in which no new history has followed a damaged one yet."""
-    parent = top(env)
+    """`all_histories`, and the folders in which no new history has followed a damaged one yet."""
+    parent = base_folder(env)
     try:
         return [f"{parent}/{name}" for name in sorted(os.listdir(parent)) if "." not in name]
     except OSError:

@@ -49,7 +49,7 @@ def _move_worktrees(store: Store, old_top: str, new_top: str) -> None:
 
 def _take_over(env: Mapping[str, str], folder: str, identity: str) -> str:
     """Rename the history of the same repository to ``folder``, if its old place is gone. Returns that place."""
-    for other in location.every(env):
+    for other in location.all_histories(env):
         with suppress(CheckoutError, OSError):
             with closing(Store(other)) as store:
                 facts = store.facts(_KIND)

@@ -18,6 +18,6 @@ JJ = ".jj"
 def beneath(root: str, env: Mapping[str, str]) -> frozenset[str]:
     """Those of the checkout at ``root``, relative to it. They need not exist."""
     top = os.path.realpath(root).rstrip("/") + "/"
-    places = map(os.path.realpath, (hub_process.state_dir(env), hub_process.data_dir(env), location.top(env)))
+    places = map(os.path.realpath, (hub_process.state_dir(env), hub_process.data_dir(env), location.base_folder(env)))
     inside = (place.removeprefix(top) for place in places if place.startswith(top))
     return frozenset(repo_paths.from_bytes(os.fsencode(path)) for path in inside) | {JJ}

@@ -93,7 +93,7 @@ def entries(git_dir: str) -> list[QuarantinedFile]:
 
 def with_content(common_dir: str) -> list[QuarantinedFile]:
     """The entries of all worktrees of a repository that have a content to recover. Raises as `entries` does."""
-    found = [entry for git_dir in checkout.every(common_dir) for entry in entries(git_dir)]
+    found = [entry for git_dir in checkout.all_git_dirs(common_dir) for entry in entries(git_dir)]
     return [entry for entry in found if not entry.deleted and os.path.isfile(entry.file)]
 
 

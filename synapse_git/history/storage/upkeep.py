@@ -36,7 +36,7 @@ class Forgotten(NamedTuple):
     twins: list[str]
 
 
-def owners(store: Store) -> Writers:
+def writers_with_work(store: Store) -> Writers:
     """Everybody who has uncommitted work that Git does not ignore, or lines in the stash."""
     changed = store.worktrees_with_files()
     states = (state for one in changed for state in store.files(one.id, FileSet.NOT_IGNORED).values())

@@ -16,7 +16,7 @@ from synapse_git.repo.git_objects import GITLINK, GitObjects
 
 
 @contextmanager
-def made(root: str, commit: str, env: Mapping[str, str]) -> Iterator[PrivateCopy]:
+def temporary(root: str, commit: str, env: Mapping[str, str]) -> Iterator[PrivateCopy]:
     """Copy ``commit`` with the environment of the checkout at ``root``. Raises: CheckoutError, OSError."""
     root = os.path.realpath(root)
     with places.reserved(env, checkout.shared(checkout.at(root)), root, [commit]) as folder:

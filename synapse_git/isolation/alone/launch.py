@@ -49,7 +49,7 @@ def prepare(copy: PrivateCopy, words: Sequence[str], directory: str, env: Mappin
     if search_path := [*(env["PYTHONPATH"].split(":") if env.get("PYTHONPATH") else ()), *imported]:
         moved["PYTHONPATH"] = ":".join(map(sources.path, search_path))
     if named := [word for word in words[1:] if copy.relocation.text(word) != word]:
-        warnings.append(f"the command names the original checkout: {texts.said(named[0], most=80)}. Use relative paths")
+        warnings.append(f"the command names the original checkout: {texts.safe(named[0], most=80)}. Use relative paths")
     return Launch([relocation.path_if_there(words[0]), *words[1:]], there, moved | {"PWD": there}, warnings)
 
 

@@ -72,7 +72,7 @@ def environment(root: str, env: Mapping[str, str], listing: git.GitProcess | Non
     # Git also lists a directory that is not ignored itself, if all that is in it is.
     parents = {above for path in listed for above in repo_paths.upwards(os.path.dirname(path))}
     ignored = [path for path in listed if path not in parents and not is_within(path, venvs)]
-    is_dependency = Patterns.of(_DEPENDENCIES.split()).cover
+    is_dependency = Patterns.of(_DEPENDENCIES.split()).covers
     dependencies = [*filter(is_dependency, ignored), *_link_trees(root, ignored)]
     others = [path for path in ignored if not is_dependency(path) and not os.path.lexists(f"{root}/{path}/.git")]
     everything = frozenset({*ignored, *venvs})
@@ -91,7 +91,7 @@ def left_out(original: str, root: str, environment: Environment, *, with_caches:
     """
     carried = {*environment.carried}
     partly_carried = {above for path in carried for above in repo_paths.upwards(os.path.dirname(path))}
-    is_unimportant = (Patterns.of(["__pycache__"]) if with_caches else _unimportant()).cover
+    is_unimportant = (Patterns.of(["__pycache__"]) if with_caches else _unimportant()).covers
     missing, waiting = [], [*environment.ignored]
     while waiting:
         path = waiting.pop()
@@ -114,15 +114,15 @@ def build_output(carried: Collection[str], listing: git.GitProcess) -> list[str]
     listed = _paths(listing)
     parents = {above for path in listed for above in repo_paths.upwards(os.path.dirname(path))}
     partly_carried = {above for path in carried for above in repo_paths.upwards(os.path.dirname(path))}
-    is_installed = Patterns.of([*_DEPENDENCIES.split(), *virtualenvs.USUAL_NAMES]).cover
-    is_report = Patterns.of(_REPORTS.split()).cover
+    is_installed = Patterns.of([*_DEPENDENCIES.split(), *virtualenvs.USUAL_NAMES]).covers
+    is_report = Patterns.of(_REPORTS.split()).covers
     tops = without_caches(set(listed) - parents - partly_carried)
     return [path for path in tops if not (is_within(path, carried) or is_installed(path) or is_report(path))]
 
 
 def without_caches(paths: Iterable[str]) -> list[str]:
     """Sort ``paths``, and leave out caches, logs and the like."""
-    is_unimportant = _unimportant().cover
+    is_unimportant = _unimportant().covers
     return sorted(path for path in paths if not is_unimportant(path))
 
 
@@ -177,7 +177,7 @@ def _small_files(root: str, ignored: Iterable[str]) -> Iterator[str]:
     rules = RecordingRules.read(root)
     for path in ignored:
         full = f"{root}/{path}"
-        if _is_output(path) or rules.rebuildable.cover(path):
+        if _is_output(path) or rules.rebuildable.covers(path):
             continue
         with suppress(OSError):
             if not os.path.isdir(full):

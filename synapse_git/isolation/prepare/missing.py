@@ -27,7 +27,7 @@ def original_of(root: str, env: Mapping[str, str]) -> str:
     if main_root != common_dir and os.path.realpath(layout.git_dir_of(main_root)) == os.path.realpath(common_dir):
         return os.path.realpath(main_root)
     default_branch = refs.branch(common_dir)
-    for git_dir in checkout.every(common_dir)[1:]:
+    for git_dir in checkout.all_git_dirs(common_dir)[1:]:
         with suppress(OSError):
             if default_branch and refs.branch(git_dir) == default_branch:
                 return os.path.realpath(checkout.linked(git_dir), strict=True)

@@ -40,7 +40,7 @@ def port_of(git_dir: str, name: str, env: Mapping[str, str]) -> int:
         return port
     os.makedirs(os.path.dirname(folder), 0o700, exist_ok=True)
     files.make_folder(folder)
-    with files.alone(folder, _PATIENCE_S):
+    with files.locked(folder, _PATIENCE_S):
         given = {known: port for known, port in _read(path).items() if _exists(known.git_dir)}
         if owner not in given:
             given[owner] = _free_port(owner, {*given.values()})

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from synapse_git.base import texts
 from synapse_git.changes.commit import committing as commit
 from synapse_git.changes.plumbing import index
-from synapse_git.changes.uncommitted.checkout_work import Work, by
+from synapse_git.changes.uncommitted.checkout_work import Work, written_by
 from synapse_git.isolation.alone import own_changes
 from synapse_git.isolation.split import rebased_changes
 from synapse_git.isolation.split.moving import Obstacle
@@ -21,12 +21,12 @@ def obstacles(work: Work, writer: str, start: str, shown: str) -> Iterator[Obsta
 
     Raises: CheckoutError.
     """
-    for part in commit.parts(work.files(), by(writer)):
+    for part in commit.parts(work.files(), written_by(writer)):
         if index.file_at(work.tree, start, part.file.path) == part.file.base:
             continue
-        content = own_changes.change_of(part, by(writer)).content
+        content = own_changes.change_of(part, written_by(writer)).content
         if rebased_changes.content_on(start, work, part.file, content) is None:
-            yield Obstacle(part.file.path, detail=f"the changes conflict with the version in {texts.said(shown)}")
+            yield Obstacle(part.file.path, detail=f"the changes conflict with the version in {texts.safe(shown)}")
 
 
 def commits_along(root: str, verb: str) -> str:
@@ -45,11 +45,11 @@ def commits_along(root: str, verb: str) -> str:
     beyond_main = [commit for commit in commits if not commit.is_of_base]
     if line.local and 0 < len(beyond_main) < len(commits):
         base, commits = line.local, beyond_main
-    sources = " and ".join(map(texts.said, inherited_commits.by_source(commits))) or "HEAD"
+    sources = " and ".join(map(texts.safe, inherited_commits.by_source(commits))) or "HEAD"
     start = texts.shell(base.short)
     rebase = f"git -C {texts.shell(root)} rebase --autostash --onto {start} {tip[:12]}"
     return (
-        f"the branch has {texts.count(len(commits), 'commit')} that {texts.said(base.short)} lacks, "
+        f"the branch has {texts.count(len(commits), 'commit')} that {texts.safe(base.short)} lacks, "
         f"from {sources}: {inherited_commits.named(commits)}. Such commits land with it, and "
         f"`{verb} --from {start}` starts without them. To drop them now: {rebase}"
     )

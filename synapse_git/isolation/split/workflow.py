@@ -18,7 +18,7 @@ from synapse_git.changes.commit import adjustments, committing
 from synapse_git.changes.commit import planning as commit_plan
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.separability import unchecked
-from synapse_git.changes.uncommitted.checkout_work import Work, by
+from synapse_git.changes.uncommitted.checkout_work import Work, written_by
 from synapse_git.changes.undo import planning as undo_plan
 from synapse_git.changes.undo import request as undo_request
 from synapse_git.client.caller import Caller
@@ -92,7 +92,7 @@ class Split:
         committing.check_possible(self.work.tree)
         commit = worktree.first_commit()
         if request.agent:
-            self.work.take_corrections(by(request.writer))
+            self.work.take_corrections(written_by(request.writer))
         self._check_movable(commit)
         notes = [*self._notes_on_division()]
         if corrected := sorted(map(repo_paths.show, self.work.corrected_paths)):
@@ -129,7 +129,7 @@ class Split:
     def _notes_on_division(self) -> Iterator[str]:
         """Say how the part that moves was adjusted, and in which files either part had no check of names."""
         moved = commit_plan.plan(self.work, commit_plan.CommitSpec([self.request.writer]))
-        yield from adjustments.notes(moved.parts, by(self.request.writer), "the worktree")
+        yield from adjustments.notes(moved.parts, written_by(self.request.writer), "the worktree")
         staying = undo_plan.plan(self.work, undo_request.UndoRequest(self.request.writer))
         if paths := {*unchecked.paths(moved.cuts), *unchecked.paths(staying.cuts)}:
             yield unchecked.note(sorted(paths))
@@ -137,7 +137,7 @@ class Split:
     def _make(self, worktree: NewWorktree, commit: str) -> tuple[str, Preparation]:
         """Make the worktree, and give it the environment. Returns its root."""
         original = self.work.tree.root
-        differing = foreign_output.of_others(self.work.files(), by(self.request.writer))
+        differing = foreign_output.of_others(self.work.files(), written_by(self.request.writer))
         differing |= differences.of_commits(original, "HEAD", commit)
         try:
             root = worktree.make(commit)
@@ -186,12 +186,12 @@ class Split:
             if not (only_if_clean and worktree.has_changes()):
                 worktree.roll_back()
         except (CheckoutError, OSError) as error:
-            self.say(f"note: the branch {texts.said(self.request.branch)} could not be removed again: {error}")
+            self.say(f"note: the branch {texts.safe(self.request.branch)} could not be removed again: {error}")
 
     def _notes_on_what_stays(self) -> Iterator[str]:
         for name, paths in self.work.uncertain([self.request.writer]).items():
-            yield f"the changes in {_listed(paths)} that {texts.said(name)} made stay here"
-        if submodules := self.work.submodules_with(by(self.request.writer)):
+            yield f"the changes in {_listed(paths)} that {texts.safe(name)} made stay here"
+        if submodules := self.work.submodules_with(written_by(self.request.writer)):
             yield f"the changes in the submodule {_listed(submodules)} stay here"
 
     def _run_step(self, root: str, preparation: Preparation) -> Iterator[str]:
@@ -200,7 +200,7 @@ class Split:
             step = project_step.command(root)
             if not step or prepared_state.has_run(root, step):
                 return
-            self.say(f"Running {PREPARE_RUN.key}: {texts.said(step)}")
+            self.say(f"Running {PREPARE_RUN.key}: {texts.safe(step)}")
             if status := project_step.run(step, root, preparation.command_env()):
                 yield f"{PREPARE_RUN.key} failed with exit status {status}. To run it again there: synapse-git prepare"
         except (CheckoutError, OSError) as error:

@@ -58,11 +58,11 @@ class _Forge(ABC):
         # If the lookup fails, the forge itself refuses a second pull request.
         if existing := self.open_requests():
             best = max(existing, key=lambda request: request.base == proposal.base)
-            return Answer(texts.said(best.url, most=None))
+            return Answer(texts.safe(best.url, most=None))
         created = self._run(*self._create_words(proposal), *self._repository_option)
         complaint = " ".join(" ".join(created.errors).split())
         if created.ok and (urls := _URL.findall(created.printed.decode("utf-8", "replace"))):
-            return Answer(texts.said(urls[-1], most=None), is_new=True)
+            return Answer(texts.safe(urls[-1], most=None), is_new=True)
         if "already exists" in complaint and (urls := _URL.findall(complaint)):
             return Answer(urls[-1])
         if len(complaint) > _MAX_PROBLEM_CHARACTERS:  # the cause comes last

@@ -103,7 +103,7 @@ def _move_once(steps: Steps, main: Branch, new: str, edited: Sequence[str], mess
         landing_journal.write_plan(tree.git_dir, new, [*edited])
         update.prepare()
         # The hooks may have taken long, so the files are read only now.
-        in_the_way = uncommitted_files.in_the_way(main.root, tree.between(main.commit, new))
+        in_the_way = uncommitted_files.blocking(main.root, tree.between(main.commit, new))
         if not set(edited).issuperset(in_the_way):
             landing_journal.cancel(tree.git_dir)
             return False
@@ -148,5 +148,5 @@ def _failure(main: Branch, error: Exception) -> NotLanded:
     if isinstance(error, Unmergeable):
         detail = f"in the checkout of {main.shown}, {error}"
         return NotLanded(Reason.IN_THE_WAY, detail, "Nothing has landed. Land again later", paths=[error.path])
-    why = error.strerror if isinstance(error, OSError) else texts.said(error, most=None)
+    why = error.strerror if isinstance(error, OSError) else texts.safe(error, most=None)
     return NotLanded(Reason.GIT, f"{main.shown} could not be moved: {why}", "Mend that, then land again")

@@ -45,7 +45,7 @@ def run(words: Sequence[str], directory: str, env: Mapping[str, str], timeout_s:
                 start_new_session=is_unattended,
             )
         except OSError as error:
-            return Done(False, b"", [texts.said(error)])
+            return Done(False, b"", [texts.safe(error)])
         try:
             status = child.wait(timeout_s)
         except subprocess.TimeoutExpired as expired:

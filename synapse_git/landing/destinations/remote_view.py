@@ -113,5 +113,5 @@ class LiveRemoteView(RemoteView):
 
     def _check(self, done: Done, subject: str) -> None:
         if not done.ok:
-            detail = f"Git could not fetch {texts.said(subject)}"
+            detail = f"Git could not fetch {texts.safe(subject)}"
             raise self._network.failure(done, detail, "Land again once Git can reach the remote")

@@ -30,7 +30,7 @@ class RunningLanding(NamedTuple):
     def describe(self) -> str:
         now = time.time()
         return (
-            f"{texts.said(self.agent)} has been landing {repo_paths.show(self.branch)} since "
+            f"{texts.safe(self.agent)} has been landing {repo_paths.show(self.branch)} since "
             f"{texts.moment(self.since)} ({texts.span(now - self.since)}; "
             f"last output {texts.span(now - self.printed_at)} ago)"
         )

@@ -105,7 +105,7 @@ def git_dirs(common_dir: str) -> dict[str, str]:
     """By the root of each worktree that Git lists, also if that is deleted."""
     first = first_checkout.root(common_dir)
     found = {} if first == common_dir else {first: common_dir}  # a bare repository has no files
-    for git_dir in checkout.every(common_dir)[1:]:
+    for git_dir in checkout.all_git_dirs(common_dir)[1:]:
         with suppress(OSError):  # it is being added or removed
             found[checkout.linked(git_dir)] = git_dir
     return found

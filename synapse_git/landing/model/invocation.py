@@ -81,7 +81,7 @@ class LandContext:
         except ValueError as error:
             raise UsageError(f"{key}: {error}. For example: git config {key} 20m") from error
 
-    def typed(self, program: str) -> str:
+    def command_start(self, program: str) -> str:
         """Begin a printed command that acts on the caller's checkout, wherever its reader is."""
         return f"{program} -C {texts.shell(self.checkout.root)}" if self.is_elsewhere else program
 

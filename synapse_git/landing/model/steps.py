@@ -101,4 +101,4 @@ def last_lines(file: IO[bytes]) -> list[str]:
     filled = [number for number, line in enumerate(lines) if line.strip()][-_TAIL_LINES:]
     filled = [number for number in filled if number > filled[-1] - _MAX_TAIL_LINES]
     shown = lines[filled[0] : filled[-1] + 1] if filled else []
-    return [texts.said_indented(line, most=_MAX_LINE_CHARACTERS) for line in shown]
+    return [texts.safe_indented(line, most=_MAX_LINE_CHARACTERS) for line in shown]

@@ -14,7 +14,7 @@ _PATHS_PER_CALL = 500
 _STATUS = ("status", "--porcelain", "-z", "--no-renames", "--untracked-files=all", "--ignore-submodules=all")
 
 
-def work(root: str, leftovers: Mapping[str, int]) -> list[str]:
+def changed_paths(root: str, leftovers: Mapping[str, int]) -> list[str]:
     """Changed and untracked files, except compiled ones, and ``leftovers`` of tests that nobody has changed since."""
 
     def is_work(path: str) -> bool:
@@ -42,7 +42,7 @@ def untracked_until(root: str, moment: float) -> dict[str, int]:
     return found
 
 
-def in_the_way(root: str, paths: Collection[str]) -> list[str]:
+def blocking(root: str, paths: Collection[str]) -> list[str]:
     """The uncommitted files, ignored ones too, that writing ``paths`` would overwrite or remove."""
     above = {directory for path in paths for directory in repo_paths.upwards(os.path.dirname(path)) if directory}
     blocking = [one for one in above if os.path.islink(f"{root}/{one}") or os.path.isfile(f"{root}/{one}")]

@@ -132,7 +132,7 @@ class LandingApproval:
         call = process_calls.own(caller.hub, caller.agent)
         if call is None:
             return True
-        seen = [main.commit, *landing_question.tips_among(self._shown_ids())]
+        seen = [main.commit, *landing_question.approved_tips(self._shown_ids())]
         with applicant(self._invocation) as agent:
             for commit in commit_lists.describe(self._here.common_dir, branch.commit, "--not", *seen, missing="skip"):
                 if not permission.is_made_since(agent, commit.id, commit.committed_at, call.began):

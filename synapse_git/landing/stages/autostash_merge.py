@@ -73,7 +73,7 @@ def _survives_stash(
     deleted = [path for path, state in states.items() if "D" in state]
     if any(os.path.lexists(f"{root}/{path}") for path in deleted):
         return False
-    if not stashed.issuperset(uncommitted_files.in_the_way(root, deleted)):
+    if not stashed.issuperset(uncommitted_files.blocking(root, deleted)):
         return False
     return not _may_hide_edits(root)
 

@@ -52,7 +52,7 @@ def is_blocked(there: Checkout, branch: Branch, main: Branch) -> bool:
     for root in filter(None, (branch.root, main.root)):
         if not os.path.isdir(root) or operations.unfinished(checkout.at(root)):
             return True
-    if branch.root and uncommitted_files.work(branch.root, state.read(there).leftovers.get(branch.root, {})):
+    if branch.root and uncommitted_files.changed_paths(branch.root, state.read(there).leftovers.get(branch.root, {})):
         return True
     if not _plain_base(there, branch, main):
         return False

@@ -25,7 +25,7 @@ def about_tips(here: Checkout, tips: Mapping[str, str]) -> str:
     named = []
     for name, commit in [*tips.items()][:_MAX_NAMED_BRANCHES]:
         subject = commit_lists.describe(here.common_dir, commit, limit=1)[0].subject
-        named.append(f'{texts.said(name)} is at {commit[:7]} "{texts.said(subject, most=_MAX_SUBJECT_CHARACTERS)}"')
+        named.append(f'{texts.safe(name)} is at {commit[:7]} "{texts.safe(subject, most=_MAX_SUBJECT_CHARACTERS)}"')
     return f"{texts.few(named, _MAX_NAMED_BRANCHES, len(tips))}." if named else ""
 
 
@@ -35,6 +35,6 @@ def ids(way: str, tips: Iterable[str] = (), inherited: Sequence[UnmergedCommit] 
     return (f"land by {way}", *(_TIP + commit for commit in tips), *(f"land commits of {name}" for name in sources))
 
 
-def tips_among(shown_ids: Collection[str]) -> list[str]:
+def approved_tips(shown_ids: Collection[str]) -> list[str]:
     """The commits up to which a landing was approved."""
     return [shown.removeprefix(_TIP) for shown in shown_ids if shown.startswith(_TIP)]

@@ -70,7 +70,7 @@ def _why_not_own(here: Checkout, branch: Branch, pushed: Sequence[str], caller: 
         if not (caller.history and makers.of(caller.history, "commit", commit)):
             return f"{commit[:10]} is not known to have been made in this clone"
     if authors := permission.other_authors(caller, pushed):
-        return f"it has commits of {texts.few([*map(texts.said, authors)])}"
+        return f"it has commits of {texts.few([*map(texts.safe, authors)])}"
     if not commit_lists.is_empty(here.root, *pushed, ancestors=False, merges="only"):
         return "a rebase would drop what was resolved in its merges"
     if ref_lists.tips(here.root, "refs/tags", containing=pushed):

@@ -29,7 +29,7 @@ def put_back(here: Checkout, steps: Steps, root: str, old: str, new: str) -> str
         return ""
     changes = branches.changes(here, old, new)
     restore(steps, root, changes, (new, old))
-    left = uncommitted_files.in_the_way(root, changes)
+    left = uncommitted_files.blocking(root, changes)
     if not left:
         return ""
     advice = f"Git may have left {texts.few([*map(repo_paths.show, left)])} half written"
@@ -42,7 +42,7 @@ def put_back(here: Checkout, steps: Steps, root: str, old: str, new: str) -> str
 def restore(steps: Steps, root: str, changes: Mapping[str, str], commits: Sequence[str]) -> bool:
     """Give HEAD's version to the files of ``changes`` that Git has written from ``commits``. False if Git fails."""
     written = []
-    for path in uncommitted_files.in_the_way(root, changes):
+    for path in uncommitted_files.blocking(root, changes):
         if path in changes and _is_written_by_git(root, path, commits):
             written.append(path)
     for path in written:  # first, to free the space
@@ -50,7 +50,7 @@ def restore(steps: Steps, root: str, changes: Mapping[str, str], commits: Sequen
             os.unlink(f"{root}/{path}")
     unstage(steps, root, written)
     # A directory that Git has made in a file's place is empty by now.
-    tracked = [path for path in uncommitted_files.in_the_way(root, changes) if changes.get(path, "A") != "A"]
+    tracked = [path for path in uncommitted_files.blocking(root, changes) if changes.get(path, "A") != "A"]
     return _run_for(steps, root, _RESTORE, [path for path in tracked if _is_vacant(root, path)])
 
 

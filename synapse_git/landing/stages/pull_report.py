@@ -30,7 +30,7 @@ def failures_in(outcome: LandResult) -> Iterator[None]:
     except NotLanded as failure:
         outcome.failure = failure
     except CheckoutError as error:
-        outcome.failure = NotLanded(Reason.GIT, texts.said(error, most=None))
+        outcome.failure = NotLanded(Reason.GIT, texts.safe(error, most=None))
     except OSError as error:
         detail = f"a file operation has failed: {error.strerror}"
         outcome.failure = NotLanded(Reason.GIT, detail, "Is the disk full? Mend that, then land again")
@@ -77,7 +77,7 @@ def on_pushing(invocation: LandContext, plan: PullPlan | None) -> list[str]:
     if not plan or not plan.push:
         return []
     push = plan.push.arguments("HEAD" if plan.local.is_detached else plan.local.name)
-    return [f"this has rewritten pushed commits. To update the remote branch: {invocation.typed('git')} {push}"]
+    return [f"this has rewritten pushed commits. To update the remote branch: {invocation.command_start('git')} {push}"]
 
 
 def on_withdrawn(here: Checkout, pull: Pull, outcome: LandResult) -> list[str]:
@@ -109,7 +109,7 @@ def announce_dropped(invocation: LandContext, plan: PullPlan, names: str) -> Non
         f"A forced push had removed that from {plan.fetched.shown}. If work of yours is missing, tell the user."
     )
     with suppress(SynapseError):  # it has landed, whatever fails now
-        people.tell(invocation, people.people_in(invocation, plan.local.root), text)
+        people.notify(invocation, people.people_in(invocation, plan.local.root), text)
 
 
 def _report_nothing_new(here: Checkout, pull: Pull, outcome: LandResult) -> None:

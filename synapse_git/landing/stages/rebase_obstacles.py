@@ -42,7 +42,7 @@ def advice_at_conflict(invocation: LandContext, pull: Pull, plan: PullPlan) -> s
     if checkout.is_linked_worktree(here.root):
         command = stopped_rebase.command(invocation, pull)
     else:
-        command = f"{invocation.typed('git')} {plan.git_arguments}"
+        command = f"{invocation.command_start('git')} {plan.git_arguments}"
     in_a_copy = pull_plan.in_a_worktree(here, plan, plan.git_arguments)
     if why := _other_agent(invocation) or claimed(invocation, plan):
         later = f"Or wait, and then resolve it here: {command}"
@@ -57,9 +57,9 @@ def _other_agent(invocation: LandContext) -> str:
     """Find an agent that works here. An idle one counts only if it has claims or new files."""
     root = invocation.checkout.root
     if working := people.others_at_work(invocation, root):
-        return f"{texts.said(working[0])} is working here"
+        return f"{texts.safe(working[0])} is working here"
     if holders := people.others_with_work(invocation, root):
-        return f"{texts.said(holders[0])} has claims or new files here"
+        return f"{texts.safe(holders[0])} has claims or new files here"
     return ""
 
 

@@ -52,7 +52,7 @@ def _on_tests(invocation: LandContext, branch: Branch, outcome: LandResult) -> I
 def _on_numbered_files(
     invocation: LandContext, branch: Branch, main: Branch, changes: Mapping[str, str]
 ) -> Iterator[str]:
-    if numbered_files.taken(changes):
+    if numbered_files.new_by_number(changes):
         of_main = branches.changes(invocation.checkout, "--merge-base", branch.commit, main.commit)
         for pair in numbered_files.taken_twice(changes, of_main):
             yield f"{' and '.join(map(repo_paths.show, pair))} have the same number"
@@ -60,7 +60,7 @@ def _on_numbered_files(
 
 def changed_by_tests(root: str, leftovers: Mapping[str, int]) -> Iterator[str]:
     """A note on the files besides ``leftovers``. They are not reset, since one may be somebody's save."""
-    if root and (left := uncommitted_files.work(root, leftovers)):
+    if root and (left := uncommitted_files.changed_paths(root, leftovers)):
         yield f"changed during the tests, and not landed: {texts.few([*map(repo_paths.show, left)])}"
 
 
@@ -93,7 +93,7 @@ def emptied_commits(here: Checkout, branch: Branch, main: Branch, rebased: str) 
     last = merged_branches.merged_part(here.common_dir, branch.commit, main.commit).last
     dropped = listed(branch.commit, f"^{main.commit}", f"^{last}") - listed(f"{main.commit}..{rebased}")
     base = main.shown.partition("/")[2] if main.ref.startswith("refs/remotes/") else main.shown
-    subjects = [texts.said(subject, most=100) for _, subject in dropped.elements()]
+    subjects = [texts.safe(subject, most=100) for _, subject in dropped.elements()]
     notes = [f'dropped "{subject}": {base} already has its change' for subject in subjects[:_NAMED_COMMITS]]
     if len(subjects) > _NAMED_COMMITS:
         notes.append(f"and {len(subjects) - _NAMED_COMMITS} more such commits")
@@ -108,6 +108,6 @@ def new_commits(here: Checkout, branch: Branch, main: Branch) -> Iterator[str]:
         return
     yield f"{main.shown} has {texts.count(total, 'commit')} that the branch lacks:"
     for line in commit_lists.one_liners(here.common_dir, span, merges="none", limit=_NAMED_COMMITS):
-        yield f"  {texts.said(line, most=100)}"
+        yield f"  {texts.safe(line, most=100)}"
     if total > _NAMED_COMMITS:
         yield f"  For all of them: git log --oneline {branch.commit[:10]}..{main.commit[:10]}"

@@ -21,7 +21,7 @@ def why_they_stay(invocation: LandContext, plan: PullPlan) -> str:
             return _note(moved, f"{branch.shown} is a long-lived branch")
         with approval.applicant(invocation) as caller:
             if authors := permission.other_authors(caller, commit_lists.ids(here.root, branch.commit, f"^{plan.cut}")):
-                return _note(moved, f"{branch.shown} has a commit of {texts.said(authors[0])}")
+                return _note(moved, f"{branch.shown} has a commit of {texts.safe(authors[0])}")
     return ""
 
 

@@ -91,14 +91,14 @@ def own_start(invocation: LandContext, pull: Pull) -> str:
         is_on_base = base and ancestry.contains(here.common_dir, base, onto)
         if is_on_base and _may_continue(invocation, _starter(invocation)):
             return start
-    going_on = f"GIT_EDITOR=true {invocation.typed('git')} rebase --continue"
+    going_on = f"GIT_EDITOR=true {invocation.command_start('git')} rebase --continue"
     fix = f"If you are meant to finish it, resolve and stage the files. Then: {going_on}\n  {_giving_up(invocation)}"
     raise NotLanded(Reason.BUSY, "another rebase is unfinished here", fix)
 
 
 def _check_not_cut_off(invocation: LandContext, pull: Pull, output: Sequence[str] = ()) -> None:
     if operations.is_rebase_cut_off(invocation.checkout.git_dir):
-        again = f"{invocation.typed('git')} rebase --abort && {command(invocation, pull)}"
+        again = f"{invocation.command_start('git')} rebase --abort && {command(invocation, pull)}"
         fix = (
             "Unless Git is still running, it was probably killed, and going on could skip a commit. "
             f"Save any edits that you have made since, because this resets the files. Then start over: {again}"
@@ -234,7 +234,7 @@ def _at_conflict(invocation: LandContext, pull: Pull, detail: str, paths: Sequen
 
 def command(invocation: LandContext, pull: Pull) -> str:
     """Spell the command that begins the rebase, and goes on with it."""
-    return f"{invocation.typed('synapse-git')} land --rebase {texts.shell_operand(pull.name)}"
+    return f"{invocation.command_start('synapse-git')} land --rebase {texts.shell_operand(pull.name)}"
 
 
 def _going_on(invocation: LandContext, pull: Pull, paths: Sequence[str]) -> str:
@@ -244,12 +244,12 @@ def _going_on(invocation: LandContext, pull: Pull, paths: Sequence[str]) -> str:
     if any(states.get(path) in _ONE_SIDED for path in paths):  # `git add` would fail after the user's `git rm`
         stage = f"git -C {texts.shell(here.root)} update-index --add --remove -- {' '.join(map(texts.shell, paths))}"
     else:
-        stage = f"{invocation.typed('git')} {uncommitted.add_arguments(paths)}"
+        stage = f"{invocation.command_start('git')} {uncommitted.add_arguments(paths)}"
     return f"{stage} && {command(invocation, pull)}"
 
 
 def _giving_up(invocation: LandContext) -> str:
-    return f"To give up: {invocation.typed('git')} rebase --abort"
+    return f"To give up: {invocation.command_start('git')} rebase --abort"
 
 
 def changed_files(here: Checkout) -> dict[str, str]:

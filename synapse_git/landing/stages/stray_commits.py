@@ -23,7 +23,7 @@ def warnings(branch: Branch, earlier_length: int) -> list[str]:
     found = []
     for entry in reversed(refs.head_log(checkout.at(branch.root), added)):
         if entry.message.startswith(_COMMITTED):
-            commit, subject = entry.commit[:10], texts.said(entry.message.partition(": ")[2])
+            commit, subject = entry.commit[:10], texts.safe(entry.message.partition(": ")[2])
             found.append(
                 f'warning: the commit {commit} "{subject}" was made during the landing, and is not on {branch.shown}. '
                 f"To bring it back: git -C {texts.shell(branch.root)} cherry-pick -m 1 {commit}"

@@ -97,7 +97,7 @@ class Tester:
         outcome.tested = True
         if result.is_timed_out:
             key = settings.LAND_TIMEOUT.key
-            detail = f"the tests did not finish within {texts.said(self._here.settings[key])} ({key}), and were ended"
+            detail = f"the tests did not finish within {texts.safe(self._here.settings[key])} ({key}), and were ended"
             fix = f"Find the test that hangs, then land again. To allow more time: git config {key} TIME"
             raise NotLanded(Reason.TESTS, detail, fix, output=result.output)
         if result.status and not self._invocation.has_own_test_command:
@@ -126,7 +126,7 @@ class Tester:
             try:
                 self._runs_of_main[main.commit] = self._run_in_copy(branch, main.commit, f"{main.shown} alone")
             except CheckoutError as error:
-                notes.append(f"{main.shown} could not be tested alone: {texts.said(error)}")
+                notes.append(f"{main.shown} could not be tested alone: {texts.safe(error)}")
                 return False
         run = self._runs_of_main[main.commit]
         if run.result.is_green:
@@ -153,10 +153,10 @@ class Tester:
         ``earlier``: the files that appeared during the last run. The tests' own have been written again by now.
         """
         known = set(self._state.test_output)
-        doubtful = [path for path in uncommitted_files.work(branch.root, {}) if path not in known]
+        doubtful = [path for path in uncommitted_files.changed_paths(branch.root, {}) if path not in known]
         if not doubtful:
             return
-        rewritten = set(uncommitted_files.work(branch.root, earlier))
+        rewritten = set(uncommitted_files.changed_paths(branch.root, earlier))
         if saved := [path for path in doubtful if path not in rewritten]:
             detail = f"its worktree has uncommitted work: {_listed(saved)}"
             fix = "\n  ".join(checks.ways_to_clear(self._invocation, branch.root, saved))
@@ -169,7 +169,7 @@ class Tester:
             raise NotLanded(Reason.UNCOMMITTED, detail, fix, paths=saved, output=run.result.output)
 
     def _run_in_worktree(self, branch: Branch, subject: str) -> _Result:
-        self._reporter.message(f"testing {subject}: {texts.said(self._command)}")
+        self._reporter.message(f"testing {subject}: {texts.safe(self._command)}")
         env = own_sources.environment(self._invocation, branch.root, self._steps.env)
         if env != self._steps.env:
             self._reporter.message("  with the worktree's virtualenv in place of the active one")
@@ -185,10 +185,10 @@ class Tester:
         """Nobody else knows the copy, so what appears there is the tests' own. Raises: CheckoutError."""
         from synapse_git.isolation.alone import commit_copy, launch  # slow to load, and seldom needed
 
-        self._reporter.message(f"testing {subject}: {texts.said(self._command)}")
+        self._reporter.message(f"testing {subject}: {texts.safe(self._command)}")
         env = own_sources.environment(self._invocation, branch.root, self._steps.env)
         try:
-            with commit_copy.made(branch.root, commit, env) as copy:
+            with commit_copy.temporary(branch.root, commit, env) as copy:
                 prepared = launch.prepare(copy, ["/bin/sh", "-c", self._command], branch.root, env)
                 log = state.log_file(self._here, in_copy=True)
                 result = self._run(prepared.words[-1], prepared.directory, prepared.env, log)

@@ -48,6 +48,6 @@ def prune(here: Checkout, network: Network, copies: dict[Branch, RemoteBranch], 
         gone = [pushed for pushed in fetched if listing.ok and LOCAL + pushed.name not in existing]
         deletions = [network.forget(here.common_dir, pushed) for pushed in gone]
         if failed := next((done for done in (listing, *deletions) if not done.ok), None):
-            why = texts.said("".join(failed.errors[:1]).removeprefix("fatal: "), most=None)
+            why = texts.safe("".join(failed.errors[:1]).removeprefix("fatal: "), most=None)
             notes.append(f"Git could not prune the deleted branches of {repo_paths.show(remote)}: {why}")
     return notes

@@ -100,7 +100,7 @@ def _in_use(here: Checkout, root: str, people: Sequence[str]) -> str:
     if refs.common_dir(checkout.at(root)) == checkout.at(root):
         return "it is checked out in the repository's first worktree"
     if people:
-        who = f"{' and '.join(map(texts.said, people))} {'are' if people[1:] else 'is'}"
+        who = f"{' and '.join(map(texts.safe, people))} {'are' if people[1:] else 'is'}"
         return f"{who} in its worktree. Close the session, then run this again"
     if os.path.lexists(f"{checkout.at(root)}/locked") and not _has_stale_lock(root):
         return f"its worktree is locked. Unlock it: git worktree unlock {texts.shell(root)}"
@@ -113,7 +113,7 @@ def _in_use(here: Checkout, root: str, people: Sequence[str]) -> str:
         with suppress(psutil.Error, OSError):
             # The hub and editors run Git in the background with this option.
             if repo_paths.covers(root, process.cwd()) and "--no-optional-locks" not in process.cmdline():
-                return f"{texts.said(process.name())} (PID {process.pid}) runs in its worktree"
+                return f"{texts.safe(process.name())} (PID {process.pid}) runs in its worktree"
     return ""
 
 

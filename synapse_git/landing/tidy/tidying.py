@@ -143,7 +143,7 @@ def judge(here: Checkout, found: Merged, people_in: Callable[[str], Sequence[str
         try:
             verdict = removal.judge(here, branch, found.main_root, people_in(branch.root))
         except (CheckoutError, OSError) as error:
-            verdict = TidyDecision(branch, texts.said(error))
+            verdict = TidyDecision(branch, texts.safe(error))
         yield verdict
     yield from found.held_back
 

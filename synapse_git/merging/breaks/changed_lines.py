@@ -29,7 +29,7 @@ _KEYWORDS = frozenset(
 
 
 class ChangedLines(NamedTuple):
-    """Rows count from 0. ``gained``: the words on added lines. ``lost``: those whose definition may be gone.
+    """Rows count from 0. ``added_words``: the words on added lines. ``lost``: those whose definition may be gone.
 
     ``reshaped``: the functions of Python whose parameters may have changed.
     ``drops_wildcard``: a removed line has one, so names that it does not spell may be gone.
@@ -37,7 +37,7 @@ class ChangedLines(NamedTuple):
 
     added_rows: frozenset[int] = frozenset()
     removed_rows: frozenset[int] = frozenset()
-    gained: frozenset[str] = frozenset()
+    added_words: frozenset[str] = frozenset()
     lost: frozenset[str] = frozenset()
     reshaped: frozenset[str] = frozenset()
     drops_wildcard: bool = False

@@ -130,7 +130,7 @@ class CodeCache:
         texts = {"ours": self.text(ours), "base": self.text(base), "theirs": self.text(theirs)}
         if texts["ours"] == texts["theirs"]:
             return frozenset()
-        with scratch_folders.made() as scratch:
+        with scratch_folders.temporary() as scratch:
             for name, content in texts.items():
                 Path(scratch, name).write_bytes(content)
             status, merged, _ = git.ask(["-C", scratch, "merge-file", "-p", "-q", *texts], git.scrubbed(os.environ))

@@ -90,9 +90,9 @@ class SideCode:
         return lost
 
     @cached_property
-    def gained(self) -> Mapping[str, Sequence[str]]:
+    def paths_by_added_word(self) -> Mapping[str, Sequence[str]]:
         """The files that have each word on an added line."""
-        return _by_word({path: lines.gained for path, lines in self._lines.items()})
+        return _by_word({path: lines.added_words for path, lines in self._lines.items()})
 
     @cached_property
     def lost(self) -> Mapping[str, Sequence[str]]:
@@ -112,8 +112,8 @@ class SideCode:
         """The changed files by what shares their top-level names: the file itself, or in Go its directory."""
         return _by_word({path: [posixpath.dirname(path) if path.endswith(".go") else path] for path in self.paths})
 
-    def gained_in(self, path: str) -> frozenset[str]:
-        return self._lines.get(path, ChangedLines()).gained
+    def added_words(self, path: str) -> frozenset[str]:
+        return self._lines.get(path, ChangedLines()).added_words
 
     def in_base(self, path: str) -> Version:
         return self.code.contents.in_commit(self.side.base, path)
@@ -135,7 +135,7 @@ class SideCode:
 
     def new_uses(self, change: SideFile, names: frozenset[str]) -> Iterator[Use]:
         """The uses on added lines, if the file has more uses of that kind than before."""
-        wanted = names & change.lines.gained
+        wanted = names & change.lines.added_words
         if not wanted or self.after(change) is None or self.before(change) is None:
             return
         earlier = Counter(map(_kind, self.code.uses(change.old_path, change.old, wanted)))
@@ -156,7 +156,7 @@ class SideCode:
 
     def _defines_anew(self, name: str) -> bool:
         """Does a line that it adds define the name? True in doubt."""
-        for path in self.gained.get(name, ()):
+        for path in self.paths_by_added_word.get(name, ()):
             change = self.change(path)
             mentions = self.code.mentions(path, change.new, name)
             if mentions is None:

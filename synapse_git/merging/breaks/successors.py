@@ -50,7 +50,7 @@ def find(changes: SideCode, path: str, definition: Definition) -> Successor:
         return Successor(path=new_path)
     if definition.name == "default":  # many files have one
         return Successor()
-    for other in changes.gained.get(definition.name, ()):
+    for other in changes.paths_by_added_word.get(definition.name, ()):
         for new in changes.new_definitions(changes.change(other)):
             if (new.owner, new.name) == (definition.owner, definition.name) and not new.is_import and other != path:
                 return Successor(path=other)
@@ -93,7 +93,7 @@ def _count_replacements(changes: SideCode, old_name: str, new_name: str) -> int:
     """The number of changed lines that differ only by the new name."""
     word = re.compile(rb"(?<![\w$])%s(?![\w$])" % re.escape(old_name.encode()))
     count = 0
-    for path in changes.gained.get(new_name, ())[:_MAX_CANDIDATES]:
+    for path in changes.paths_by_added_word.get(new_name, ())[:_MAX_CANDIDATES]:
         change = changes.change(path)
         before, after = (set(changes.code.lines(version)) for version in (change.old, change.new))
         replaced = {new_name.encode().join(word.split(line)) for line in before - after if old_name.encode() in line}

@@ -16,7 +16,7 @@ from tests.bench.large_team import project
 from tests.bench.large_team.member import Member
 from tests.bench.large_team.team import Team
 from tests.bench.wire import Enrolment
-from tests.hub.team.hosts import Host, found, join
+from tests.hub.team.hosts import Host, join, start_team
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import InstalledHooks
 from tests.support.box import Box
@@ -32,7 +32,7 @@ def measure(root, installation, options, record):
         origin, commits = project.make_origin(box)
         real.clone(origin)
         project.add_worktrees(real)
-        joined = join(real, *found(owner, "--edits", "warn", "--remote", origin))
+        joined = join(real, *start_team(owner, "--edits", "warn", "--remote", origin))
         assert joined.code == 0, joined.text
         real.done("synapse-git", "agents", "install", "claude", "--user")
         SimulatedAgent.started(real, route=InstalledHooks)

@@ -13,7 +13,7 @@ import time
 from contextlib import ExitStack, asynccontextmanager, closing, suppress
 
 from tests.bench.wire import Connection, Enrolment, Refused, forwarding_headers
-from tests.hub.team.hosts import NAMESPACE, found, free_port, origin
+from tests.hub.team.hosts import NAMESPACE, free_port, origin, start_team
 from tests.support.waiting import until
 
 CLIENTS = 16
@@ -67,7 +67,7 @@ class Hub(System):
     def __init__(self, box, stack, *init_options):
         super().__init__(box, stack)
         box.clone(origin(box))
-        found(box, "--edits", "warn", *init_options)
+        start_team(box, "--edits", "warn", *init_options)
         box.env["SYNAPSE_AGENT"] = "ana"
         box.done("synapse-git", "claim", "src", "-t", "commits")
         self._enrolment = Enrolment(box, CLIENTS)

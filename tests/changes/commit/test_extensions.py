@@ -92,7 +92,7 @@ def written(head, *versions):
     lines = line_owners.from_head(in_file(head).splitlines(True))
     for writer, text in zip((ANA, BEN, CY), versions, strict=False):
         lines, undone = line_owners.write(lines, writer, in_file(text).splitlines(True))
-        lines = line_owners.settle(lines, frozenset({writer}))
+        lines = line_owners.assign_fresh(lines, frozenset({writer}))
     return lines, undone
 
 

@@ -1,4 +1,7 @@
-"""A word in another scope does not stand in for a definition that is left out. The notation is that of `test_ties`."""
+"""A word in another scope does not stand in for a definition that is left out.
+
+The notation is that of `test_dependencies`.
+"""
 
 from tests.changes.separability.shared_files import plan, written
 

@@ -9,7 +9,7 @@ import pytest
 from tests.changes.recorded import Recorded
 from tests.changes.separability.shared_files import plan, versions, written
 
-# By file: the changes, in the notation of `test_ties`, and bob's part.
+# By file: the changes, in the notation of `test_dependencies`, and bob's part.
 NEEDED = {
     "first.py": ("A+import os, re|A+|x = 1|B+z = re.I", "import re||x = 1|z = re.I"),
     "alias.py": ("A+from m import (|A+ a,  # b|A+ b as c,|A+)|x = 1|B+c()", "from m import (| b as c,|)|x = 1|c()"),

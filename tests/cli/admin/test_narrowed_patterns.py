@@ -11,10 +11,10 @@ from synapse_git.history.storage.selection import Patterns, across_directories
 def test_the_new_spelling_matches_what_the_pattern_did(pattern):
     paths = ["web/gen", "web/ui/gen", "web/ui/deep/gen", "web/union", "a.js", "web/a.js", "web/ui/a.js"]
     matched = [path for path in paths if fnmatchcase(path, pattern.lstrip("/"))]
-    assert not all(map(Patterns.of([pattern]).cover, matched))
+    assert not all(map(Patterns.of([pattern]).covers, matched))
     wider = across_directories(pattern)
-    assert all(map(Patterns.of(wider).cover, matched))
-    assert not Patterns.of(wider).cover("web/ui/source.ts")
+    assert all(map(Patterns.of(wider).covers, matched))
+    assert not Patterns.of(wider).covers("web/ui/source.ts")
     for spelling in wider:
         assert set(across_directories(spelling)) <= set(wider)
 

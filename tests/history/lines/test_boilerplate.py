@@ -14,7 +14,7 @@ def functions(*names):
 def write(lines, agent, texts):
     writer = Writer((agent,))
     written = line_owners.write(lines, writer, texts)
-    return line_owners.settle(written.lines, frozenset({writer})), written.undone
+    return line_owners.assign_fresh(written.lines, frozenset({writer})), written.undone
 
 
 def alone(lines, agent):

@@ -24,7 +24,7 @@ class File:
 
     def write(self, writer, text, **given):
         written = line_owners.write(self.lines, writer, split(text), **given)
-        self.lines = line_owners.settle(written.lines, frozenset({writer}))
+        self.lines = line_owners.assign_fresh(written.lines, frozenset({writer}))
         self.undone = names(owner for hunk in written.undone if hunk.size for owner in hunk.owners)
         return self
 

@@ -51,7 +51,7 @@ def test_a_watched_checkout_keeps_its_uncommitted_files(box, histories):
     assert not store.entries()
     assert store.blobs.get(store.file(worktree, "notes").copy.blob) == b"mine\n"
     woke_at = time.time()
-    watched.beat()
+    watched.heartbeat()
     assert store.periods(worktree)[-1].end >= woke_at
 
 

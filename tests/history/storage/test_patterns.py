@@ -11,19 +11,19 @@ def test_patterns_cover_what_git_ignores(box):
     for pattern in ("a/*.json", "**/a/**/b.json", "/a", "c/", r"\[id\].ts", "[^a].ts", "*/a", "a\\"):
         box.write(".gitignore", pattern)
         ignored = box.git("check-ignore", *PATHS).out.split()
-        assert [*filter(Patterns.of([pattern]).cover, PATHS)] == ignored, pattern
+        assert [*filter(Patterns.of([pattern]).covers, PATHS)] == ignored, pattern
 
 
 def test_an_excluded_pattern_also_covers_deeper_files(box):
     box.cwd = box.init("patterns")
     box.done("git", "config", "synapse.history.exclude", "a/*.json")
-    assert [*filter(RecordingRules.read(str(box.cwd)).excluded.cover, PATHS)] == PATHS[:2]
+    assert [*filter(RecordingRules.read(str(box.cwd)).excluded.covers, PATHS)] == PATHS[:2]
 
 
 def test_what_a_pattern_protected_in_earlier_releases_stays_protected(box):
     box.cwd = box.init("patterns")
     for pattern in ("config/*.yml", "config/secret*.yml", "config/**.yml", "conf*/db.yml"):
         box.done("git", "config", "synapse.history.exclude", pattern)
-        assert RecordingRules.read(str(box.cwd)).excluded.cover("config/secrets/db.yml"), pattern
+        assert RecordingRules.read(str(box.cwd)).excluded.covers("config/secrets/db.yml"), pattern
         (exception,) = sharing.parse([f"!{pattern}"])
         assert exception.applies_to("config/secrets/db.yml"), pattern

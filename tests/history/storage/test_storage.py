@@ -48,7 +48,7 @@ def test_every_file_is_private_whatever_the_umask(box):
     finally:
         os.umask(before)
     SimulatedAgent.started(box).write("notes", "private\n")
-    top = Path(location.top(box.env))
+    top = Path(location.base_folder(box.env))
     modes = {path.name: stat.S_IMODE(path.stat().st_mode) for path in (top, *top.rglob("*"))}
     assert "history.db-wal" in modes and set(modes.values()) == {0o700, 0o600}
 
@@ -164,7 +164,7 @@ def test_a_history_goes_away_once_everything_in_it_has_expired(box, place):
     histories.thin_all(time.time() + HISTORY_RETENTION_SECONDS - 60)
     assert copies(box.env, place)
     histories.thin_all(time.time() + HISTORY_RETENTION_SECONDS + 60)
-    assert os.listdir(location.top(box.env)) == []
+    assert os.listdir(location.base_folder(box.env)) == []
 
 
 def test_uninstall_says_how_to_erase_the_history_and_the_hub_begins_anew(box, repo):
@@ -172,7 +172,7 @@ def test_uninstall_says_how_to_erase_the_history_and_the_hub_begins_anew(box, re
     claude.write("notes", "first\n")
     told = box.done("synapse-git", "uninstall")
     box.done("sh", "-c", told.partition("To erase it: ")[2].splitlines()[0])
-    assert os.listdir(location.top(box.env)) == []
+    assert os.listdir(location.base_folder(box.env)) == []
     box.done("synapse-git", "install")
     claude.write("notes", "second\n", yes=True)
     assert copies(box.env, repo) == {"notes": b"second\n"}
@@ -180,7 +180,7 @@ def test_uninstall_says_how_to_erase_the_history_and_the_hub_begins_anew(box, re
 
 def test_a_full_disk_is_said_to_the_agent_and_in_status(box, repo):
     """Edits go on. Once there is room, what was missed is copied."""
-    top = location.top(box.env)
+    top = location.base_folder(box.env)
     os.makedirs(top, exist_ok=True)
     small = ("unshare", "-Urm", "sh", "-c", 'mount -t tmpfs -o size=2m none "$0" && exec "$@"', top)
     if not shutil.which("unshare") or box.run(*small, "true").code:

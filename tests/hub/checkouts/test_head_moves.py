@@ -21,8 +21,8 @@ def repo(box: Box) -> Path:
 def _seen(box: Box) -> Callable[[], list[tuple[str, bool]]]:
     """What was done since the last call: Git's words, and whether it made a commit."""
     heads, git_dir = HeadMoves(), str(box.cwd / ".git")
-    assert heads.look(git_dir) == []
-    return lambda: [(move.how, move.commits) for move in heads.look(git_dir)]
+    assert heads.new_moves(git_dir) == []
+    return lambda: [(move.how, move.commits) for move in heads.new_moves(git_dir)]
 
 
 def test_commits_are_told_from_moves(box: Box, repo: Path) -> None:

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from tests.hub.team import network
-from tests.hub.team.hosts import Host, found, join, origin, pair
+from tests.hub.team.hosts import Host, join, origin, pair, start_team
 from tests.hub.team.network import Network, Wired
 from tests.support.box import Box
 
@@ -51,6 +51,6 @@ def wired(box: Box, tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[
         for host in hosts:
             host.clone(upstream)
         for host in hosts[1:]:
-            joined = join(host, *found(hosts[0], at=net.address("a")), "--listen", f"{net.address(host.name)}:0")
+            joined = join(host, *start_team(hosts[0], at=net.address("a")), "--listen", f"{net.address(host.name)}:0")
             assert joined.code == 0, joined.text
         yield Wired(net, tuple(hosts))

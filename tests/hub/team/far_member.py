@@ -2,7 +2,7 @@
 
 from contextlib import contextmanager
 
-from tests.hub.team.hosts import Host, found, join, origin
+from tests.hub.team.hosts import Host, join, origin, start_team
 from tests.hub.team.proxy import Proxy
 
 
@@ -15,7 +15,7 @@ def far_pair(box, root, installations=None):
             if installations and host.name in installations:
                 installations[host.name].activate(host)
             host.clone(upstream)
-        url, token = found(owner, "--edits", "warn")
+        url, token = start_team(owner, "--edits", "warn")
         with Proxy(int(url.rpartition(":")[2])) as link:
             joined = join(member, f"https://127.0.0.1:{link.port}", token)
             assert joined.code == 0, joined.text

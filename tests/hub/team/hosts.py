@@ -73,7 +73,7 @@ def free_port() -> int:
         return port
 
 
-def found(owner: Host, *options: str, at: str = "127.0.0.1") -> tuple[str, str]:
+def start_team(owner: Host, *options: str, at: str = "127.0.0.1") -> tuple[str, str]:
     """Have ``owner`` own the namespace, listening ``at`` an address: its url and a token."""
     told = owner.synapse("team", "init", NAMESPACE, "--listen", f"{at}:0", "--name", owner.name, "--json", *options)
     assert told.code == 0, told.text
@@ -93,7 +93,7 @@ def pair(box: Box, root: Path, *init_options: str) -> Iterator[tuple[Host, Host]
     with Host(root, "a") as a, Host(root, "b") as b:
         a.clone(upstream)
         b.clone(upstream)
-        joined = join(b, *found(a, *init_options))
+        joined = join(b, *start_team(a, *init_options))
         assert joined.code == 0, joined.text
         yield a, b
 

@@ -4,7 +4,7 @@ import pytest
 
 from synapse_git import __version__
 from tests.faults.scale import variants
-from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, edits_of, found, invite, join, origin, switch
+from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, edits_of, invite, join, origin, start_team, switch
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.support.releases import Installation
 from tests.support.waiting import until
@@ -38,7 +38,7 @@ def test_a_team_keeps_its_claims_and_its_locking_through_the_upgrade(box, hosts,
         programs[host] = install_old_release(host)
         host.clone(upstream)
         host.done("synapse-git", "agents", "install", "claude", "--user")
-    assert join(b, *found(a)).code == 0
+    assert join(b, *start_team(a)).code == 0
     for host in hosts:
         host.done("synapse-git", "claim", f"src/{host.name}.py", "-t", host.name, agent="ana")
     settings = [(host.state / "hub.toml").read_text() for host in hosts]
@@ -58,7 +58,7 @@ def test_a_team_keeps_its_claims_and_its_locking_through_the_upgrade(box, hosts,
 def test_an_old_member_joins_by_invitation_and_learns_edits_when_it_is_upgraded(hosts):
     a, b = hosts
     program = install_old_release(b)
-    found(a, "--edits", "warn")
+    start_team(a, "--edits", "warn")
     assert join(b, *invite(a, "--uses", "2"), "--listen", "127.0.0.1:0").code == 0
     assert "can only lock" in a.synapse("team", "transfer", NAMESPACE, "b").err
     upgrade(b, program)
@@ -68,7 +68,7 @@ def test_an_old_member_joins_by_invitation_and_learns_edits_when_it_is_upgraded(
 def test_an_old_owner_admits_a_machine_of_its_own_name_and_trades_places_with_it(hosts):
     a, b = hosts
     install_old_release(a)
-    url, token = found(a)
+    url, token = start_team(a)
     b.env["USER"] = "a"
     name = b.synapse("team", "join", url, "--listen", "127.0.0.1:0", "--json", stdin=token.encode()).json()["id"]
     assert name.startswith("a-")

@@ -1,6 +1,6 @@
 """`--convert` moves the claims of every repository on the machine that belongs to the team, or none."""
 
-from tests.hub.team.hosts import NAMESPACE, Host, found, join, origin
+from tests.hub.team.hosts import NAMESPACE, Host, join, origin, start_team
 
 
 def test_convert_moves_all_claims_or_nobody_joins(box, tmp_path):
@@ -17,10 +17,10 @@ def test_convert_moves_all_claims_or_nobody_joins(box, tmp_path):
             claims = host.synapse("status", "--all", "--json").json()["claims"]
             return {one["task_id"]: one["namespace"] == NAMESPACE for one in claims}
 
-        refused = join(b, *found(a, "--remote", str(upstream), "--convert"), "--convert")
+        refused = join(b, *start_team(a, "--remote", str(upstream), "--convert"), "--convert")
         assert refused.code == 1 and "SCOPE_CONFLICT" in refused.text, refused.text
         assert b.synapse("team", "status", "--json").json()["namespaces"] == []
         assert (tasks(a), tasks(b)) == ({"src-a": True}, {"docs": False, "src-b": False})
         b.done("synapse-git", "release", "-t", "src-b", agent="ana", cwd=b.repo)
-        assert join(b, *found(a), "--convert", "--json").json()["converted"] == ["docs"]
+        assert join(b, *start_team(a), "--convert", "--json").json()["converted"] == ["docs"]
         assert tasks(a) == {"src-a": True, "docs": True}

@@ -10,7 +10,7 @@ import pytest
 
 from synapse_git.client import hub_client
 from tests.faults.scale import long_only, variants
-from tests.hub.team.hosts import NAMESPACE, Host, edits_of, found, join, origin, pair, switch
+from tests.hub.team.hosts import NAMESPACE, Host, edits_of, join, origin, pair, start_team, switch
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import OwnProcess
 from tests.support.box import PROGRAMS
@@ -173,7 +173,7 @@ def test_a_handoff_takes_along_the_holds_in_its_paths(machines):
 
 
 @on("warn-owner", "warn-member")
-def test_a_typed_claim_and_a_hold_on_one_file_both_count(machines):
+def test_an_explicit_claim_and_a_hold_on_one_file_both_count(machines):
     here, there = machines
     first, second = SimulatedAgent.started(here), SimulatedAgent.started(here)
     first.edit("src/a.py", "a = 1\n", "top = 0\na = 1\n")
@@ -221,7 +221,7 @@ def test_a_hold_counts_as_a_claim_where_unclaimed_changes_are_refused(machines):
 
 
 @on("warn-member", "warn-owner")
-def test_the_person_outranks_the_typed_claims_of_their_own_agents_only(machines):
+def test_the_person_outranks_the_explicit_claims_of_their_own_agents_only(machines):
     here, there = machines
     SimulatedAgent.started(here, route=OwnProcess).run("synapse-git claim src")
     SimulatedAgent.started(there).run("synapse-git claim docs")
@@ -273,7 +273,7 @@ def test_a_name_is_the_whole_teams_until_its_command_is_killed(machines):
 
 
 @on("warn-member", "lock-member")
-def test_a_landing_needs_no_owner_but_respects_typed_claims(machines):
+def test_a_landing_needs_no_owner_but_respects_explicit_claims(machines):
     here, owner = machines
     here.done("git", "config", "synapse.land.test", "true")
     for name in "ab":
@@ -294,7 +294,7 @@ def test_a_hub_of_an_earlier_release_goes_on_locking(box, tmp_path, old_role):
         for host in (old, new):
             host.clone(upstream)
             host.done("synapse-git", "agents", "install", "claude", "--user")
-        joined = join(new, *found(old)) if old_role == "owner" else join(old, *found(new, "--edits", "warn"))
+        joined = join(new, *start_team(old)) if old_role == "owner" else join(old, *start_team(new, "--edits", "warn"))
         assert joined.code == 0, joined.text
         earlier, agent = SimulatedAgent.started(old, route=OwnProcess), SimulatedAgent.started(new)
         earlier.write("src/a.py")

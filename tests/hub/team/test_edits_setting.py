@@ -3,7 +3,7 @@
 import pytest
 
 from synapse_hub import hub_config
-from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, edits_of, found, join, switch
+from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, edits_of, join, start_team, switch
 from tests.support.waiting import until
 
 pytestmark = pytest.mark.hub
@@ -25,7 +25,7 @@ def test_members_follow_a_change_also_after_having_been_away(team):
 
 def test_a_member_has_it_at_joining_and_keeps_it_as_the_next_owner(tmp_path):
     with Host(tmp_path, "a") as a, Host(tmp_path, "b") as b:
-        assert join(b, *found(a, "--edits", "warn"), "--listen", "127.0.0.1:0").code == 0
+        assert join(b, *start_team(a, "--edits", "warn"), "--listen", "127.0.0.1:0").code == 0
         assert edits_of(b) == "warn"
         a.done("synapse-git", "team", "transfer", NAMESPACE, "b")
         assert edits_of(a) == edits_of(b) == "warn"
@@ -35,7 +35,7 @@ def test_a_member_has_it_at_joining_and_keeps_it_as_the_next_owner(tmp_path):
 
 def test_repeating_init_changes_nothing_that_it_does_not_name(tmp_path):
     with Host(tmp_path, "a") as a:
-        found(a, "--edits", "warn", "--exclusion", "worktree", "--remote", "https://example.invalid/api")
+        start_team(a, "--edits", "warn", "--exclusion", "worktree", "--remote", "https://example.invalid/api")
         before = hub_config.read(a.state)
         a.cwd = a.init()
         a.done("git", "remote", "add", "origin", "https://example.invalid/private")

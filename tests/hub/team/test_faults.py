@@ -19,7 +19,7 @@ from synapse_hub.team.identity import load_identity
 from synapse_hub.team.peer_client import client_context
 from synapse_hub.team.signatures import SignedRequest, Signer
 from tests.faults.scale import long_only
-from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, found, heard, join, origin
+from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, heard, join, origin, start_team
 from tests.hub.team.proxy import Proxy
 from tests.support.box import Box
 from tests.support.waiting import until
@@ -32,7 +32,7 @@ def between(box: Box, tmp_path: Path) -> Iterator[tuple[Host, Host, Proxy]]:
     with Host(tmp_path, "a") as a, Host(tmp_path, "b") as b:
         a.clone(upstream)
         b.clone(upstream)
-        url, token = found(a)
+        url, token = start_team(a)
         with Proxy(int(url.rpartition(":")[2])) as proxy:
             joined = join(b, f"https://127.0.0.1:{proxy.port}", token)
             assert joined.code == 0, joined.text
@@ -197,7 +197,7 @@ def test_another_certificate_is_not_the_owner(between: tuple[Host, Host, Proxy])
     refused = b.synapse("claim", "src", "--json", agent="ben").json()
     assert refused["reason"] == "OWNER_UNREACHABLE" and "has another certificate" in refused["detail"]
     assert "team join URL" in refused["detail"] and "ssl" not in refused["detail"].lower()
-    assert join(b, *found(a)).code == 0 and b.synapse("claim", "src", agent="ben").code == 0
+    assert join(b, *start_team(a)).code == 0 and b.synapse("claim", "src", agent="ben").code == 0
 
 
 def test_another_key_is_not_the_peer(between: tuple[Host, Host, Proxy]) -> None:
@@ -209,11 +209,11 @@ def test_another_key_is_not_the_peer(between: tuple[Host, Host, Proxy]) -> None:
     b.done("synapse-git", "hub", "start")
     stranger = b.synapse("claim", "src", "--json", agent="ben").json()
     assert stranger["reason"] == "NOT_AUTHORISED" and "joined with another key" in stranger["detail"]
-    refused = join(b, *found(a))
+    refused = join(b, *start_team(a))
     assert refused.code == 1 and "another hub of the team is called b" in refused.text
     assert f"synapse-git team remove {NAMESPACE} b" in refused.text
     assert a.synapse("team", "remove", NAMESPACE, "b").code == 0
-    assert join(b, *found(a)).code == 0 and b.synapse("claim", "src", agent="ben").code == 0
+    assert join(b, *start_team(a)).code == 0 and b.synapse("claim", "src", agent="ben").code == 0
 
 
 def test_inv_cr_4_two_owners_of_one_namespace_grant_nothing_until_one_gives_way(

@@ -7,7 +7,7 @@ from contextlib import ExitStack
 import pytest
 
 from synapse_hub.team.invitations import FILE, Invitations, OpenInvitation, read_token
-from tests.hub.team.hosts import NAMESPACE, Host, found, invite, join
+from tests.hub.team.hosts import NAMESPACE, Host, invite, join, start_team
 
 pytestmark = pytest.mark.hub
 
@@ -17,7 +17,7 @@ def hosts(tmp_path):
     """An owner, and three machines that have not joined."""
     with ExitStack() as stack:
         made = [stack.enter_context(Host(tmp_path, name)) for name in "abcd"]
-        found(made[0])
+        start_team(made[0])
         yield made
 
 
@@ -67,7 +67,7 @@ def test_a_token_does_not_revive_when_its_team_comes_back(hosts):
     a, b, c, _ = hosts
     invitation = invite(a)
     a.done("synapse-git", "team", "leave")
-    found(a)
+    start_team(a)
     assert join(c, *invitation).code == 1
     invitation = invite(a, "--uses", "2")
     assert join(b, *invitation, "--listen", "127.0.0.1:0").code == 0

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.hub.team.hosts import NAMESPACE, Host, found, join, origin
+from tests.hub.team.hosts import NAMESPACE, Host, join, origin, start_team
 from tests.support.box import Box
 
 
@@ -18,7 +18,7 @@ def strangers(box: Box, tmp_path: Path) -> Iterator[tuple[Host, Host, str, str]]
     with Host(tmp_path, "a") as a, Host(tmp_path, "b") as b:
         a.clone(upstream)
         b.clone(upstream)
-        url, token = found(a)
+        url, token = start_team(a)
         yield a, b, url, token
 
 

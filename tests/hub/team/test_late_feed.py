@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.hub.team.hosts import Host, found, join, origin
+from tests.hub.team.hosts import Host, join, origin, start_team
 from tests.hub.team.proxy import Proxy
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import OwnProcess
@@ -16,7 +16,7 @@ def team(box, tmp_path):
     with Host(tmp_path, "a") as owner, Host(tmp_path, "b") as member:
         owner.clone(upstream)
         member.clone(upstream)
-        url, token = found(owner)
+        url, token = start_team(owner)
         with Proxy(int(url.rpartition(":")[2])) as way:
             assert join(member, f"https://127.0.0.1:{way.port}", token).code == 0
             member.done("synapse-git", "agents", "install", "claude", "--user")

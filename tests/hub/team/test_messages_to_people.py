@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, found, join
+from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, join, start_team
 from tests.support.waiting import until
 
 pytestmark = pytest.mark.hub
@@ -15,8 +15,8 @@ def bodies(host, agent=""):
 def test_every_machine_reaches_the_person_of_every_other_once(tmp_path):
     """The owner, a member that listens and one that does not, in a team that sends no outlines."""
     with Host(tmp_path, "a") as a, Host(tmp_path, "b") as b, Host(tmp_path, "c") as c:
-        assert join(b, *found(a)).code == 0
-        assert join(c, *found(a), "--listen", "127.0.0.1:0").code == 0
+        assert join(b, *start_team(a)).code == 0
+        assert join(c, *start_team(a), "--listen", "127.0.0.1:0").code == 0
         until(lambda: a.synapse("team", "status").out.count("(version") == 2, PROMPTLY_S)
         hosts = (a, b, c)
         for sender in hosts:
@@ -39,7 +39,7 @@ def test_a_message_waits_for_a_machine_that_is_off_and_leaves_its_namesake_agent
 
 def test_a_message_for_a_removed_machine_is_not_called_sent_and_waits_for_an_agent_of_that_name(tmp_path):
     with Host(tmp_path, "a") as a, Host(tmp_path, "b") as b, Host(tmp_path, "c") as c:
-        assert join(b, *found(a)).code == 0 and join(c, *found(a)).code == 0
+        assert join(b, *start_team(a)).code == 0 and join(c, *start_team(a)).code == 0
         assert b.synapse("send", "--to", "a", "hello", agent="ben").out == "sent to a\n"
         claim = {"agent": "bo", "namespace": NAMESPACE, "task_id": "login", "paths": ["src"]}
         assert b.ask("/v2/claim", claim, key="1")["owner"] == "bo"

@@ -8,7 +8,7 @@ from functools import partial
 import pytest
 
 from synapse_git.base.constants import DEFAULT_TTL_SECONDS
-from tests.hub.team.hosts import NAMESPACE, Host, found, join, origin
+from tests.hub.team.hosts import NAMESPACE, Host, join, origin, start_team
 from tests.support.waiting import until
 
 PATIENCE_S = 60
@@ -23,7 +23,7 @@ WANTED = TYPED | {kind: wanted for kind, (_, wanted) in COMMANDS.items()}
 
 
 class Machine:
-    """A host on which ana holds one claim of each kind, and bob waits for the typed ones."""
+    """A host on which ana holds one claim of each kind, and bob waits for the explicit ones."""
 
     def __init__(self, host, stack):
         self.host = host
@@ -110,7 +110,7 @@ def test_claims_outlast_a_new_setting_a_start_and_a_transfer(hosts):
     assert a.synapse("check", "shared", agent="cy").code == 1
     machine.check_held()
     a.done("git", "config", "--unset", "synapse.namespace")
-    assert join(b, *found(a), "--listen", "127.0.0.1:0").code == 0
+    assert join(b, *start_team(a), "--listen", "127.0.0.1:0").code == 0
     machine.check_held(b)
     a.done("synapse-git", "team", "transfer", NAMESPACE, "b")
     machine.check_held(b)
@@ -120,7 +120,7 @@ def test_claims_outlast_a_new_setting_a_start_and_a_transfer(hosts):
 def test_claims_outlast_joining_a_restore_and_a_changed_remote(hosts, tmp_path):
     a, b, stack = hosts
     machine = Machine(b, stack)
-    assert join(b, *found(a)).code == 0
+    assert join(b, *start_team(a)).code == 0
     machine.check_held(a)
     a.done("synapse-git", "hub", "export", tmp_path / "backup.db")
     a.stop_hub()
@@ -139,7 +139,7 @@ def test_claims_outlast_joining_the_configured_team_from_outside_and_a_moved_fol
     b.done("git", "config", "synapse.namespace", NAMESPACE)
     machine = Machine(b, stack)
     b.cwd = b.repo.parent
-    assert join(b, *found(a)).code == 0
+    assert join(b, *start_team(a)).code == 0
     b.cwd = b.repo
     machine.check_held(a)
     b.cwd = b.repo.rename(b.repo.with_name("moved"))
@@ -149,7 +149,7 @@ def test_claims_outlast_joining_the_configured_team_from_outside_and_a_moved_fol
 @pytest.mark.parametrize("leaver", ["owner", "member"])
 def test_leaving_tells_and_fences_the_holders_and_the_waiters_go_on_alone(hosts, leaver):
     a, b, stack = hosts
-    assert join(b, *found(a)).code == 0
+    assert join(b, *start_team(a)).code == 0
     host = a if leaver == "owner" else b
     if leaver == "owner":  # with another team, the hub goes on to refuse the namespace that it has left
         a.done("synapse-git", "team", "init", "acme/web", "--remote", a.repo.parent / "web.git", cwd=a.repo.parent)
@@ -182,7 +182,7 @@ def test_waiting_commands_follow_into_a_team(hosts):
     b.done("synapse-git", "claim", "notes", "--shared", "-t", "notes", agent="ana")
     check = start(b, stack, "check", "notes", "--wait", "5m", "--agent", "checker")
     until(lambda: "checker" in b.synapse("status").out, PATIENCE_S)
-    assert join(b, *found(a)).code == 0
+    assert join(b, *start_team(a)).code == 0
     for holder, waiter in zip(first, waiters, strict=True):
         holder.communicate("", timeout=PATIENCE_S)
         assert waiter.stdout.readline() == "began\n", waiter.communicate()
@@ -196,7 +196,7 @@ def test_waiting_commands_follow_into_a_team(hosts):
 @pytest.mark.parametrize("leaver", ["owner", "member"])
 def test_after_leaving_no_waiter_starts_beside_a_running_command(hosts, leaver):
     a, b, stack = hosts
-    assert join(b, *found(a)).code == 0
+    assert join(b, *start_team(a)).code == 0
     host = a if leaver == "owner" else b
     (run, lock), waiters = queue_commands(host, stack)
     host.done("synapse-git", "team", "leave", NAMESPACE)
@@ -208,7 +208,7 @@ def test_after_leaving_no_waiter_starts_beside_a_running_command(hosts, leaver):
 
 def test_a_removed_members_commands_learn_it_and_its_waiters_give_up(hosts):
     a, b, stack = hosts
-    assert join(b, *found(a)).code == 0
+    assert join(b, *start_team(a)).code == 0
     machine = Machine(b, stack)
     a.done("synapse-git", "team", "remove", NAMESPACE, "b")
     until(lambda: b.synapse("status", "--json").json()["claims"] == [], PATIENCE_S)
@@ -223,7 +223,7 @@ def test_a_shared_claim_or_name_that_the_team_holds_already_ends_with_a_notice(h
     for task, words in TYPED.items():
         a.done("synapse-git", "claim", *words, agent="dan")
         b.done("synapse-git", "claim", *words, "-t", task, agent="ana")
-    assert "have ended: shared, name" in join(b, *found(a)).err
+    assert "have ended: shared, name" in join(b, *start_team(a)).err
     assert b.synapse("inbox", agent="ana").out.count("could not move") == 2
     renewed = [task for task in TYPED if b.synapse("renew", "-t", task, agent="ana").code == 0]
     assert renewed == ["plain"]
@@ -233,7 +233,7 @@ def test_a_shared_claim_or_name_that_the_team_holds_already_ends_with_a_notice(h
 @pytest.mark.parametrize(("before", "after"), [("repository", "worktree"), ("worktree", "repository")])
 def test_claims_outlast_a_change_of_the_teams_exclusion(hosts, before, after):
     a, b, _ = hosts
-    assert join(b, *found(a, "--exclusion", before)).code == 0
+    assert join(b, *start_team(a, "--exclusion", before)).code == 0
     for host in (a, b):
         host.done("synapse-git", "claim", host.name, agent="ana")
     changed = a.synapse("team", "init", NAMESPACE, "--exclusion", after, "--json")

@@ -1,6 +1,6 @@
 """What a member's agent reads of the owner's notices."""
 
-from tests.hub.team.hosts import PROMPTLY_S, Host, found, join, origin
+from tests.hub.team.hosts import PROMPTLY_S, Host, join, origin, start_team
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.support.waiting import until
 
@@ -11,7 +11,7 @@ def test_a_holder_reads_the_real_name_of_a_third_machines_agent_and_no_mail(box,
         for host in (a, b, c):
             host.clone(upstream)
         for member in (b, c):
-            assert join(member, *found(a)).code == 0
+            assert join(member, *start_team(a)).code == 0
         holder = SimulatedAgent.started(b)
         holder.run("synapse-git claim src/a.py")
         assert c.synapse("claim", "src/a.py", agent="cy").code == 1

@@ -70,7 +70,7 @@ def test_inv_mh_3_ownership_of_every_combination(name: str, file: str, memory: s
 def test_names_are_plain_at_home_and_full_elsewhere(given: str, here: str, back: str) -> None:
     """Whom an agent of b means, as the owner a calls it, and as b is told about it."""
     names = Names("a", ("b", "c"))
-    assert names.meant(given, "b") == here and names.told_to("b", here) == back
+    assert names.local_name(given, "b") == here and names.name_at("b", here) == back
 
 
 def test_no_agent_is_taken_for_another_hubs() -> None:

@@ -1,7 +1,7 @@
 """`run` on a team's member."""
 
 from tests.faults.scale import long_only
-from tests.hub.team.hosts import Host, found, join, origin, pair
+from tests.hub.team.hosts import Host, join, origin, pair, start_team
 from tests.support.releases import Installation
 
 
@@ -12,7 +12,7 @@ def test_an_older_owner_refuses_a_run_with_the_fix_and_still_grants_claims(box, 
         upstream = origin(box)
         owner.clone(upstream)
         member.clone(upstream)
-        assert join(member, *found(owner)).code == 0
+        assert join(member, *start_team(owner)).code == 0
 
         refused = member.synapse("run", "src", "--", "echo", "ran")
         assert refused.code and not refused.out and "Upgrade synapse-git" in refused.err

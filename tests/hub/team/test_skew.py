@@ -15,7 +15,7 @@ import pytest
 from synapse_git.base.constants import LEASE_CACHE_SECONDS, REVOCATION_SECONDS
 from tests.faults.scale import LONG, long_only
 from tests.hub.team.clocks import Clock, library
-from tests.hub.team.hosts import PROMPTLY_S, Host, found, join, origin
+from tests.hub.team.hosts import PROMPTLY_S, Host, join, origin, start_team
 from tests.hub.team.proxy import Proxy
 from tests.support.box import Box
 from tests.support.waiting import until
@@ -44,7 +44,7 @@ def timed(box: Box, tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[
         with Clock(a, ahead_s=-60.0, every=every) as owners, Clock(b, ahead_s=-60.0, every=every) as edges:
             a.clone(upstream)
             b.clone(upstream)
-            url, token = found(a)
+            url, token = start_team(a)
             # Before the feed opens: what it brings across a step of the clock counts as a minute old.
             owners.set(0.0)
             edges.set(0.0)

@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 import pytest
 
 from tests.faults.scale import times
-from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, found, join, origin
+from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, join, origin, start_team
 from tests.hub.team.proxy import Proxy
 from tests.support.box import Box
 from tests.support.waiting import until
@@ -38,7 +38,7 @@ def three(box: Box, tmp_path: Path) -> Iterator[Three]:
         ways = []
         for host in hosts[1:]:
             host.clone(upstream)
-            url, token = found(hosts[0])
+            url, token = start_team(hosts[0])
             ways.append(stack.enter_context(Proxy(int(url.rpartition(":")[2]))))
             joined = join(host, f"https://127.0.0.1:{ways[-1].port}", token)
             assert joined.code == 0, joined.text

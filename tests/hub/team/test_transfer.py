@@ -14,7 +14,7 @@ from synapse_git.base.constants import REVOCATION_SECONDS
 from synapse_hub import hub_config
 from synapse_hub.hub_config import ListenAddress
 from tests.hub.services import running
-from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, found, join, origin
+from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, join, origin, start_team
 from tests.hub.team.two_hubs import Side, Way, pair
 from tests.support.waiting import until
 
@@ -35,8 +35,8 @@ def test_claims_move_with_the_namespace_and_every_member_follows(box, tmp_path):
         a, b, c = (stack.enter_context(Host(tmp_path, name)) for name in "abc")
         for host in (a, b, c):
             host.clone(upstream)
-        assert join(b, *found(a), "--listen", "127.0.0.1:0").code == 0
-        assert join(c, *found(a)).code == 0
+        assert join(b, *start_team(a), "--listen", "127.0.0.1:0").code == 0
+        assert join(c, *start_team(a)).code == 0
         for host in (a, b, c):
             host.done("synapse-git", "claim", f"src/{host.name}.py", "-t", host.name, agent="ana")
         before = held(a)

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, found, heard, join
+from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, heard, join, start_team
 from tests.support.box import Box
 from tests.support.waiting import until
 
@@ -191,20 +191,20 @@ def test_a_file_that_is_gone_or_broken_grants_nothing(team: tuple[Host, Host]) -
 def test_a_token_counts_once_and_only_for_the_hub_it_is_of(box: Box, tmp_path: Path) -> None:
     """A second use, a garbled one, and one given to another hub are refused with what to do."""
     with Host(tmp_path, "a") as a, Host(tmp_path, "b") as b, Host(tmp_path, "c") as c:
-        url, token = found(a)
+        url, token = start_team(a)
         assert join(b, url, token).code == 0
         assert "used up" in join(c, url, token).text
         assert "not a valid token" in join(c, url, "nonsense").text
-        _, fresh = found(a, "--remote", "git@example.org:acme/api.git")
+        _, fresh = start_team(a, "--remote", "git@example.org:acme/api.git")
         assert join(c, "https://127.0.0.1:1", fresh).code == 3
         assert "no address of a hub" in join(c, "nonsense", fresh).text
         taken = a.synapse("team", "init", "other/name", "--remote", "https://example.org/acme/api", "--json")
         assert taken.code == 1 and NAMESPACE in taken.json()["detail"]
         assert a.synapse("team", "init", "x" * 257, "--json").json()["reason"] == "INVALID_REQUEST"
-        _, foreign = found(c)
+        _, foreign = start_team(c)
         refused = join(b, url, foreign)
         assert refused.code == 1 and "not the hub that gave the token out" in refused.text
-        second = join(c, *found(a))
+        second = join(c, *start_team(a))
         assert second.code == 1 and "CONTESTED" in second.text
 
 
@@ -216,7 +216,7 @@ def test_inv_mh_4_two_default_hubs_exclude_nothing_between_them(tmp_path: Path, 
         a.clone(upstream)
         b.clone(upstream)
         if joined:
-            assert join(b, *found(a)).code == 0
+            assert join(b, *start_team(a)).code == 0
         codes = [host.synapse("claim", "src", "-t", "t", agent="ana").code for host in (a, b)]
         assert codes == ([0, 1] if joined else [0, 0])
         for verb in ("team", "hub"):

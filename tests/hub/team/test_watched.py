@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from synapse_git.client import hub_client
-from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, found, origin
+from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, origin, start_team
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import InstalledHooks
 from tests.support.box import Box
@@ -41,7 +41,7 @@ def test_other_clones_are_listed_anew_by_the_next_that_looks(box: Box, tmp_path:
             host.cwd = host.repo.parent / name
             host.done("synapse-git", "install")
             clones.append(host.cwd)
-        found(host)
+        start_team(host)
         claimed, seen, edited, _ = clones
         assert [listed(host, root)["namespace"] == NAMESPACE for root in clones] == [False, False, False, True]
         host.done("synapse-git", "claim", "src/a.py", agent="ana", cwd=claimed)

@@ -191,7 +191,7 @@ def test_doctors_trial_leaves_nothing_in_the_history(box, repo, claude):
     assert claude.heard_by_next_call() == "" and lost(box) == {}
     with store_of(box.env, repo) as store:
         assert store.entries() == [] and [one.root for one in store.worktrees()] == [str(repo)]
-    assert len(location.every(box.env)) == 1
+    assert len(location.all_histories(box.env)) == 1
     assert "not recorded" not in (box.state / "hub.log").read_text()
 
 

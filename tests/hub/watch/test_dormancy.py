@@ -71,7 +71,7 @@ def test_a_later_inspection_copies_an_edit_and_wakes_the_worktree(box, histories
     box.write("src/a.py", "by hand\n", cwd=old)
     monkeypatch.setattr(dormancy, "INSPECT_EVERY_S", 0.0)
     monkeypatch.setattr(dormancy, "AWAKE_S", 0.0)
-    histories.tend()
+    histories.run_upkeep()
     until(lambda: copy_of(history.store, old, "src/a.py") == b"by hand\n")
     assert awake_after_retiring(history) == {"old"}
 

@@ -295,7 +295,7 @@ def test_earlier_writes_of_the_other_side_are_not_the_next_calls(box, on_a_share
     ],
 )
 def test_shared_mounts_are_known_by_their_type(mounts, kind):
-    assert shared_mounts.kind_among({"/": "ext4"} | mounts, "/mnt/repo") == kind
+    assert shared_mounts.kind_in_table({"/": "ext4"} | mounts, "/mnt/repo") == kind
 
 
 @INOTIFY
@@ -350,7 +350,7 @@ def test_a_call_that_is_declined_during_a_pass_wrote_nothing(box, watched, monke
     monkeypatch.setattr(watched.history, "cause_of", declined_meanwhile)
     box.write("by-hand")
     watched.sync()
-    assert upkeep.owners(watched.history.store) == {PERSON}
+    assert upkeep.writers_with_work(watched.history.store) == {PERSON}
 
 
 @INOTIFY

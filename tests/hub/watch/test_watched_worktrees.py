@@ -41,14 +41,14 @@ def test_an_edit_is_kept_within_two_seconds_and_comes_back(box, repo):
 
 def test_where_no_copies_can_be_kept_doctor_says_so(box, repo):
     """Work would be lost without a word."""
-    box.write(location.top(box.env), "in the way")
+    box.write(location.base_folder(box.env), "in the way")
     claim(box, "ana", "src", task="t1")
     until(lambda: worktree(box)["watch"]["copies"])
     told = box.synapse("doctor")
     assert told.code == 1
     assert f"changes in {repo} are not recorded, so lost work could not be recovered: the edit history in" in told.out
-    assert f"make sure that you can write to the directory {location.top(box.env)}/" in told.out
-    os.remove(location.top(box.env))
+    assert f"make sure that you can write to the directory {location.base_folder(box.env)}/" in told.out
+    os.remove(location.base_folder(box.env))
     until(lambda: "are not recorded" not in box.synapse("doctor").out)
 
 
@@ -58,7 +58,7 @@ def test_a_worktree_without_the_guard_is_not_watched(box):
     claim(box, "ana", "src", task="t1")
     until_housekeeping_has_run(box)
     assert worktree(box)["watch"]["state"] == "off"
-    assert location.every(box.env) == []
+    assert location.all_histories(box.env) == []
 
 
 def test_doctor_and_status_tell_what_covers_a_worktree_now(box, repo):

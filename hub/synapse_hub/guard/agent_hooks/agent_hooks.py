@@ -143,7 +143,7 @@ class AgentHooks:
         if event.spawn:
             self._hidden.expect(event, event.spawn)
             return encode(dialect.allow())
-        hearing, is_first = self._repeated.hear(harness, event)
+        hearing, is_first = self._repeated.register(harness, event)
         if not is_first and (refusal := hearing.refusal.result(AGENT_CHECK_DEADLINE_SECONDS)) is not None:
             return encode(_repeated_answer(dialect, event.moment, refusal))
         refusal = None
@@ -236,9 +236,9 @@ class AgentHooks:
         home = checkouts.around(event.directory)
         if home:
             self._displaced.restore(home)
-            self._after_commit.look(home)
+            self._after_commit.check_head(home)
         author = self._sessions.identify(event, hook, home)
-        self._after_commit.look_for_commits_of(author.name)
+        self._after_commit.check_heads_of(author.name)
         attended, unattended = (hook.env.get(ATTENDED) == value for value in "10")
         if event.prompts and dialect.headless_arguments:
             attended = terminals.shows_chat(self._guard.sessions.pid_of(author.name), dialect)

@@ -22,7 +22,7 @@ def keep_writers(sessions: Sessions, work: WorkOwners, run: HookRun) -> None:
         source = run.checkouts.around(root)
         if source and source.common_dir == copy.common_dir and source.root != copy.root:
             _copy_owners(work.checkout(source), work.checkout(copy))
-    sessions.made(session, [copy.root])
+    sessions.add_worktrees(session, [copy.root])
 
 
 def _copy_owners(source: WatchedCheckout, copy: WatchedCheckout) -> None:

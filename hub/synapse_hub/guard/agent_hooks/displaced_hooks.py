@@ -70,7 +70,7 @@ class DisplacedHooks:
             if os.path.isdir(here.root) and project_hooks.restore_local_value(here, previous) and previous:
                 notes.append(
                     "synapse-git: That value of core.hooksPath is the guard's own directory. "
-                    f"The project's hooks still run from {texts.said(previous)}."
+                    f"The project's hooks still run from {texts.safe(previous)}."
                 )
             log.info("core.hooksPath may have changed in %s: %s", here.root, self._install(here))
         is_unset = any(git_config.cached(here.git_dir).last(project_hooks.KEY) is None for here in ended)

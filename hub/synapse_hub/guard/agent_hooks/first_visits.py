@@ -99,7 +99,7 @@ class FirstVisits:
             problem = str(error)
         if problem:
             log.warning("the guard was not installed in %s: %s", root, problem)
-            return f"{repo_paths.show(root)} is not protected: {texts.said(problem, most=300)}. {by_hand}"
+            return f"{repo_paths.show(root)} is not protected: {texts.safe(problem, most=300)}. {by_hand}"
         return f"{repo_paths.show(root)} is protected from now on. To undo that: synapse-git uninstall"
 
     def _install(self, root: str) -> str:

@@ -125,7 +125,7 @@ def _worktrees_of_session(event: AgentEvent) -> set[str]:
     root = layout.root_around(event.directory)
     if not root:
         return found
-    for git_dir in checkout.every(layout.common_dir(layout.git_dir_of(root))):
+    for git_dir in checkout.all_git_dirs(layout.common_dir(layout.git_dir_of(root))):
         with suppress(OSError):
             worktree = os.path.realpath(checkout.linked(git_dir))
             if "/.qwen/worktrees/agent-" in worktree and _marked_session(worktree) in ("", event.session):

@@ -27,7 +27,7 @@ def check_patch(notices: Notices, work: WorkOwners, claims: ClaimChecks, run: Ho
     Raises:
         Denied: with the lines as they are now.
     """
-    misfits = patch_context.misfits(intent, run.event.arguments)
+    misfits = patch_context.failing_hunks(intent, run.event.arguments)
     files = []
     for full_path, hunks in list(misfits.items())[: failed_edits.MAX_NAMED_FILES]:
         for here, _ in run.checkouts.locate([full_path]):
@@ -38,7 +38,7 @@ def check_patch(notices: Notices, work: WorkOwners, claims: ClaimChecks, run: Ho
                     return  # the claim would refuse a corrected patch too
                 if _meets_agents_edit(file, hunks):
                     files.append(file)
-    if not files or not notices.first(run.agent, f"misfit {input_digest(run.event)}"):
+    if not files or not notices.remember_if_new(run.agent, f"misfit {input_digest(run.event)}"):
         return
     quoted = "".join(hunk.old for hunks in misfits.values() for hunk in hunks)
     paths = texts.few([repo_paths.show(file.path) for file in files])

@@ -172,7 +172,7 @@ class OpenCalls:
     def _look_for_processes(self, calls: Collection[ToolCall]) -> None:
         with self._lock:
             others = _processes_of(self._calls.values())
-        command_processes.look_for(_processes_of(calls), others)
+        command_processes.find_processes(_processes_of(calls), others)
 
     def _of(self, agent: str) -> list[ToolCall]:
         return [call for call in self._calls.values() if call.agent == agent]

@@ -119,7 +119,7 @@ class Parents:
         try:
             self._handoffs.pass_to_parent(session, parent, joins_turn=joins_turn, claims_files=claims_files)
         except (SynapseError, OSError) as error:  # the session has ended anyway, and others may have too
-            text = f"The lines of {texts.said(session.name)} may not have passed to {texts.said(parent)}: {error}"
+            text = f"The lines of {texts.safe(session.name)} may not have passed to {texts.safe(parent)}: {error}"
             log.warning("%s", text)
             self._sessions.notices.add(parent, f"synapse-git: {text}")
 

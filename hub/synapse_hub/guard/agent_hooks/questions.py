@@ -50,7 +50,7 @@ class Questions:
         if known and known.question:
             agent_tasks.put(self._env, session, known._replace(question=None))
 
-    def tend(self) -> None:
+    def run_upkeep(self) -> None:
         """Periodic: a command that has started was allowed, however long it runs."""
         for askers in [*self._askers.values()]:
             for agent in filter(self._calls.runs_command, askers):

@@ -36,7 +36,7 @@ class RepeatedHooks:
         self._lock = threading.Lock()
         self._recent: deque[ReportedEvent] = deque(maxlen=_MAX_EVENTS)
 
-    def hear(self, harness: str, event: AgentEvent) -> tuple[ReportedEvent, bool]:
+    def register(self, harness: str, event: AgentEvent) -> tuple[ReportedEvent, bool]:
         """Note that a hook installed for ``harness`` reports ``event``. True if it is the first to do so.
 
         The caller must then set the `ReportedEvent.refusal`. The same hook never repeats itself: that is another call.

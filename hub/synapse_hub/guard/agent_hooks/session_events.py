@@ -97,7 +97,7 @@ class SessionEvents:
         self._watch_other_hooks(event, hook, home)
         begins_in = self._synced(home) if begins_session else None
         if begins_in and event.moment is not Moment.START:
-            self.tend()  # whoever has gone by now has ended before this session began
+            self.run_upkeep()  # whoever has gone by now has ended before this session began
         with self._sessions.turn:
             if begins_in and not is_named:
                 self._succession.leave_other_chats(event, hook.pid)
@@ -116,7 +116,7 @@ class SessionEvents:
             with self._sessions.turn:
                 self._succession.carry_on(event, hook.pid, home)
         self._ends.free_names_soon()
-        self.tend()
+        self.run_upkeep()
 
     def with_trigger(self, run: HookRun) -> HookRun:
         """Complete what the hook of a prompt says about who has sent it."""
@@ -154,7 +154,7 @@ class SessionEvents:
         self._questions.follow(run)
         match event.moment:
             case Moment.BEFORE:
-                self._turn_ends.works(run)
+                self._turn_ends.note_activity(run)
                 if not event.subagent:
                     self._turns.calls_tool(agent, event, run.home)
             case Moment.PROMPT:
@@ -210,11 +210,11 @@ class SessionEvents:
         if run.event.interrupted:
             self._turn_ends.stop(run.agent, run.home)
 
-    def tend(self) -> None:
+    def run_upkeep(self) -> None:
         """Periodic housekeeping: end dead sessions, free their names, and notice what no hook reports."""
         self._end_those_gone()
-        self._turn_ends.tend()
-        self._questions.tend()
+        self._turn_ends.run_upkeep()
+        self._questions.run_upkeep()
 
     def notice_exits(self) -> None:
         """End the delegates and workers that have exited without a hook. Their script may go on at once."""
@@ -247,7 +247,7 @@ class SessionEvents:
 
     def _follow_prompt(self, run: HookRun) -> None:
         if run.event.is_teammate:
-            self._turn_ends.works(run)
+            self._turn_ends.note_activity(run)
         elif not run.event.subagent:
             self._begin_turn(run)
 
@@ -255,7 +255,7 @@ class SessionEvents:
         event, agent = run.event, run.agent
         if event.prompt and DIALECTS[event.harness].silent_at_interrupt:
             self._turn_ends.catch_up(agent, run.home)
-        self._turn_ends.works(run)
+        self._turn_ends.note_activity(run)
         self._parents.note_prompt(run)
         self._turns.prompted(agent, event, run.home)
         if event.is_request:
@@ -290,7 +290,7 @@ class SessionEvents:
         deadline = time.monotonic() + _EXIT_WAIT_S
         while time.monotonic() < deadline:
             if session.is_over():
-                self.tend()
+                self.run_upkeep()
                 return
             time.sleep(_EXIT_POLL_S)
 

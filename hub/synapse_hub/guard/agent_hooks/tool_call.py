@@ -167,9 +167,9 @@ class ToolCall:
         tell_person = partial(virtualenv_reports.tell_person, notices, run.agent)
         repointed_virtualenvs.check_removal(notices, run, intent.steps, on_unrepaired=tell_person)
         stages.stash.enter(self, run, intent)
-        shared = stages.shared_files.among(places, intent.named)
-        likely = stages.shared_files.among(places, writing_commands.likely_files(intent.commands))
-        with stages.shared_files.turn(self.agent, shared, likely):
+        shared = stages.shared_files.select(places, intent.named)
+        likely = stages.shared_files.select(places, writing_commands.likely_files(intent.commands))
+        with stages.shared_files.write_lock(self.agent, shared, likely):
             try:
                 self._wake_mentioned(event, places, intent)
                 synced_at = self._sync(places, intent)

@@ -63,7 +63,7 @@ class TurnEnds:
         self._foreign_interrupts: dict[str, float] = {}
         self._failed_prompts_lock = threading.Lock()
 
-    def works(self, run: HookRun) -> None:
+    def note_activity(self, run: HookRun) -> None:
         """The agent gets a prompt or calls a tool. An interrupt before that has ended its previous turn."""
         event, agent = run.event, run.agent
         if event.subagent and agent == session_of(agent):
@@ -175,7 +175,7 @@ class TurnEnds:
             if teammates.has_own_process(self._sessions, actor.name) and actor.is_over():
                 self._finish([actor.name], None)
 
-    def tend(self) -> None:
+    def run_upkeep(self) -> None:
         """Periodic: notice the interrupts that no hook reports.
 
         A declined call is none, since the agent goes on if the no has a reason. Otherwise an interrupt is logged too.

@@ -101,7 +101,7 @@ class TypedKeys:
     def _is_working(self, agent: str) -> bool:
         task = agent_tasks.of(self._env, agent)
         if task and task.working:
-            self._events.tend()  # the word often follows Esc, which only the transcript reports
+            self._events.run_upkeep()  # the word often follows Esc, which only the transcript reports
             task = agent_tasks.of(self._env, agent)
         return task is not None and task.working
 
@@ -128,7 +128,7 @@ class TypedKeys:
             work = Work.of(watched.recorder)
             recorded = turns.of(work.store, agent)
             with closing(TurnStates(work)) as states:
-                step = next_turn.among(work.store, states, recorded, "", self._env)
+                step = next_turn.newest_undoable(work.store, states, recorded, "", self._env)
                 for turn in reversed(recorded):
                     if step and turn.number == step.turn.number:
                         break

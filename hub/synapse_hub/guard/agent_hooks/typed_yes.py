@@ -140,7 +140,7 @@ def _call_to_repeat(command: str) -> str:
     is_printable = command.replace("\n", "").replace("\t", "").isprintable()
     if is_printable and len(command.encode()) <= _MAX_REPEATED_BYTES:
         return command if "\n" in command else f"  {command}"
-    return f"  (Copy it whole from your refused call, which begins: {texts.said(command, most=60)})"
+    return f"  (Copy it whole from your refused call, which begins: {texts.safe(command, most=60)})"
 
 
 def _without_given_up(calls: Sequence[PendingCall]) -> list[PendingCall]:

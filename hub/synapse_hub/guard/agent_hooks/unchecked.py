@@ -60,17 +60,17 @@ def answer(arguments: Sequence[str], payload: bytes, directory: str, why: str, *
         found = dialect.read(document, event)
         found = found._replace(directory=os.path.realpath(found.directory or directory))
         if dialect.prompt_block and _is_key(found):
-            reason = f"{texts.said(why, most=None)}\nTo find the cause: synapse-git doctor"
+            reason = f"{texts.safe(why, most=None)}\nTo find the cause: synapse-git doctor"
             return dialect.prompt_block.not_run(found.prompt, reason)
         discards = found.moment is Moment.BEFORE and _may_discard(found)
         if is_busy and found.moment is Moment.BEFORE and (discards or _needs_check(found)):
-            reason = texts.said(why, most=None)
+            reason = texts.safe(why, most=None)
             return encode(dialect.deny(f"synapse-git: this call could not be checked yet: {reason}\n{REPEAT}"))
     except Exception:  # noqa: BLE001 - this is the last resort, and must answer whatever happened
         found = AgentEvent(harness, dialect.moments.get(event, Moment.OTHER), "", directory)
         suspect = _DISCARDING_WORDS.search(payload) or _is_cut_off(payload)
         discards = found.moment is Moment.BEFORE and bool(suspect) and bool(guarded_root(directory))
-    return encode(_answer(dialect, found, event, texts.said(why, most=None), discards=discards))
+    return encode(_answer(dialect, found, event, texts.safe(why, most=None), discards=discards))
 
 
 def _answer(dialect: Dialect, found: AgentEvent, event: str, why: str, *, discards: bool) -> dict[str, Any]:

@@ -53,7 +53,7 @@ class ClaimedWorktrees:
         stamp = _cheap_stamp(root, git_dir)
         self._services.checkouts.branches[tree] = checkout.branch(git_dir)
         if self._after_commit.has_moved(git_dir):
-            self._after_commit.look(self._checkouts.at(root))
+            self._after_commit.check_head(self._checkouts.at(root))
         elif tree not in self._missing and not refs.uses_reftable(git_dir):
             self._resting[tree] = git_dir, stamp
 
@@ -63,7 +63,7 @@ class ClaimedWorktrees:
             self._missing.pop(tree, None)
             return False
         since = self._missing.setdefault(tree, time.monotonic())
-        known = (checkout_ids.lookup(git_dir, "worktree") for git_dir in checkout.every(common_dir))
+        known = (checkout_ids.lookup(git_dir, "worktree") for git_dir in checkout.all_git_dirs(common_dir))
         return tree not in (f"wt:{identity}" for identity in known) or since < time.monotonic() - _MOVED_S
 
 

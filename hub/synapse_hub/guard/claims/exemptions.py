@@ -44,7 +44,7 @@ class SessionExemptions:
             return yields_to_mcp_agent
         if outranks_sessions:
             return agent_names.is_session
-        if can_ask and not change.overriding and self._persons.covered(change.here, paths):
+        if can_ask and not change.overriding and self._persons.held_paths(change.here, paths):
             return self._persons.is_person
         return None
 

@@ -95,7 +95,7 @@ class GuardLog:
             holders=(),
             action=action,
             paths_total=0,
-            reason_text=texts.said(text.partition("\n")[0], most=most),
+            reason_text=texts.safe(text.partition("\n")[0], most=most),
             **fields,
         )
         self._services.hub.transact(RecordEvent(event))

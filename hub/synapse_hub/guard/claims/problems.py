@@ -33,7 +33,7 @@ def is_decided(problem: Mapping[str, Any]) -> bool:
     return _BY_POLICY in problem or not lacks_verdict(problem)
 
 
-def deliberate(problem: Mapping[str, Any]) -> list[Mapping[str, Any]]:
+def explicit_conflicts(problem: Mapping[str, Any]) -> list[Mapping[str, Any]]:
     """The conflicts of ``problem`` with claims that were asked for, and not taken by an edit."""
     conflicts = problem.get("conflicts") or ()
     return [conflict for conflict in conflicts if ClaimKind.of(conflict["task_id"]) is not ClaimKind.AUTOMATIC]

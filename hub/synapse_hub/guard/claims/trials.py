@@ -39,10 +39,10 @@ def problem_of(services: Services, rejected: Rejected) -> Problem:
 def why_unchecked(services: Services, here: Checkout, paths: Sequence[str], why: str) -> str:
     """Say of a change that it goes on without the owner's verdict, and who held a file when last heard."""
     namespace = here.namespace()
-    text = f"was not checked against the claims of other machines: {texts.said(why, most=None)}."
+    text = f"was not checked against the claims of other machines: {texts.safe(why, most=None)}."
     cache = services.leases.of(services.team.resolve(namespace).owner)
     for path in paths:
         if held := cache.of_others(namespace, here.tree(), path, services.hub.now()):
             shown = repo_paths.show(Spelling(here).of(path))
-            return f"{text} At the last contact, {texts.said(held[0].owner)} held {shown}."
+            return f"{text} At the last contact, {texts.safe(held[0].owner)} held {shown}."
     return text

@@ -105,7 +105,7 @@ class ChangeChecks:
         """Act on what Git's hook has found, and return the remarks for the author. Raises: Denied."""
         change = inspection.change
         meets_others = any(isinstance(finding.fact, GitChange) for finding in inspection.findings)
-        if meets_others and changed_paths.overtaken(hook.git_env(), change.here.root, change.changed.paths):
+        if meets_others and changed_paths.is_overtaken(hook.git_env(), change.here.root, change.changed.paths):
             moved = "somebody else committed at the same moment, so HEAD has moved. Run the same command again"
             raise Denied(Explanation(moved), is_logged=inspection.is_logged)
         agent = change.author.name

@@ -86,11 +86,11 @@ def _refusal(
     agent: str, here: Checkout, swept: Sequence[str], own: Sequence[str], options: CommitOptions
 ) -> Explanation:
     named, root = texts.few([*map(repo_paths.show, swept)], _MAX_NAMED_FILES), texts.shell(here.root)
-    reason = f"this commit has changes that were uncommitted before {texts.said(agent)} was started: {named}"
+    reason = f"this commit has changes that were uncommitted before {texts.safe(agent)} was started: {named}"
     ways = []
     if own:
         commit = git_changes.git_commit(f"git -C {root} --literal-pathspecs", options)
-        ways.append(f"Commit only the rest:  {commit} -- {git_changes.typed(own)}")
-    claim = f"synapse-git -C {root} claim -t earlier-work -- {git_changes.typed(swept)}"
+        ways.append(f"Commit only the rest:  {commit} -- {git_changes.as_arguments(own)}")
+    claim = f"synapse-git -C {root} claim -t earlier-work -- {git_changes.as_arguments(swept)}"
     ways.append(f"If they are yours, or you were asked to commit them, claim them first:  {claim}")
     return Explanation(reason, tuple(ways))

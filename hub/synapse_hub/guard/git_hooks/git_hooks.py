@@ -58,7 +58,7 @@ class GitHooks:
             # Git runs both the configured hook and the one in the hooks directory. Print the refusal only once.
             if previous == self.last_refusal:
                 return "no"
-            hint = agent_names.if_typed({**call.env, **self._state_env}, call.pid)
+            hint = agent_names.own_terminal_hint({**call.env, **self._state_env}, call.pid)
             return f"no\nsynapse-git: {denied}{hint}"
         except AnotherHub:
             return ""

@@ -124,5 +124,5 @@ def _on_left_overs(work: Commit) -> list[str]:
     if not owners:
         return []
     files = texts.few([*map(repo_paths.show, owners)], _MAX_NAMED_FILES)
-    names = " and ".join(sorted({*map(texts.said, owners.values())}))
+    names = " and ".join(sorted({*map(texts.safe, owners.values())}))
     return [f"this commit has the work that an earlier session, {names}, left in {files}"]

@@ -80,7 +80,7 @@ class PushCheck:
             return [owner_down_warning, *verdict.remarks]
         brief = git_changes.brief(verdict.problem, change.here)
         if not verdict.problem.get("conflicts"):
-            return [f"warning: {texts.said(brief, most=None)}", *verdict.remarks]
+            return [f"warning: {texts.safe(brief, most=None)}", *verdict.remarks]
         return [f"warning: this pushes what others are working on: {brief}", *verdict.remarks]
 
     def _note_pusher(self, call: HookCall, here: Checkout) -> None:
@@ -103,7 +103,7 @@ class PushCheck:
         """
         if not self._guard.sessions.has_tool_hooks(author):
             return paths
-        self._after_commit.look(here)  # the same command line may have made the commits
+        self._after_commit.check_head(here)  # the same command line may have made the commits
         ctx, harmless = self._guard.context(author, here), set()
         for path in paths:
             if holders := self._guard.claims.holders_by_edits(author.name, here, path):
@@ -137,7 +137,7 @@ class PushCheck:
         author = authors.of_git_hook(call, here, self._guard.sessions.env)
         if not self._guard.sessions.has_tool_hooks(author):
             return
-        self._after_commit.look(here)  # the same command line may have made the commits
+        self._after_commit.check_head(here)  # the same command line may have made the commits
         ctx = self._guard.context(author, here)
         remote = call.arguments[0]
         facts: list[Fact] = []
@@ -145,7 +145,7 @@ class PushCheck:
             if not ref.startswith("refs/heads/") or not old.strip("0"):
                 continue
             branch = ref.removeprefix("refs/heads/")
-            facts += push_lookups.under_way(here, running_command.step(call), remote, branch)
+            facts += push_lookups.judge_running_push(here, running_command.step(call), remote, branch)
             if git.commit_id(here.root, old):
                 facts += forced_pushes.overwritten(ctx, here, remote, branch, old, new if new.strip("0") else "")
             elif any(isinstance(effect, ForcePushes) for effect in running_command.step(call).effects):

@@ -73,7 +73,7 @@ class RefCheck:
         author = authors.of_git_hook(call, here, self._guard.sessions.env) if forced else None
         if not author or not self._guard.sessions.has_tool_hooks(author):
             return
-        self._after_commit.look(here)
+        self._after_commit.check_head(here)
         ctx = self._guard.context(author, here)
         ctx.current = step
         updated = {line.split(" ", 2)[-1] for line in call.lines.splitlines()}

@@ -111,7 +111,7 @@ class Handoffs:
         """Tell the recipient what it has got. The task's paths may be directories, and lack manifests."""
         if paths:
             files = texts.few([repo_paths.show(path) for path in sorted(paths)], _MAX_LISTED_FILES)
-            text = f"The uncommitted changes of {texts.said(task.owner)} in these files are yours now: {files}"
+            text = f"The uncommitted changes of {texts.safe(task.owner)} in these files are yours now: {files}"
             self._sessions.notices.add(recipient, f"synapse-git: {text}")
 
     def catch_up(self) -> None:
@@ -126,7 +126,7 @@ class Handoffs:
 
     def _report_failure(self, task: Claim, error: Exception, agents: Sequence[str]) -> None:
         """Tell the agents, or the recipient would commit half of the task without knowing it."""
-        text = f"Task {texts.said(task.task_id)} was handed over, but its uncommitted lines may not have been: {error}"
+        text = f"Task {texts.safe(task.task_id)} was handed over, but its uncommitted lines may not have been: {error}"
         log.warning("%s", text)
         for agent in agents:
             self._sessions.notices.add(agent, f"synapse-git: {text}")

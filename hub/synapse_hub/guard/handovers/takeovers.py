@@ -12,7 +12,7 @@ from synapse_git.base import repo_paths, texts
 from synapse_git.base.claim_kinds import ClaimKind
 from synapse_git.changes.turns import whereabouts
 from synapse_git.changes.uncommitted.adoption import TakenOver
-from synapse_git.changes.uncommitted.checkout_work import Work, by, is_called
+from synapse_git.changes.uncommitted.checkout_work import Work, is_called, written_by
 from synapse_git.history.storage import activity, makers, turn_ends
 from synapse_git.history.storage.store import Store
 from synapse_git.repo import guard_settings
@@ -78,10 +78,10 @@ class Takeovers:
         """Refuse if the task of a session that has nothing in ``here`` is somewhere else. Raises: Rejected."""
         task = agent_tasks.of(self._sessions.env, name)
         if task and task.taken_by != successor and self._sessions.get(task.taken_by):
-            detail = f"{texts.said(task.taken_by)} has already taken over the task of {texts.said(name)}"
+            detail = f"{texts.safe(task.taken_by)} has already taken over the task of {texts.safe(name)}"
             raise Rejected("NOT_OWNER", detail, ended_holders.takeover(task.taken_by))
-        session, detail = self._sessions.get(name), f"{texts.said(name)} has no task in this checkout"
-        roots = whereabouts.with_lines(store, here.common_dir, by(name))
+        session, detail = self._sessions.get(name), f"{texts.safe(name)} has no task in this checkout"
+        roots = whereabouts.with_lines(store, here.common_dir, written_by(name))
         if roots and os.path.realpath(here.root) not in roots:
             raise Rejected("NOT_OWNER", detail, f"Its work is in {repo_paths.show(roots[0])}. Go there, and try again")
         if not roots and not (session and here.root in (*session.places, *session.made)):
@@ -90,13 +90,13 @@ class Takeovers:
     def _open_requests(self, here: Checkout, name: str, requests: Sequence[str]) -> list[str]:
         watched = self._histories.of(here).checkout(here)
         with watched.locked():
-            return open_requests.among(Work.of(watched.recorder), name, requests)
+            return open_requests.still_open(Work.of(watched.recorder), name, requests)
 
     def _stashed(self, here: Checkout, name: str) -> list[str]:
         """The files in which the predecessor's work is in the stash."""
         recorder, paths = self._histories.of(here).checkout(here).recorder, set()
         for stored in recorder.store.stashed_removals(recorder.id):
-            if any(map(by(name), stored.entry.owners)):
+            if any(map(written_by(name), stored.entry.owners)):
                 paths.add(stored.path)
         return sorted(paths)
 
@@ -113,8 +113,9 @@ class Takeovers:
     def _move_claims(
         self, here: Checkout, name: str, successor: str
     ) -> tuple[list[dict[str, Any]], list[dict[str, Any]]]:
-        """Hand the typed claims over, and end the others. Returns the typed ones that moved, and those that ended.
+        """Hand the explicit claims over, and end the others.
 
+        Returns the explicit ones that moved, and those that ended.
         A handoff is refused while its giver keeps an overlapping claim. Such a task ends, and keeps its checkpoint.
         """
         typed = {}

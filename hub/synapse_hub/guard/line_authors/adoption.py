@@ -7,7 +7,7 @@ from collections.abc import Callable
 from synapse_git.agents.agent_names import session_of
 from synapse_git.base import texts
 from synapse_git.changes.uncommitted.adoption import AdoptRequest, AdoptResult
-from synapse_git.changes.uncommitted.checkout_work import by, matches
+from synapse_git.changes.uncommitted.checkout_work import matches, written_by
 from synapse_git.changes.uncommitted.relations import Viewpoint
 from synapse_git.history.lines.writers import PERSON, YOU, Writer
 from synapse_git.history.recording import relabel
@@ -31,7 +31,7 @@ def adopt(
     ``check``: gets the writers by file, if an agent may take none of them by itself. If it returns, the person has
     approved, and the lines change hands as if the person had run the command.
     """
-    is_writers, recorder = by(request.writer), watched.recorder
+    is_writers, recorder = written_by(request.writer), watched.recorder
     handed = Viewpoint(sessions.actors, named=[request.writer])
 
     def chosen(owner: Writer) -> bool:
@@ -72,7 +72,7 @@ def _successor(sessions: Sessions, owner: Writer, request: AdoptRequest) -> Writ
         return _as_the_person_says(request)
     if request.receiver != request.actor:
         return None
-    successor = sessions.handed(request.actor).successor(owner)
+    successor = sessions.viewpoint(request.actor).successor(owner)
     if successor not in ("", request.actor, session_of(request.actor)):
         owner = Writer((successor,))
     if owner.how == "git" or not owner.agents:

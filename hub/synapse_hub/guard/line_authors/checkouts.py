@@ -32,7 +32,7 @@ class Checkouts:
 
     def of_git_hook(self, call: HookCall) -> Checkout:
         here = checkout.around_hook(call.directory, call.git_env())
-        checkout_ids.mend(here.outer.common_dir, here.outer.git_dir)
+        checkout_ids.repair(here.outer.common_dir, here.outer.git_dir)
         return self._with_settings(here, git_settings.for_git_hook(call, here.outer))
 
     def at(self, root: str) -> Checkout:
@@ -94,7 +94,7 @@ class CheckoutLookup:
 
         Opening one may start Git, and there can be hundreds. So pass ``on_branch`` if only that one matters.
         """
-        for git_dir in checkout.every(here.common_dir):
+        for git_dir in checkout.all_git_dirs(here.common_dir):
             with suppress(SynapseError):
                 if on_branch is not None and refs.branch(git_dir) != on_branch:
                     continue

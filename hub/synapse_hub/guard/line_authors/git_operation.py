@@ -82,7 +82,7 @@ def index_lags(git_dir: str) -> bool:
 
 def taken_over(git_dir: str) -> tuple[list[str], float]:
     """Of an operation that waits for its author: the commits whose changes it takes over, and since when it waits."""
-    for ref, since in operations.stops(git_dir).items():
+    for ref, since in operations.stop_times(git_dir).items():
         merged = operations.merged_heads(git_dir)
         return [*merged, "^HEAD"] if merged else [f"{ref}^!"], since
     return [], 0.0

@@ -31,7 +31,7 @@ def mark(
     Lines that were passed to the giver go along. The person's never do, nor those that may be the person's.
     ``holders``: the agents that have claims here. They keep what was passed to them earlier.
     """
-    handed, new_mark = sessions.handed(giver), sessions.actors.key_of(successor)
+    handed, new_mark = sessions.viewpoint(giver), sessions.actors.key_of(successor)
 
     def passes(writer: Writer) -> bool:
         if holder := handed.successor(writer):

@@ -52,7 +52,7 @@ def of_turn(store: Store, agent: str) -> Prompt | None:
     return prompt if prompt.at == turn.start else None
 
 
-def typed_since(recorder: Recorder, here: Checkout, prompt: Prompt) -> set[str]:
+def edited_since(recorder: Recorder, here: Checkout, prompt: Prompt) -> set[str]:
     """The tracked files that the person has changed, or may have, after ``prompt``."""
     store = recorder.store
     in_head: dict[str, bool] = {}

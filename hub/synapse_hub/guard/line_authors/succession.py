@@ -142,7 +142,7 @@ class Succession:
 
 
 def _subagents_with_work(store: Store, session: str) -> set[str]:
-    owners = (name for one in store.worktrees_with_files() for name in handover.owners(store, one.id))
+    owners = (name for one in store.worktrees_with_files() for name in handover.agents_with_work(store, one.id))
     return {name for name in owners if agent_names.acts_for(session, name)}
 
 

@@ -194,7 +194,7 @@ class TurnRecords:
         """Update the histories with these names, also those that have stopped running."""
         running = {history.store.folder: history.store for history in self._histories.running()}
         for name in names:
-            folder = f"{location.top(os.environ)}/{name}"
+            folder = f"{location.base_folder(os.environ)}/{name}"
             with suppress(CheckoutError):
                 if folder in running:
                     update(running[folder])

@@ -26,7 +26,7 @@ class LossNotices:
             agent = self._sessions.listener(reader)
             told = _part_of(loss, reader) if view == "agreed" else loss
             notices.post(agent, self._notice(told, view, restored=restored))
-            notices.cover(agent, "loss", self._history.store, loss.root, loss.paths)
+            notices.mark_reported(agent, "loss", self._history.store, loss.root, loss.paths)
             if restored:
                 notices.withdraw(agent, [self._notice(loss, view, restored=False)])
 

@@ -127,7 +127,7 @@ class LossReports:
             loss = _without(loss, approved)
             if not loss.entries:
                 return
-        for meant, entries in rejections.deliberate(history, self._sessions, loss, listeners).items():
+        for meant, entries in rejections.intended_entries(history, self._sessions, loss, listeners).items():
             notices.post(loss._replace(entries=entries), meant)
             _mark_deliberate(history, entries, meant)
             loss = _without(loss, entries)
@@ -164,7 +164,7 @@ class LossReports:
         if len(loss.writer.agents) != 1:
             return []
         [agent] = loss.writer.agents
-        view = self._sessions.handed(agent)
+        view = self._sessions.viewpoint(agent)
         entries = []
         for stored in loss.entries:
             victims = stored.entry.victims
@@ -202,7 +202,7 @@ class LossReports:
 
     def _taken(self, history: RepositoryHistory, stored: Stored, loss: Loss) -> list[ApprovalItem]:
         """Whose work the entry has removed, as a question would name it. What no live agent holds is the person's."""
-        view = self._sessions.handed()
+        view = self._sessions.viewpoint()
 
         def holder_of(writer: Writer) -> str:
             others = set(view.writer(writer).agents).difference(loss.writer.agents)
@@ -263,8 +263,8 @@ class LossReports:
             holders=(),
             paths_total=len(loss.paths),
             owners=loss.victims,
-            reason_text=texts.said(loss.reason),
-            fix="" if restored else texts.said(loss.way_back(), most=None),
+            reason_text=texts.safe(loss.reason),
+            fix="" if restored else texts.safe(loss.way_back(), most=None),
             entry=loss.entries[0].id,
             approved=approved,
         )

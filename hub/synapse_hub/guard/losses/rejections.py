@@ -22,7 +22,7 @@ from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.watch.repository_history import RepositoryHistory
 
 
-def deliberate(
+def intended_entries(
     history: RepositoryHistory, sessions: Sessions, loss: Loss, listeners: Sequence[str]
 ) -> dict[LossView, list[Stored]]:
     """The entries of ``loss`` that the person has meant: ``rejected`` files, and ``corrected`` lines.

@@ -23,7 +23,7 @@ def find_ways_back(store: Store) -> None:
             landed_files.put_revert(store, replace(revert, applies=applies))
 
 
-def tell(store: Store, notices: Notices, agent: str, home: str) -> None:
+def notify(store: Store, notices: Notices, agent: str, home: str) -> None:
     """Tell ``agent`` once of its own reverts, and of the person's in the checkout ``home``. Raises: CheckoutError."""
     for revert in landed_files.reverts(store):
         root, key = store.root_of(revert.landed.worktree), f"reverted landing {revert.landed.key} {revert.at}"

@@ -45,7 +45,7 @@ class Briefing:
         """Brief the agent on where a call has worked. ``edits``, ``named``: absolute paths, changed and named."""
         for here, _ in run.checkouts.locate(edits):
             if here is not run.home:
-                introduction.give(self._sessions, self._work, self._claims, run, here)
+                introduction.add_to_answer(self._sessions, self._work, self._claims, run, here)
                 self.worktrees(run, here)
         for here, _ in run.checkouts.locate(named):
             self._uncopied(run.agent, here, named)
@@ -96,7 +96,7 @@ class Briefing:
     def _claims_of_others(self, agent: str, home: Checkout) -> Iterator[Claim]:
         """Without the person's, which only ask."""
         for claim in self._services.claims.in_worktree(home.tree()):
-            if not self._sessions.is_held_for(agent, claim) and not self._claims.persons.is_typed(claim):
+            if not self._sessions.is_held_for(agent, claim) and not self._claims.persons.is_persons(claim):
                 yield claim
 
     def _listing(self, agent: str, home: Checkout, held: Sequence[Claim]) -> list[str]:
@@ -133,7 +133,7 @@ class Briefing:
         recorder = self._work.checkout(here).recorder
         for path in self._work.files(here, paths):
             state = recorder.store.file(recorder.id, path)
-            if state and upkeep.is_too_large(path, state) and self._notices.first(agent, f"large {path}"):
+            if state and upkeep.is_too_large(path, state) and self._notices.remember_if_new(agent, f"large {path}"):
                 text = f"{repo_paths.show(path)} is {texts.size(state.copy.size)}, so no copy of it is kept."
                 self._notices.add(agent, f"synapse-git: {text} If it is lost, it cannot be recovered.")
 
@@ -144,7 +144,7 @@ def _key(claim: Claim) -> str:
 
 def _holding(claims: Sequence[Claim], now: float, spelling: Spelling) -> str:
     paths = [repo_paths.show(path) for claim in claims for path in spelling.all(claim.paths or ("",))]
-    held = f"{texts.said(claims[0].owner)}: {texts.few(paths, _MOST_PATHS)}"
+    held = f"{texts.safe(claims[0].owner)}: {texts.few(paths, _MOST_PATHS)}"
     if any(claim.process for claim in claims):
         return f"{held} (until its command ends)"
     left = texts.span(max(claim.lease_expires_at for claim in claims) - now)

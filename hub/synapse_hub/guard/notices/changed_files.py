@@ -34,7 +34,7 @@ class ChangedFiles:
         self._sessions = sessions
         self._bookmark = bookmark
 
-    def among(self, entries: Iterable[Stored]) -> dict[str, list[Stored]]:
+    def relevant_entries(self, entries: Iterable[Stored]) -> dict[str, list[Stored]]:
         """By path, those of ``entries`` that concern the agent."""
         by_path: dict[str, list[Stored]] = {}
         for stored in entries:
@@ -54,7 +54,7 @@ class ChangedFiles:
             file = OthersEdits(recorder, changes)
             is_by_person = any(not stored.entry.writer.agents for stored in changes)
             if not is_by_person and self._is_needless(recorder, file):
-                self._sessions.notices.cover(self._agent, "change", recorder.store, recorder.tree.root, [path])
+                self._sessions.notices.mark_reported(self._agent, "change", recorder.store, recorder.tree.root, [path])
                 continue
             limit = _MAX_FILES_OF_PERSON if is_by_person else _MAX_FILES
             has_room = path not in bookmark.changed_files and len(bookmark.changed_files) < limit
@@ -68,7 +68,7 @@ class ChangedFiles:
                 if is_urgent and not file.is_deletion:
                     to_read.append(repo_paths.show(path))
         known = bookmark.changed_files.intersection(by_path)
-        self._sessions.notices.cover(self._agent, "change", recorder.store, recorder.tree.root, known)
+        self._sessions.notices.mark_reported(self._agent, "change", recorder.store, recorder.tree.root, known)
         advice = ""
         if to_read:
             advice = f" That is next to your lines in {texts.few(to_read)}: read it again if you edit there."

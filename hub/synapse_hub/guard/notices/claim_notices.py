@@ -50,12 +50,12 @@ class ClaimNotices:
         if recorder is None:
             return False
         told, root = self._notices, recorder.tree.root
-        # The holder of a typed claim hears that it was breached, also if it knows which lines have changed.
+        # The holder of an explicit claim hears that it was breached, also if it knows which lines have changed.
         is_held_by_edits = bool(tasks) and all(ClaimKind.of(task) is ClaimKind.AUTOMATIC for task in tasks)
         for path in paths:
-            covered = told.covered(recipient, "loss", root, path)
+            covered = told.last_reported(recipient, "loss", root, path)
             if is_held_by_edits:
-                covered = max(covered, told.covered(recipient, "change", root, path))
+                covered = max(covered, told.last_reported(recipient, "change", root, path))
             if not covered or _has_edited(recorder, path, edit.agent, after=covered):
                 return False
         return True

@@ -35,7 +35,7 @@ def report(
         paths_total=1,
         owners=loss.owners,
         reason_text="",
-        fix=texts.said(_way_back(loss), most=None),
+        fix=texts.safe(_way_back(loss), most=None),
         entry=0,
         approved=loss.approved,
     )
@@ -45,25 +45,25 @@ def report(
 def report_unchecked(notices: Notices, agent: str, branch: str, tip: str) -> None:
     notices.add(
         agent,
-        f"synapse-git: The branch {texts.said(branch)} changed during this call, and could not be checked for "
+        f"synapse-git: The branch {texts.safe(branch)} changed during this call, and could not be checked for "
         f"dropped commits. To list them:  git log --oneline {tip[:12]} --not --all",
     )
 
 
-def word(notice: CommitsDropped) -> str:
+def render(notice: CommitsDropped) -> str:
     """The text of ``notice``, '' if the commits are back. Raises: CheckoutError."""
     loss = notice.loss
     if not os.path.isdir(loss.raw_repository) or not loss.is_open():
         return ""
     kind = "tag" if loss.is_tag else "branch"
     if loss.target:
-        what = f"The {kind} {texts.said(loss.branch)} was moved"
+        what = f"The {kind} {texts.safe(loss.branch)} was moved"
     else:
-        what = f"The {kind} {texts.said(loss.branch)} was deleted"
+        what = f"The {kind} {texts.safe(loss.branch)} was deleted"
     if not notice.by_reader:
         return f"synapse-git: {what} during a call of {loss.agent}, which dropped commits of yours. {loss.way_back()}"
     names = {"": "the user", loss.agent: "yours"}
-    whose = " and ".join(names.get(name) or texts.said(name) for name in loss.owners)
+    whose = " and ".join(names.get(name) or texts.safe(name) for name in loss.owners)
     return (
         f"synapse-git: {what} during this call. That dropped work of {whose} which is on no other branch: "
         f"{loss.summary()}. If this call did that and you were not asked to, undo it. {_way_back(loss)}"

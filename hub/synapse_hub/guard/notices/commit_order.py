@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
-from synapse_git.changes.uncommitted.checkout_work import Work, by
+from synapse_git.changes.uncommitted.checkout_work import Work, written_by
 from synapse_git.client.commit_requests import CommitRequest
 from synapse_git.repo import refs
 from synapse_git.repo.checkout import Checkout
@@ -14,13 +14,13 @@ from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.service.services import Services
 
 
-def tell(services: Services, sessions: Sessions, work_owners: WorkOwners, agent: str, here: Checkout) -> None:
+def add_notices(services: Services, sessions: Sessions, work_owners: WorkOwners, agent: str, here: Checkout) -> None:
     """Add what is due to this hook's answer. Raises: CheckoutError."""
     requests = services.waiters.commits.in_checkout(here.root)
     if not requests:
         return
     work = Work.of(work_owners.checkout(here).recorder)
-    work.take_handed(sessions.handed(agent))
+    work.set_viewpoint(sessions.viewpoint(agent))
     own = requests.pop(agent, None)
     if own and not own.process:
         _tell_of_own(services, sessions.notices, work_owners, work, own, here)
@@ -33,7 +33,7 @@ def tell(services: Services, sessions: Sessions, work_owners: WorkOwners, agent:
         has_asked = own is not None and own.phase != "refused"
         if not text and not has_asked and request.head == refs.head(here.git_dir):
             text = (
-                f"The work of {texts.said(request.agent)} is tied to yours, so its commit waits for yours. "
+                f"The work of {texts.safe(request.agent)} is tied to yours, so its commit waits for yours. "
                 "If your task includes a commit, use `synapse-git commit` when you are ready."
             )
         key = f"commit of {request.agent} waits at {request.head}"
@@ -52,10 +52,10 @@ def _tell_of_own(
     else:
         work_owners.checkout(here).sync()
         file = work.file(repo_paths.from_wire(request.path))
-        if file and any(map(by(*request.waits_for), file.owners)):
+        if file and any(map(written_by(*request.waits_for), file.owners)):
             return
-        if any(any(map(by(request.agent), changed.owners)) for changed in work.files()):
-            whose = " and ".join(map(texts.said, request.waits_for))
+        if any(any(map(written_by(request.agent), changed.owners)) for changed in work.files()):
+            whose = " and ".join(map(texts.safe, request.waits_for))
             path = repo_paths.show(repo_paths.from_wire(request.path))
             text = f"The work of {whose} in {path} is no longer uncommitted, so your commit need not wait for it."
             notices.add(request.agent, f"synapse-git: {text}")
@@ -69,7 +69,7 @@ def _about_uncertain_lines(work: Work, agent: str, request: CommitRequest) -> st
         if path in paths and not writer.endswith(" or you"):
             adopt = f"synapse-git adopt {texts.shell(writer)} -- {texts.shell_path(work.tree.full(path))}"
             return (
-                f"The commit of {texts.said(request.agent)} waits for changes in {repo_paths.show(path)} "
-                f"that {texts.said(writer)} made. If you made them all, run this before you commit:  {adopt}"
+                f"The commit of {texts.safe(request.agent)} waits for changes in {repo_paths.show(path)} "
+                f"that {texts.safe(writer)} made. If you made them all, run this before you commit:  {adopt}"
             )
     return ""

@@ -164,7 +164,7 @@ class ConflictNotices:
                 continue
             advice += own_advice
             lines += self._describe(subject, other, found, quotes)
-            if look := wording.how_to_look(found, directory):
+            if look := wording.log_advice(found, directory):
                 lines.append(f"  {look}")
         if len(conflicts) > _MAX_SIDES:
             lines.append(f"For {len(conflicts) - _MAX_SIDES} more:  synapse-git conflicts")
@@ -178,7 +178,7 @@ class ConflictNotices:
     def _in_brief(self, subject: str, other: str, found: Conflict) -> str:
         """One line for a conflict that is left to the other side, or is not certain yet."""
         if found.breaks:
-            first = break_wording.what(found.breaks[0], "your work", "that branch").removesuffix(".")
+            first = break_wording.describe(found.breaks[0], "your work", "that branch").removesuffix(".")
             what = texts.few([first], 1, len(found.breaks))
             fact = f"{subject} will break when it is merged with {other}: {what}."
         elif found.certain:
@@ -213,7 +213,7 @@ class ConflictNotices:
             present = self._sessions.present_in(from_wire(theirs.worktree))
             there = [name for name in present if not agent_names.related(name, agent)]
         if there:
-            other += f" ({texts.few([texts.said(name, most=80) for name in there], 2)})"
+            other += f" ({texts.few([texts.safe(name, most=80) for name in there], 2)})"
         return other
 
     def _describe(self, subject: str, other: str, found: Conflict, quotes: ConflictQuotes) -> list[str]:
@@ -225,7 +225,7 @@ class ConflictNotices:
         lines = [f"synapse-git: {subject} {verb} conflict with {other} when they are merged:"]
         to_act_on = _to_act_on(found)
         for clash in sorted(found.files, key=lambda clash: clash not in to_act_on)[:_MAX_FILES]:
-            line = f"  {wording.place(clash)}: {wording.what(clash)}"
+            line = f"  {wording.place(clash)}: {wording.describe_clash(clash)}"
             if clash.is_certain and clash not in to_act_on:
                 line += ". Yours came first"
             lines.append(line)
@@ -255,7 +255,7 @@ def _also_changes(other: str, found: Conflict) -> str:
 def _describe_breaks(subject: str, other: str, found: Conflict) -> list[str]:
     lines = [f"synapse-git: {subject} will break when it is merged with {other}. Git will not notice this:"]
     theirs = wording.name(found.theirs) if found.theirs.is_base else "that branch"
-    lines += [f"  {break_wording.what(one, 'your work', theirs)}" for one in found.breaks[:_MAX_BREAKS]]
+    lines += [f"  {break_wording.describe(one, 'your work', theirs)}" for one in found.breaks[:_MAX_BREAKS]]
     if len(found.breaks) > _MAX_BREAKS:
         lines.append(f"  and {len(found.breaks) - _MAX_BREAKS} more:  synapse-git conflicts")
     return lines

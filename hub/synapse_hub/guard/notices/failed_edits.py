@@ -99,7 +99,7 @@ def _tell(notices: Notices, run: HookRun, recorder: Recorder, files: Sequence[Ot
     # Two hooks may report one failure. A miss at another place of the same file is news.
     text_key = f"miss {zlib.crc32(text.encode(errors='replace'))}"
     notices.say(run.agent, f"synapse-git: {text}", [text_key, *(file.key for file in shown)])
-    notices.cover(run.agent, "change", recorder.store, recorder.tree.root, [file.path for file in shown])
+    notices.mark_reported(run.agent, "change", recorder.store, recorder.tree.root, [file.path for file in shown])
 
 
 def describe(files: Sequence[OthersEdits], agent: str, call_text: str) -> list[str]:

@@ -42,7 +42,7 @@ def explain(sessions: Sessions, new_context: NewContext, run: HookRun, intent: I
             drafts = _describe_drafts(new_context(run.author, here), here) if has_checks else ""
             update = worktree_notices.after_rejection(sessions, run, here) if may_lag else ""
             text = drafts or update
-            if text and sessions.notices.first(run.agent, f"failed push {refs.head(here.git_dir)}"):
+            if text and sessions.notices.remember_if_new(run.agent, f"failed push {refs.head(here.git_dir)}"):
                 sessions.notices.add(run.agent, text)
 
 
@@ -56,7 +56,7 @@ def _describe_drafts(ctx: CheckContext, here: Checkout) -> str:
     for path in sorted(ctx.files_of(here, Relation.PERSONS, *rights.LIVE)):
         owners = ctx.unfinished(here)[path].ownership.owners
         for name in names_of(owner for owner in owners if not owner.may_be(ctx.agent)):
-            paths_by_writer.setdefault("the user" if name == YOU else texts.said(name), []).append(path)
+            paths_by_writer.setdefault("the user" if name == YOU else texts.safe(name), []).append(path)
     if not paths_by_writer:
         return ""
     drafts = "; ".join(f"{phrases.paths(paths)} by {name}" for name, paths in paths_by_writer.items())

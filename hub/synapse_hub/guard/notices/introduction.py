@@ -59,14 +59,14 @@ def forget(notices: Notices, run: HookRun) -> None:
         notices.forget_key(run.agent, _KEY)
 
 
-def give(sessions: Sessions, work: WorkOwners, claims: ClaimChecks, run: HookRun, here: Checkout) -> None:
+def add_to_answer(sessions: Sessions, work: WorkOwners, claims: ClaimChecks, run: HookRun, here: Checkout) -> None:
     """Put the introduction into this hook's answer, unless it was delivered before. Raises: CheckoutError."""
     if lines := _unheard(sessions, work, claims, run, here):
         sessions.notices.say(run.agent, "\n".join(lines), [_KEY])
 
 
 def opening(sessions: Sessions, work: WorkOwners, claims: ClaimChecks, run: HookRun, here: Checkout) -> list[str]:
-    """As `give`, but return the lines with which the answer begins. Raises: CheckoutError."""
+    """As `add_to_answer`, but return the lines with which the answer begins. Raises: CheckoutError."""
     if lines := _unheard(sessions, work, claims, run, here):
         receipts.current().on_delivery(partial(sessions.notices.remember, run.agent, [_KEY]))
         sessions.notices.say(run.agent, "", [_KEY])
@@ -77,7 +77,7 @@ def address(notices: Notices, agent: str) -> str:
     """Begin a notice about others. It has the agent's own name, unless the introduction has told that."""
     if notices.has_told(agent, _KEY):
         return "synapse-git:"
-    return f"synapse-git: You are {texts.said(agent)}."
+    return f"synapse-git: You are {texts.safe(agent)}."
 
 
 def beside_others(upstream: str) -> str:
@@ -90,7 +90,7 @@ def _unheard(sessions: Sessions, work: WorkOwners, claims: ClaimChecks, run: Hoo
     notices, agent = sessions.notices, run.agent
     if run.event.subagent or notices.has_told(agent, _KEY) or not settings.BRIEF.is_on(here.settings):
         return []
-    lines = [_COMMANDS.format(agent=texts.said(agent)), *_left_overs(sessions, work, agent, here)]
+    lines = [_COMMANDS.format(agent=texts.safe(agent)), *_left_overs(sessions, work, agent, here)]
     lines += _stopped_by_error(sessions, agent, here)
     lines += _own_tasks(sessions, claims, agent)
     lines += delegates.rights(sessions, agent)
@@ -98,14 +98,14 @@ def _unheard(sessions: Sessions, work: WorkOwners, claims: ClaimChecks, run: Hoo
 
 
 def _own_tasks(sessions: Sessions, claims: ClaimChecks, agent: str) -> list[str]:
-    """The agent's typed claims. After ``/clear`` or compaction it has forgotten them, and they keep others out."""
+    """The agent's explicit claims. After ``/clear`` or compaction it has forgotten them, and they keep others out."""
     held = list(claims.machine.owned(agent))
     if (session := sessions.get(agent)) and session.holder:
         holder = sessions.actors.name_of(session.holder) or session.holder
         held += [claim for claim in claims.machine.owned(holder) if sessions.is_lent(agent, claim)]
-    typed = [claim for claim in held if claim.kind is ClaimKind.EXPLICIT]
+    explicit = [claim for claim in held if claim.kind is ClaimKind.EXPLICIT]
     lines = []
-    for claim in typed[:_MAX_TASKS]:
+    for claim in explicit[:_MAX_TASKS]:
         task = texts.shell(claim.task_id)
         paths = texts.few([repo_paths.show(path) for path in claim.scope()])
         if claim.process:
@@ -114,8 +114,8 @@ def _own_tasks(sessions: Sessions, claims: ClaimChecks, agent: str) -> list[str]
             lines.append(f"You hold task {task} ({paths}). When it is done: `release -t {task}`.")
         if claim.checkpoint is not None:
             lines.append(f"Its checkpoint: `checkpoint --show -t {task}`.")
-    if len(typed) > _MAX_TASKS:
-        lines.append(f"`status` lists your {len(typed) - _MAX_TASKS} other tasks.")
+    if len(explicit) > _MAX_TASKS:
+        lines.append(f"`status` lists your {len(explicit) - _MAX_TASKS} other tasks.")
     return lines
 
 
@@ -132,7 +132,7 @@ def _stopped_by_error(sessions: Sessions, agent: str, here: Checkout) -> list[st
 
 def _left_overs(sessions: Sessions, work: WorkOwners, agent: str, here: Checkout) -> list[str]:
     recorder = work.checkout(here).recorder
-    files, handed = defaultdict[str, list[str]](list), sessions.handed(agent)
+    files, handed = defaultdict[str, list[str]](list), sessions.viewpoint(agent)
     for path, state in sorted(recorder.store.files(recorder.id, FileSet.NOT_IGNORED).items()):
         for name in names_of(handed.writers(state.ownership.owners)):
             if sessions.is_left_over([name], agent):

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from synapse_git.agents.agent_names import session_of
 from synapse_git.base import package_managers, repo_paths, texts
 from synapse_git.changes.uncommitted import moves, separation
-from synapse_git.changes.uncommitted.checkout_work import by
+from synapse_git.changes.uncommitted.checkout_work import written_by
 from synapse_git.history import sharing
 from synapse_git.history.attribution.file_writers import EDIT
 from synapse_git.history.lines import extensions, import_owners, line_matching, line_owners, line_refactorings
@@ -70,7 +70,7 @@ class LineNotices:
                 rewritten = []  # by an installer, and the earlier install can still be committed as it was
             # An edit of an exclusive file is reported as one against its claim.
             if rewritten and sharing.read(here).of(here, path) is not Shared.NOTHING:
-                is_joined = bool(moves.joined_files({path: lines}, by(agent)))
+                is_joined = bool(moves.joined_files({path: lines}, written_by(agent)))
                 self._tell_rewritten(Rewritten(here.root, "", path, agent, is_joined), here, rewritten, entries, agreed)
         for owner, by_path in touched_up.items():
             self._tell_touched_up(here, agent, owner, by_path)
@@ -92,7 +92,7 @@ class LineNotices:
         new = [change for change in changes if not self._notices.has_told(owner, prefix + change)]
         self._notices.remember(owner, [prefix + change for change in new])
         turns = (f"touch-up {number} of {agent}" for number in range(_MAX_TOUCH_UP_NOTICES))
-        if new and any(self._notices.first(owner, turn) for turn in turns):
+        if new and any(self._notices.remember_if_new(owner, turn) for turn in turns):
             notice = TouchedUp(here.root, owner, tuple(by_path), agent, tuple(new))
             self._notices.post(self._sessions.listener(owner), notice)
 
@@ -109,8 +109,8 @@ class LineNotices:
         shown = repo_paths.show(path)
         by_edit = entries[0].reason == EDIT
         writers = frozenset(writer for line in lines for writer in line.added_by)
-        writers = self._sessions.handed(agent).writers_for_edit(writers)
-        handed = self._sessions.handed(agent)
+        writers = self._sessions.viewpoint(agent).writers_for_edit(writers)
+        handed = self._sessions.viewpoint(agent)
         recorder = self._work.checkout(here).recorder
         for owner in other_live_agents(self._sessions, agent, writers):
             own = [line for line in lines if any(writer.may_be(owner) for writer in handed.writers(line.added_by))]
@@ -118,7 +118,7 @@ class LineNotices:
             built_on = f"{agent} built on {path}"
             # What was said of an earlier rewrite no longer counts once that was taken back, as by an undo.
             start = next((entry for entry in entries if _were_intact_before(recorder, entry, own)), None)
-            if start and self._notices.first(owner, f"{agent} began to rewrite {path} at {start.at}"):
+            if start and self._notices.remember_if_new(owner, f"{agent} began to rewrite {path} at {start.at}"):
                 self._notices.forget_key(owner, built_on, *keys)
             if all(self._notices.has_told(owner, key) for key in keys):
                 continue
@@ -128,7 +128,7 @@ class LineNotices:
                 self._notices.post(listener, replace(notice, owner=owner, is_agreed=True))
                 continue
             self._log(agent, owner, here, path)
-            if by_edit and not self._notices.first(owner, built_on):
+            if by_edit and not self._notices.remember_if_new(owner, built_on):
                 continue
             self._notices.post(listener, replace(notice, owner=owner))
             sentences = [f"synapse-git: done. This call rewrote uncommitted lines of {owner} in {shown}."]
@@ -211,4 +211,4 @@ def _rewritten_by_a_guess(recorder: Recorder, entries: Collection[Entry], lines:
 
 
 def _shown(swap: Swap) -> str:
-    return " to ".join(texts.said(name.decode(), most=_MAX_NAME_CHARACTERS) for name in swap)
+    return " to ".join(texts.safe(name.decode(), most=_MAX_NAME_CHARACTERS) for name in swap)

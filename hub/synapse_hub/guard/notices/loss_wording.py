@@ -44,17 +44,17 @@ def rejection(files: str) -> str:
     )
 
 
-def word(sessions: Sessions, histories: Histories, reader: str, notice: LinesLost) -> NoticeText:
+def render(sessions: Sessions, histories: Histories, reader: str, notice: LinesLost) -> NoticeText:
     """The text of ``notice``, '' if all of the work is back. Raises: CheckoutError."""
     if not location.exists(notice.history):
         return NoticeText("")
     with _opened(histories, notice.history) as store:
         if notice.view == "stashed" and notice.writer.agents:
-            return stash_wording.word(sessions, reader, store, notice)
+            return stash_wording.render(sessions, reader, store, notice)
         loss = _as_it_stands(store, notice)
         if not loss.entries:
             return NoticeText("")
-        sessions.notices.cover(reader, "loss", store, loss.root, loss.paths)
+        sessions.notices.mark_reported(reader, "loss", store, loss.root, loss.paths)
         return NoticeText(f"synapse-git: {_text(store, notice, loss)}")
 
 

@@ -273,7 +273,7 @@ def _loss(agent: str, here: Checkout, move: _Move, lost: Mapping[Commit, set[str
         tip=move.tip,
         target=move.target,
         commits=tuple(commit.id for commit in lost),
-        subject=texts.said(next(iter(lost)).subject, most=_MAX_SUBJECT_CHARACTERS),
+        subject=texts.safe(next(iter(lost)).subject, most=_MAX_SUBJECT_CHARACTERS),
         owners=tuple(sorted(set[str]().union(*lost.values()))),
         approved=approved,
         is_tag=move.is_tag,

@@ -125,7 +125,7 @@ def _work_of(holder: str, left: LeftWork) -> str:
 
 
 def _whose(holder: str) -> str:
-    return f"{texts.said(holder)}'s" if holder else "the user's"
+    return f"{texts.safe(holder)}'s" if holder else "the user's"
 
 
 def other_branch(notices: Notices, work: WorkOwners, run: HookRun) -> str:
@@ -146,7 +146,7 @@ def other_branch(notices: Notices, work: WorkOwners, run: HookRun) -> str:
     if not edited:
         return ""
     # An agent may stop several times after one prompt, as when the person runs a `!` command.
-    if not notices.first(run.agent, f"moved to {texts.said(now)} after {prompt.at}"):
+    if not notices.remember_if_new(run.agent, f"moved to {texts.safe(now)} after {prompt.at}"):
         return ""
     return (
         f"The checkout has moved from {_named(before)} to {_named(now)}, "
@@ -155,4 +155,4 @@ def other_branch(notices: Notices, work: WorkOwners, run: HookRun) -> str:
 
 
 def _named(branch: str) -> str:
-    return texts.said(branch) or "a detached HEAD"
+    return texts.safe(branch) or "a detached HEAD"

@@ -45,7 +45,7 @@ def tell_of_new(sessions: Sessions, authorship: Authorship, agent: str, here: Ch
     """Say each request once whose commits a push from ``here`` may publish. Raises: CheckoutError."""
     notices, told = sessions.notices, 0
     for other, task in _unheard(sessions, agent, here):
-        name, key = texts.said(other), _key(other, task.request)
+        name, key = texts.safe(other), _key(other, task.request)
         checked = f"{key} idle since {task.since}"
         if task.working:
             notices.say(agent, f'synapse-git: The task of {name}, not yours, is now: "{task.request}"', [key])
@@ -53,7 +53,7 @@ def tell_of_new(sessions: Sessions, authorship: Authorship, agent: str, here: Ch
             text = f'synapse-git: A push would publish commits of {name} too (its task: "{task.request}")'
             notices.say(agent, text, [key])
         else:
-            notices.first(agent, checked)  # it commits nothing more before its next turn
+            notices.remember_if_new(agent, checked)  # it commits nothing more before its next turn
             continue
         told += 1
         if told == _MAX_PER_ANSWER:

@@ -77,7 +77,7 @@ class Neighbours:
             newcomers.setdefault(other, [])
         lines = self._introduce(agent, bookmark, here, newcomers)
         changed_files = ChangedFiles(agent, self._sessions, bookmark)
-        changes = changed_files.among(unread)
+        changes = changed_files.relevant_entries(unread)
         lines += changed_files.news(recorder, changes)
         if rewound := rejections.rewound(here.root, agent, unread):
             lines.append(f"synapse-git: {loss_wording.rejection(_few(rewound))}")
@@ -124,7 +124,7 @@ class Neighbours:
             state = f"has ended, and left uncommitted changes in {_few(paths)}"
         if known and not known.taken_by and self._sessions.actors.activity(other) is WorkState.IDLE:
             state += f". {ended_holders.takeover(other)}"
-        return f"{texts.said(other)}{task} {state}"
+        return f"{texts.safe(other)}{task} {state}"
 
 
 def _advance(bookmark: Bookmark, recorder: Recorder) -> list[Stored]:
@@ -150,7 +150,7 @@ def _edited_by_the_person(recorder: Recorder) -> list[str]:
 
 
 def _files_of_others(agent: str, recorder: Recorder, sessions: Sessions) -> dict[str, list[str]]:
-    files, handed = defaultdict[str, list[str]](list), sessions.handed(agent)
+    files, handed = defaultdict[str, list[str]](list), sessions.viewpoint(agent)
     for path, state in sorted(recorder.store.files(recorder.id, FileSet.NOT_IGNORED).items()):
         for other in _others(agent, handed.writers(state.ownership.owners)):
             files[other].append(path)

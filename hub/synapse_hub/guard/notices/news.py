@@ -51,7 +51,7 @@ class News:
         self._briefing = briefing
         self._conflicts = conflicts
         self._neighbours = Neighbours(guard.sessions, guard.work, guard.authorship)
-        self._word = partial(wording.word, guard.services, guard.checkouts, guard.sessions, guard.work)
+        self._word = partial(wording.render, guard.services, guard.checkouts, guard.sessions, guard.work)
         self.whereabouts = Whereabouts(guard.services, guard.sessions.notices, guard.work, self._word)
         self._reports = reports
         self._publisher = publisher
@@ -164,11 +164,11 @@ class News:
             if event.moment is not Moment.START and not event.edits and (watched := work.checkout(home)).edits:
                 self._publisher.publish(work.histories.of(home), watched)
             after_undo.poll_reversals(self._guard.sessions, work, run.agent, home)
-            stale_writes.tell(work.histories.of(home).store, self._guard.sessions.notices, run.agent, home.root)
+            stale_writes.notify(work.histories.of(home).store, self._guard.sessions.notices, run.agent, home.root)
             self._guard.presence.note_home(run.agent, home)
             self.whereabouts.check(run, home)
             pull_reports.tell_of_open_merge(self._guard.sessions.notices, self._guard.context, run, home)
-            commit_order.tell(self._guard.services, self._guard.sessions, self._guard.work, run.agent, home)
+            commit_order.add_notices(self._guard.services, self._guard.sessions, self._guard.work, run.agent, home)
             self._briefing.worktrees(run, home)
             self._briefing.problems(run.agent, home)
         self._conflicts.tell(run)

@@ -123,7 +123,7 @@ class OthersEdits:
 
 def _writers(changes: Sequence[Stored]) -> str:
     names = {" or ".join(stored.entry.writer.agents) or "the user" for stored in changes}
-    return texts.said(" and ".join(sorted(names)))
+    return texts.safe(" and ".join(sorted(names)))
 
 
 def _code(lines: Sequence[bytes]) -> set[bytes]:

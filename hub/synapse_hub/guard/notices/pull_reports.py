@@ -57,7 +57,7 @@ def tell_of_open_merge(notices: Notices, new_context: NewContext, run: HookRun, 
             )
         else:
             text = (
-                f"A {verb} of {texts.said(maker.name)} {state}. You can go on editing other files, but do not stage "
+                f"A {verb} of {texts.safe(maker.name)} {state}. You can go on editing other files, but do not stage "
                 f"or commit until that agent has finished it, or taken it back with `git {verb} --abort`."
             )
         notices.say(run.agent, f"synapse-git: {text}", [key])
@@ -93,10 +93,10 @@ def _report_failure(ctx: CheckContext, pull: WatchedPull) -> None:
     text = f"synapse-git: Git cannot merge into {phrases.paths(in_the_way)} while there are uncommitted lines."
     for holder, paths in rewritten.items():
         shown = phrases.paths(paths)
-        text += f" It may have rewritten {shown} of {texts.said(holder)} as it gave up."
+        text += f" It may have rewritten {shown} of {texts.safe(holder)} as it gave up."
         notices.add(
             ctx.sessions.listener(holder),
-            f"synapse-git: A merge of {texts.said(ctx.agent)} has failed, and Git may have reset and rewritten "
+            f"synapse-git: A merge of {texts.safe(ctx.agent)} has failed, and Git may have reset and rewritten "
             f"{shown}. Read that again before you edit. If lines are missing:  synapse-git recover",
         )
     if landing := pull_lookups.landing_name(ctx, here, pull.source):

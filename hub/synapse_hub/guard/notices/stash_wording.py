@@ -12,7 +12,7 @@ from synapse_hub.guard.sessions.notices import NoticeText
 from synapse_hub.guard.sessions.registry import Sessions
 
 
-def word(sessions: Sessions, reader: str, store: Store, notice: LinesLost) -> NoticeText:
+def render(sessions: Sessions, reader: str, store: Store, notice: LinesLost) -> NoticeText:
     """Say where the reader's work is now, as far as it has not heard that. Raises: CheckoutError.
 
     One call can cause several notices. They all get the same text, which is delivered once.
@@ -25,7 +25,7 @@ def word(sessions: Sessions, reader: str, store: Store, notice: LinesLost) -> No
         if news and (text := _text(notice.common_dir, left)):
             lines.append(text)
             keys += [left.key_of(file) for file in news]
-            sessions.notices.cover(reader, "loss", store, left.root, left.paths)
+            sessions.notices.mark_reported(reader, "loss", store, left.root, left.paths)
     return NoticeText("\n".join(lines), keys)
 
 

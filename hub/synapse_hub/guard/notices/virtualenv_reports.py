@@ -16,5 +16,5 @@ def tell_person(notices: Notices, agent: str, here: Checkout) -> None:
     current = {f"{prefix}{found.virtualenv} {found.worktree}": found for found in leads_back.repointed(here.common_dir)}
     notices.forget_key(session, *(key for key in notices.told_keys(session, prefix) if key not in current))
     for key, found in current.items():
-        if notices.first(session, key):
+        if notices.remember_if_new(session, key):
             notices.add_for_person(session, f"{found.problem}. {found.repair}")

@@ -128,7 +128,7 @@ class Whereabouts:
         # A notice that waits already has the branch that the agent knows.
         if before is not None and not is_own_switch and not self._waiting_switches(run.agent, here):
             if reflogs.was_renamed(here.common_dir, before, branch):
-                text = f"The branch {texts.said(before)} was renamed to {texts.said(branch)}."
+                text = f"The branch {texts.safe(before)} was renamed to {texts.safe(branch)}."
                 self._notices.add(run.agent, f"synapse-git: {text}")
             else:
                 self._notices.post(run.agent, BranchSwitched(here.root, before))
@@ -160,7 +160,7 @@ def _git_steps(run: HookRun) -> Iterator[tuple[Step, Checkout | None]]:
     if not _MAY_USE_GIT.search(run.event.command):
         return
     steps = [step for step in read_intent(run.event).steps if step.is_git or _commits_or_lands(step)]
-    for step in resolve.settled(steps):
+    for step in resolve.definite_steps(steps):
         yield step, run.checkouts.around(step.directory) if step.directory else run.home
 
 
@@ -243,5 +243,5 @@ def _looks_like_worktree(here: Checkout, directory: str) -> bool:
 
 def _describe(here: Checkout) -> str:
     kind = "main checkout" if here.git_dir == here.common_dir else "worktree"
-    branch = texts.said(checkout.branch(here.git_dir)) or "a commit without a branch"
+    branch = texts.safe(checkout.branch(here.git_dir)) or "a commit without a branch"
     return f"the {kind} {repo_paths.show(here.root)}, on {branch}"

@@ -30,7 +30,7 @@ _MAX_UNDONE_FILES = 10
 _MAX_NAMED_SWAPS = 3
 
 
-def word(
+def render(
     services: Services, checkouts: Checkouts, sessions: Sessions, work: WorkOwners, reader: str, notice: kinds.Notice
 ) -> NoticeText:
     """What ``reader`` is told now. The text is empty if the notice no longer holds. Raises: SynapseError, OSError."""
@@ -38,9 +38,9 @@ def word(
         case kinds.Remark():
             return NoticeText(notice.text)
         case kinds.LinesLost():
-            return loss_wording.word(sessions, work.histories, reader, notice)
+            return loss_wording.render(sessions, work.histories, reader, notice)
         case kinds.CommitsDropped():
-            return NoticeText(commit_loss_reports.word(notice))
+            return NoticeText(commit_loss_reports.render(notice))
         case _ if os.path.lexists(f"{notice.root}/.git"):
             return _in_checkout(services, sessions, work, checkouts.at(notice.root), notice)
         case _:
@@ -146,7 +146,7 @@ def _adopted(sessions: Sessions, work: WorkOwners, here: Checkout, notice: kinds
 
 def _split_off(there: Checkout, notice: kinds.SplitOff) -> str:
     branch = checkout.branch(there.git_dir)
-    where = f"a new worktree, on the branch {texts.said(branch)}" if branch else "a new worktree"
+    where = f"a new worktree, on the branch {texts.safe(branch)}" if branch else "a new worktree"
     return (
         f"synapse-git: {notice.actor or 'The user'} has moved your uncommitted changes to {where}. "
         f"Do not redo them here. Continue there:  cd {texts.shell(there.root)}"
@@ -158,7 +158,7 @@ def _branch_switched(services: Services, here: Checkout, notice: kinds.BranchSwi
     is_back = notice.before == branch or notice.before == refs.head(here.git_dir)
     if is_back or move_notices.is_landing(services, here):
         return ""
-    now, before = (texts.said(name) or "a commit without a branch" for name in (branch, notice.before))
+    now, before = (texts.safe(name) or "a commit without a branch" for name in (branch, notice.before))
     root = repo_paths.show(here.root)
     return f"{root} is on {now} now, not on {before} any more: somebody or a script has switched it."
 
@@ -210,7 +210,7 @@ def _rewritten(sessions: Sessions, work: WorkOwners, here: Checkout, notice: kin
 
 def _with_lines_of(sessions: Sessions, work: WorkOwners, here: Checkout, agent: str, paths: Sequence[str]) -> list[str]:
     """Those of ``paths`` in which ``agent`` has uncommitted changes now, written by it or passed to it."""
-    found, view = [], sessions.handed(agent)
+    found, view = [], sessions.viewpoint(agent)
     for path, state in work.states(here, paths).items():
         owners = state.ownership.owners
         if any(owner.may_be(agent) for owner in owners | view.writers(owners)):

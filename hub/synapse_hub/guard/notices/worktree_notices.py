@@ -64,7 +64,7 @@ def tell_of_base(sessions: Sessions, run: HookRun, here: Checkout) -> None:
 def note_edit(notices: Notices, agent: str, here: Checkout) -> None:
     """The agent's work has begun. That its base moves on from now is no news."""
     if here.git_dir != here.common_dir:
-        notices.first(agent, _SETTLED + here.root)
+        notices.remember_if_new(agent, _SETTLED + here.root)
 
 
 def forget(notices: Notices, run: HookRun) -> None:
@@ -78,7 +78,7 @@ def after_rejection(sessions: Sessions, run: HookRun, here: Checkout) -> str:
     distance = base_distance.measure(here.git_dir, fetched=True) if here.git_dir != here.common_dir else None
     if not distance or not distance.remote or not distance.may_rebase or not _finishes_by_rebase(sessions, run, here):
         return ""
-    base = texts.said(distance.base.short)
+    base = texts.safe(distance.base.short)
     return _AFTER_REJECTION.format(base=base, start=_start(run, here, distance), rebase=distance.rebase_arguments())
 
 
@@ -101,7 +101,7 @@ def _finishing(run: HookRun, here: Checkout, distance: BaseDistance) -> str:
     """Say how to commit, rebase, test and push in one call."""
     text = _FINISHING.format(start=_start(run, here, distance), rebase=distance.rebase_arguments())
     if distance.is_base_unpushed:  # the branch began at those commits
-        return f"{text} {_UNPUSHED_BASE.format(base=texts.said(distance.base.short))}"
+        return f"{text} {_UNPUSHED_BASE.format(base=texts.safe(distance.base.short))}"
     target = _push_target(here, distance.remote) if distance.remote else ""
     return f"{text} {_UPDATING.format(target=target)}" if target else text
 

@@ -64,7 +64,7 @@ def _report_in(notices: Notices, history: RepositoryHistory, agent: str, began: 
     )
     notices.add_for_person(
         session_of(agent),
-        f"The `git stash pop` of {texts.said(agent)} has taken an entry that it had not made. The edits in {files} "
+        f"The `git stash pop` of {texts.safe(agent)} has taken an entry that it had not made. The edits in {files} "
         f"are now in {root}, and the agent's own are still in {position}.",
     )
 

@@ -68,7 +68,7 @@ class CommandChecks:
 
     def check_adoption(self, here: Checkout, request: AdoptRequest, writers: dict[str, list[Writer]]) -> None:
         """The agent corrects a writer as only the person may. ``writers``: those that would change, by file."""
-        view, paths_by_holder = self._sessions.handed(request.actor), dict[Owner, list[str]]()
+        view, paths_by_holder = self._sessions.viewpoint(request.actor), dict[Owner, list[str]]()
         for path, chosen in writers.items():
             for holder in {owners.of_writer(writer, view) for writer in chosen}:
                 paths_by_holder.setdefault(holder, []).append(path)
@@ -86,7 +86,7 @@ class CommandChecks:
         passed: passed_work.BySuccessor,
     ) -> list[NamedWork]:
         """The named writer's work, and what of it has passed to others."""
-        view, place = self._sessions.handed(request.actor), Place(here.root, agent=request.actor)
+        view, place = self._sessions.viewpoint(request.actor), Place(here.root, agent=request.actor)
         holder = owners.of_named(request.writer, view, here.outer.root)
         facts = (
             [NamedWork(action, place, holder, tuple(sorted(targets)), is_exact=request.committed)] if targets else []

@@ -42,7 +42,7 @@ def changed(ctx: CheckContext, here: Checkout, effect: Configures) -> Iterator[F
         values[effect.file] = effect.value
     strongest = next((values[scope] for scope in reversed(_SCOPES) if scope in values), None)
     if stopped := _stopped_hooks(here, project_hooks.directory(here, strongest)):
-        shown = ", ".join(texts.said(path.removeprefix(f"{here.root}/")) for path in stopped)
+        shown = ", ".join(texts.safe(path.removeprefix(f"{here.root}/")) for path in stopped)
         question = f"git config would change core.hooksPath, so these hooks of the project would stop running: {shown}."
         yield Question(ApprovalItem(question, root=here.root, ids=tuple(f"hook {path}" for path in stopped)))
 

@@ -84,7 +84,7 @@ def findings(ctx: CheckContext, step: Step) -> list[Finding]:
         return []  # there is nothing to abort
     ctx.current = step
     found = [Finding(step.name, fact, correction) for effect in step.effects for fact in _facts(ctx, step, effect)]
-    found += [Finding(step.name, loss, correction) for loss in replaced_ignored.by(ctx, step, _stash_entries)]
+    found += [Finding(step.name, loss, correction) for loss in replaced_ignored.losses(ctx, step, _stash_entries)]
     if not futile:
         ctx.earlier.append(step)
     return found

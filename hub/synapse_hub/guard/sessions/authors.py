@@ -35,7 +35,7 @@ def of_git_hook(call: HookCall, here: Checkout, state_env: Mapping[str, str]) ->
     """Who runs Git. ``state_env`` leads to the hub's state directory. Raises: UsageError, CheckoutError."""
     env = {**call.env, **state_env}
     name = agent_names.who(None, env, here.outer.git_dir, call.pid)
-    secret = dict(agent_names.proof(env)).get("Synapse-Session", "")
+    secret = dict(agent_names.session_header(env)).get("Synapse-Session", "")
     person = not agent_names.by_agent(env, call.pid)
     has_agents = person and not env.get("SYNAPSE_AGENT")
     picks_writers = os.path.basename(env.get("GIT_INDEX_FILE", "")).startswith(PRIVATE_INDEX)

@@ -116,18 +116,18 @@ def _in_words(message: Message, inbox: str) -> _Shown:
     sent = message.sent
     if _is_report(message):
         lines = sent.body.splitlines()
-        body = "\n> ".join(texts.said_indented(line) for line in lines[:_MAX_REPORT_LINES])
+        body = "\n> ".join(texts.safe_indented(line) for line in lines[:_MAX_REPORT_LINES])
         is_short = len(lines) <= _MAX_REPORT_LINES
     else:
-        body, is_short = texts.said(sent.body, most=_MAX_CHARACTERS), len(sent.body) <= _MAX_CHARACTERS
+        body, is_short = texts.safe(sent.body, most=_MAX_CHARACTERS), len(sent.body) <= _MAX_CHARACTERS
     is_whole = is_short and tokens.count(body) <= _MAX_MESSAGE_TOKENS
     body = tokens.cut(body, _MAX_MESSAGE_TOKENS) + ("" if is_whole else f"\nThe whole message: {inbox}")
     if message.notice and sent.origin:
-        hub = texts.said(sent.origin.partition(" ")[0])
+        hub = texts.safe(sent.origin.partition(" ")[0])
         return _Shown(f"synapse-git: Your team's hub {hub} reports:\n> {body}", is_whole)
     if message.notice:
         return _Shown(f"synapse-git: {body}", is_whole)
-    sender = texts.said(sent.sender)
+    sender = texts.safe(sent.sender)
     if _is_report(message):
         if headline := _HEADLINE.match(body):
             return _Shown(f"synapse-git: {headline[1]}\n> {body[headline.end() :]}", is_whole)

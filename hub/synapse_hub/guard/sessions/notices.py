@@ -190,7 +190,7 @@ class Notices:
                 record.told.update(dict.fromkeys(keys))
                 trim(record.told, _MAX_KEYS)
 
-    def first(self, agent: str, key: str) -> bool:
+    def remember_if_new(self, agent: str, key: str) -> bool:
         """`remember` the key of a notice that is about to be queued. Is it a new one?"""
         with self._lock:
             if self.has_told(agent, key):
@@ -206,7 +206,7 @@ class Notices:
                     for key in known:
                         del record.told[key]
 
-    def cover(self, agent: str, topic: Topic, store: Store, root: str, paths: Collection[str]) -> None:
+    def mark_reported(self, agent: str, topic: Topic, store: Store, root: str, paths: Collection[str]) -> None:
         """Note that a notice tells ``agent`` of these files as ``store`` has them now. Raises: CheckoutError."""
         if paths:
             entry = store.newest_entry_id()
@@ -215,8 +215,8 @@ class Notices:
                     record.covered[f"{topic} {root}/{path}"] = entry
                 trim(record.covered, _MAX_COVERED)
 
-    def covered(self, agent: str, topic: Topic, root: str, path: str) -> int:
-        """The history's newest entry at the last `cover` of this file, 0 if there was none."""
+    def last_reported(self, agent: str, topic: Topic, root: str, path: str) -> int:
+        """The history's newest entry at the last `mark_reported` of this file, 0 if there was none."""
         with self._lock:
             return self._record(agent).covered.get(f"{topic} {root}/{path}", 0)
 

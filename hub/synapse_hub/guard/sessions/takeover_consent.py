@@ -29,7 +29,7 @@ class TakeoverConsent:
         Raises:
             Rejected: the takeover is not possible, also with a yes.
         """
-        sessions, shown = self._sessions, texts.said(name)
+        sessions, shown = self._sessions, texts.safe(name)
         task = agent_tasks.of(sessions.env, name)
         if name != session_of(name) or name == session_of(actor) or not (task or sessions.get(name)):
             detail = f"{shown} is not another agent's session on this machine"
@@ -45,7 +45,7 @@ class TakeoverConsent:
             if not earlier or set(earlier.places) <= {*earlier.made, *sessions.places_of(session_of(actor))}:
                 return None
         question = (
-            f"{texts.said(actor)} would take over the task of {shown}: it gets the uncommitted work and the claims, "
+            f"{texts.safe(actor)} would take over the task of {shown}: it gets the uncommitted work and the claims, "
             f"and reads the user's prompts to {shown}. {_WILL_BE_TOLD}"
         )
         return ApprovalItem(question, Topic.TASK, name, as_of=time.time(), ids=(f"take over for {actor}",))
@@ -61,8 +61,8 @@ class TakeoverConsent:
         if session_of(holder) == session_of(actor) or not sessions.has_hooks(actor):
             return
         if sessions.has_hooks(holder) and self._is_open(session_of(holder)):
-            taken = f"task {texts.said(claim.task_id)} away from {texts.said(holder)}"
-            question = f"{texts.said(actor)} would take {taken}, which is still open. {_WILL_BE_TOLD}"
+            taken = f"task {texts.safe(claim.task_id)} away from {texts.safe(holder)}"
+            question = f"{texts.safe(actor)} would take {taken}, which is still open. {_WILL_BE_TOLD}"
             self._require_yes(actor, ApprovalItem(question, Topic.TASK, ids=(f"release {claim.key} of {holder}",)))
 
     def _is_open(self, name: str) -> bool:

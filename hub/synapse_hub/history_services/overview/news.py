@@ -52,7 +52,7 @@ def news(event: Event, reader: Reader) -> News | None:
             return News(event.at, "conflict", reader.name(event.agent), text, event.worktree)
         case ClaimRevoked() | ClaimReleased(forced=True) if event.by != event.owner:
             taken = f"{texts.task(event.task_id)} away from {reader.name(event.owner)}"
-            text = f"took {taken}: “{texts.said(event.reason_text)}”"
+            text = f"took {taken}: “{texts.safe(event.reason_text)}”"
             return News(event.at, "override", reader.name(event.by), text)
         case TaskHandedOff():
             text = (
@@ -69,11 +69,11 @@ def news(event: Event, reader: Reader) -> News | None:
 
 def _let_through(event: GuardOverridden, reader: Reader) -> str:
     if event.action == "allowed":
-        return f"was allowed by you: “{texts.said(event.reason_text)}”"
+        return f"was allowed by you: “{texts.safe(event.reason_text)}”"
     if cause := unchecked_changes.cause(event.reason_text):
         return f"changed {_what(event)} unchecked: {cause}"
     held = f", although {_holders(event, reader, 'is')} working on it" if event.holders else ""
-    return f"went ahead with {_what(event)}{held}: “{texts.said(event.reason_text)}”"
+    return f"went ahead with {_what(event)}{held}: “{texts.safe(event.reason_text)}”"
 
 
 def _held_up(event: ClaimDenied | GuardDenied, reader: Reader, was: str) -> str:

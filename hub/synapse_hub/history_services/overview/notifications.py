@@ -71,7 +71,7 @@ class Notifications:
                 place = state.worktrees.get(found.worktree)
                 in_thread(_show_news, found, from_wire(place.root) if place else "")
 
-    def tend(self) -> None:
+    def run_upkeep(self) -> None:
         """Periodic: tell of each new item that needs the person."""
         if self._checking and self._checking.done():
             ended, self._checking = self._checking, None

@@ -152,7 +152,7 @@ class Places:
             other_sides=other_sides.listed(conflicts),
             agents=worktree_rows.agents_by_urgency(agents),
         )
-        rivals = [conflict_items.rival(conflict) for conflict in conflicts if conflict.files]
+        rivals = [conflict_items.other_side_name(conflict) for conflict in conflicts if conflict.files]
         breaks = any(conflict.breaks for conflict in conflicts)
         has_losses = any(item.kind is Kind.LOSS and item.root == root for item in self._items)
         return worktree_rows.with_branch(place, branch, conflicts=rivals, losses=has_losses, breaks=breaks)
@@ -176,7 +176,7 @@ class Places:
 
     def _task(self, claim: Claim) -> ClaimRow:
         paths = [show(from_wire(path)) for path in islice(claim.paths, SHOWN_PATHS)]
-        return ClaimRow(claim.task_id, texts.said(claim.note), claim.owner, self._title(claim), paths, len(claim.paths))
+        return ClaimRow(claim.task_id, texts.safe(claim.note), claim.owner, self._title(claim), paths, len(claim.paths))
 
     def _title(self, claim: Claim) -> str:
         """``login (review), until 14:30:00``."""
@@ -185,7 +185,7 @@ class Places:
             return ""
         name = texts.task(claim.task_id).removeprefix("task ")
         if has_status:
-            name += f" ({texts.said(claim.status)})"
+            name += f" ({texts.safe(claim.status)})"
         end = "its command ends" if claim.process else texts.moment(claim.lease_expires_at + self._ahead)
         return f"{name}, until {end}"
 
@@ -193,8 +193,8 @@ class Places:
         """A team has a name. A project without one is called after its repository's directory."""
         for entry in self._state.worktrees.values():
             if entry.namespace == namespace and namespace.startswith("local:"):
-                return texts.said(os.path.basename(entry.repository.removesuffix("/.git")))
-        return texts.said(namespace)
+                return texts.safe(os.path.basename(entry.repository.removesuffix("/.git")))
+        return texts.safe(namespace)
 
     def _agent(self, name: str, tree: TreeKey, details: CheckoutDetails) -> Agent:
         state = self._details.agents.of(name)

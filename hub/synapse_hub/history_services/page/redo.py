@@ -24,7 +24,7 @@ def run(undoing: Undoing, repository: str, undo_id: str) -> ActionReply:
     if not redone.blocked:
         commands = _staging_again(undos[undo_id].root, redone.unstaged)
         return ActionReply("done", "The changes are back", [wording.files(redone.paths)], commands=commands)
-    details = [f"{repo_paths.show(file.path)}: {texts.said(file.why, most=None)}." for file in redone.blocked]
+    details = [f"{repo_paths.show(file.path)}: {texts.safe(file.why, most=None)}." for file in redone.blocked]
     commands = []
     if later := undos.get(redone.first):
         label = "First redo the later undo:"

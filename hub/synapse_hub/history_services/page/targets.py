@@ -78,7 +78,7 @@ def find(click: Click) -> UndoTarget:
     if click.hunk is None:
         return UndoTarget(root, request, file)
     if not file.is_divisible or not 0 <= click.hunk < len(file.hunks):
-        raise Rejected("INVALID_REQUEST", f"{texts.said(file.name)} has no such hunk")
+        raise Rejected("INVALID_REQUEST", f"{texts.safe(file.name)} has no such hunk")
     hunk = file.hunks[click.hunk]
     if hunk.state == "gone":
         raise Stale

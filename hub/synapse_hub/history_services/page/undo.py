@@ -91,7 +91,7 @@ def _hindrance(
         return ActionReply("refused", "Some of this may be yours"), [UndoOption(request, "Undo all of it?", "", plan)]
     if plan.left or not request.turn:
         found = ways_on.find(work, request, plan, attempt)
-        ways = [way for way in (wording.way_to_ask(found), found.alone) if way]
+        ways = [way for way in (wording.undo_to_confirm(found), found.alone) if way]
         return wording.refusal(work, target, plan, found), ways
     turn = turn_review.find(work.store, request.writer, request.turn)
     why = absence.explain(work, turn, request.pathspecs)
@@ -118,7 +118,7 @@ def _turn_before(work: Work, target: UndoTarget, turn: Turn, attempt: Attempt) -
     with closing(TurnStates(work)) as states:
         if states.of(turn) is not TurnState.NO_CHANGES:
             return None
-        earlier = next(next_turn.before(work.store, states, turn), None)
+        earlier = next(next_turn.earlier_undoable(work.store, states, turn), None)
     if earlier is None:
         return None
     request = target.request._replace(turn=earlier.number)
@@ -126,7 +126,7 @@ def _turn_before(work: Work, target: UndoTarget, turn: Turn, attempt: Attempt) -
     name = reasons.quoted(earlier, request.writer)
     if _would_work(plan):
         return UndoOption(request, f"Undo {name} instead?", "", plan)
-    if way := wording.way_to_ask(ways_on.find(work, request, plan, attempt)):
+    if way := wording.undo_to_confirm(ways_on.find(work, request, plan, attempt)):
         return way._replace(question=f"The one before is {name}. {way.question}")
     return None
 

@@ -58,14 +58,14 @@ def refusal(work: Work, target: UndoTarget, plan: UndoResult, found: UndoOptions
     details = _reasons(request, plan)
     if found.alone:
         details.append("The changes may only be neighbours. Check the patch before you undo this turn alone.")
-    if way_to_ask(found) or found.alone:
+    if undo_to_confirm(found) or found.alone:
         return ActionReply("refused", what[0].upper() + what[1:], details, stakes=stakes, commands=commands)
     details.append("Nothing was changed. You can take it out in your editor.")
     details += [f"{way.advice}." for way in found.ways]
     return ActionReply("refused", f"Cannot undo {what}", details, stakes=stakes, commands=commands)
 
 
-def way_to_ask(found: UndoOptions) -> UndoOption | None:
+def undo_to_confirm(found: UndoOptions) -> UndoOption | None:
     """Choose the undo that a yes runs.
 
     A first step would undo another agent's changes, and not those that were clicked.
@@ -89,7 +89,7 @@ def _changes(work: Work, request: UndoRequest, outcome: UndoResult) -> str:
         return reasons.all_quoted(turns, request.writer)
     if request.writer == YOU:
         return "your uncommitted changes"
-    return f"the uncommitted changes of {texts.said(request.writer)}"
+    return f"the uncommitted changes of {texts.safe(request.writer)}"
 
 
 def _remarks(target: UndoTarget, request: UndoRequest, outcome: UndoResult) -> list[str]:
@@ -127,7 +127,7 @@ def _reasons(request: UndoRequest, outcome: UndoResult) -> list[str]:
             if dependent in dependents:
                 continue
             dependents.add(dependent)
-        places_by_reason.setdefault(reasons.why(left, request.writer), []).append(_place(left.path, left.line))
+        places_by_reason.setdefault(reasons.explain(left, request.writer), []).append(_place(left.path, left.line))
     rows = [f"{texts.few(places)}: {reason}." for reason, places in places_by_reason.items()]
     if len(rows) > _MAX_REASONS:
         return [*rows[:_MAX_REASONS], f"And {len(rows) - _MAX_REASONS} more."]

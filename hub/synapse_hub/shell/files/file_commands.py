@@ -31,4 +31,4 @@ def describe(commands: Sequence[ShellCommand]) -> str:
     """A few words for a report. Arguments are left out, since they may hold secrets."""
     doing = [one for one in commands if one.program and not only_reads(one)]
     names = [" ".join(filter(None, (one.program, git_verb(one)))) for one in doing]
-    return texts.said(", ".join([*dict.fromkeys(names)][:3]), most=60) or "a command"
+    return texts.safe(", ".join([*dict.fromkeys(names)][:3]), most=60) or "a command"

@@ -101,7 +101,7 @@ class _Test:
         if operator == "=~":
             matches = self._search(item or "", right)
         elif self.is_double:
-            matches = expansion.fits(item or "", right, self.shell)
+            matches = expansion.matches_pattern(item or "", right, self.shell)
         else:
             other = expansion.value(right, self.shell)
             matches = None if other is None else item == other
@@ -138,7 +138,7 @@ def chosen_case(statement: Node, shell: Shell, items: Items) -> list[Node] | Non
     for branch in statement.named_children:
         patterns = branch.children_by_field_name("value") if branch.type == "case_item" else []
         for pattern in syntax.adjacent(patterns):
-            fits = expansion.fits(item, pattern, shell)
+            fits = expansion.matches_pattern(item, pattern, shell)
             if fits is None:
                 return None
             if fits:

@@ -78,7 +78,7 @@ def value(nodes: Sequence[Node], shell: Shell) -> Word:
     return _joined(_tilde(list(_pieces(nodes, shell, _UNQUOTED)), shell))
 
 
-def fits(text: str, nodes: Sequence[Node], shell: Shell) -> bool | None:
+def matches_pattern(text: str, nodes: Sequence[Node], shell: Shell) -> bool | None:
     """Match ``text`` against a pattern of ``case`` or ``[[``. None if that has more than text, ``*`` and ``?``."""
     parts = []
     for piece in _tilde(list(_pieces(nodes, shell, _UNQUOTED)), shell):

@@ -83,7 +83,7 @@ def with_origin(command: ShellCommand, disk: Disk) -> ShellCommand:
 
 def of_branch(root: str, branch: str) -> str:
     """The top of the checkout that has ``branch`` in the repository at ``root``; '' for none."""
-    for git_dir in checkout.every(checkout.shared(checkout.at(root))):
+    for git_dir in checkout.all_git_dirs(checkout.shared(checkout.at(root))):
         if checkout.branch(git_dir) == branch:
             if os.path.basename(git_dir) == ".git":
                 return os.path.dirname(git_dir)

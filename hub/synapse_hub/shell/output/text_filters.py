@@ -62,7 +62,7 @@ def _filtered(words: Sequence[str], stdin: Callable[[], Word], disk: Disk, ignor
         return None
 
 
-def finds(words: Sequence[str], text: str, disk: Disk) -> bool | None:
+def grep_succeeds(words: Sequence[str], text: str, disk: Disk) -> bool | None:
     """Tell whether a ``grep`` succeeds on ``text``, with or without ``-q``. None if it is unknown."""
     output = _filtered(words, lambda: text, disk, ignored=("q", "quiet", "s"))
     return None if output is None else bool(output)

@@ -65,7 +65,7 @@ class DependencyFinder:
         tied = {dependency.path for dependency in dependencies}
         dependencies += [
             dependency
-            for dependency in needed_files.ties(self._work, cuts, self._removed_files)
+            for dependency in needed_files.find_dependencies(self._work, cuts, self._removed_files)
             if dependency.path not in tied
         ]
         for dependency in dependencies:

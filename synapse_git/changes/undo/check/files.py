@@ -37,7 +37,7 @@ def unconverted(work: Work, draft: Draft) -> Iterator[KeptChange]:
 def with_hidden_content(work: Work, draft: Draft) -> Iterator[KeptChange]:
     """A file that Git takes for unchanged has no copy in the history, so nobody knows whose its hidden content is."""
     from_git = {part.path for part in draft.parts if part.is_from_git and part.path in draft.steps}
-    for path in hidden_content.among(work.tree, sorted(from_git)):
+    for path in hidden_content.lossy_paths(work.tree, sorted(from_git)):
         yield KeptChange(path, "filtered", detail=_HIDES)
 
 

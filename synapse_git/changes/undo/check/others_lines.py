@@ -19,7 +19,7 @@ from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import YOU, Writers
 
 
-def lost(work: Work, request: UndoRequest, draft: Draft) -> Iterator[KeptChange]:
+def obstacles(work: Work, request: UndoRequest, draft: Draft) -> Iterator[KeptChange]:
     """An obstacle for each file that would lose such a line. One that goes back to another file is not lost."""
     remaining = cache(lambda: _remaining_lines(draft))
     taken_along = {part.path: set(map(bytes.rstrip, part.taken_along)) for part in draft.parts}
@@ -32,7 +32,7 @@ def lost(work: Work, request: UndoRequest, draft: Draft) -> Iterator[KeptChange]
         if lines and draft.steps[path].is_committed and file.renamed_from:
             lines = file.against(file.renamed_from).lines  # a rename does not make committed lines the mover's
         if lines and (target := draft.steps[path].target):
-            lines = list(import_owners.by_way_of(lines, line_matching.split(target.content or b"")))
+            lines = list(import_owners.reorder_through(lines, line_matching.split(target.content or b"")))
         present = [line for line in lines or () if not line.removed_by]
         for number, line in enumerate(present, 1):
             if line.text.rstrip() in taken_along.get(path, ()):
@@ -57,7 +57,7 @@ def _remaining_lines(draft: Draft) -> set[bytes]:
     return remaining
 
 
-def persons_at_stake(work: Work, request: UndoRequest, steps: Sequence[UndoStep]) -> list[str]:
+def persons_paths(work: Work, request: UndoRequest, steps: Sequence[UndoStep]) -> list[str]:
     """The paths from which ``steps`` would remove lines that are, or may be, the person's. Raises: CheckoutError."""
     missing = Counter[bytes]()
     persons: dict[str, set[bytes]] = {}
@@ -74,7 +74,7 @@ def persons_at_stake(work: Work, request: UndoRequest, steps: Sequence[UndoStep]
                 paths.append(step.path)
             continue
         content = step.target.content if step.target else None
-        for line in import_owners.by_way_of(file.owned.lines, line_matching.split(content or b"")):
+        for line in import_owners.reorder_through(file.owned.lines, line_matching.split(content or b"")):
             if line.removed_by or not is_significant(line.text):
                 continue
             goes_back = line.touch_up and not step.deletes and any(map(request.selects, line.touch_up.by))

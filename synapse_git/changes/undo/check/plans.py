@@ -79,7 +79,7 @@ def check(work: Work, choice: Choice, draft: Draft) -> Plan:
         forced, unparsable, cuts = conflicts, _unparsable(draft), []
     elif not request.lists_changes:
         obstacles += conflicts
-        obstacles += doubts.in_the_way(obstacles, left)
+        obstacles += doubts.blocking(obstacles, left)
 
     corrections: list[LineRange] = []
     for part in draft.parts:
@@ -124,7 +124,7 @@ def _losses(work: Work, choice: Choice, draft: Draft) -> list[KeptChange]:
     losses = list(files.older_than_the_changes(named, draft))
     if choice.turns or draft.is_narrowed:
         refused = {place.path for place in losses}
-        losses += [place for place in others_lines.lost(work, choice.request, draft) if place.path not in refused]
+        losses += [place for place in others_lines.obstacles(work, choice.request, draft) if place.path not in refused]
     return [*losses, *files.with_hidden_content(work, draft)]
 
 

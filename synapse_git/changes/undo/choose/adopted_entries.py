@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from synapse_git.changes.uncommitted.checkout_work import Work, by
+from synapse_git.changes.uncommitted.checkout_work import Work, written_by
 from synapse_git.history.lines.writers import NOBODY, YOU, Writer, Writers
 from synapse_git.history.storage import activity
 from synapse_git.history.storage.store import Stored
@@ -32,8 +32,8 @@ class AdoptedEntries:
         for adoption in self._adoptions:
             if adoption.at > stored.entry.at:
                 owners = self._owners_at(stored.path, adoption.at)
-                if not any(map(by(self._agent), owners)):
-                    return min(filter(by(adoption.to), owners), default=None)
+                if not any(map(written_by(self._agent), owners)):
+                    return min(filter(written_by(adoption.to), owners), default=None)
         return None
 
     def _owners_at(self, path: str, at: float) -> Writers:

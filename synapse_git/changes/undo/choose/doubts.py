@@ -10,7 +10,7 @@ from synapse_git.changes.undo.request import KeptChange, UndoRequest
 from synapse_git.history.lines.writers import YOU, explain_doubt
 
 
-def left(work: Work, request: UndoRequest, turns: ChosenTurns | None) -> Iterator[KeptChange]:
+def remaining(work: Work, request: UndoRequest, turns: ChosenTurns | None) -> Iterator[KeptChange]:
     """One for each file that still has such a change. Raises: CheckoutError."""
     if request.is_move:  # `split` names them itself
         return
@@ -30,7 +30,7 @@ def left(work: Work, request: UndoRequest, turns: ChosenTurns | None) -> Iterato
             yield KeptChange(file.path, "doubtful", names_of(owners), detail=explain_doubt(doubt, person))
 
 
-def in_the_way(obstacles: Sequence[KeptChange], staying: Sequence[KeptChange]) -> list[KeptChange]:
+def blocking(obstacles: Sequence[KeptChange], staying: Sequence[KeptChange]) -> list[KeptChange]:
     """All that ``--with-doubtful`` would take, if one of those changes stops the undo. The refusal lists them."""
     doubtful = [place for place in staying if place.why == "doubtful"]
     builders: set[str] = set()

@@ -196,4 +196,4 @@ def _cut(part: FilePart, step: UndoStep, rest: Remainder, strip: OwnerFilter) ->
 
 
 def _code(content: bytes) -> Counter[tuple[bytes, ...]]:
-    return Counter(map(line_matching.meaning, filter(line_matching.is_significant, line_matching.split(content))))
+    return Counter(map(line_matching.canonical, filter(line_matching.is_significant, line_matching.split(content))))

@@ -92,7 +92,7 @@ def _with_databases(
     for stored in chosen.entries:
         if stored.worktree == work.worktree and stored.entry.writer.may_be(chosen.agent):
             own.append(stored)
-    changed = changed_databases.among(work.store, own)
+    changed = changed_databases.changes_by_path(work.store, own)
     rows = [file for file in updated if file.path not in changed]
     for path, changes in changed.items():
         if path in handled or not matches(path, pathspecs):

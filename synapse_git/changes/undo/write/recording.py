@@ -12,7 +12,7 @@ from synapse_git.changes.plumbing import index
 from synapse_git.changes.separability.cuts import Paths
 from synapse_git.changes.turns import file_versions
 from synapse_git.changes.uncommitted.checkout_work import FileWork, Work
-from synapse_git.changes.undo.choose.choice import stripper
+from synapse_git.changes.undo.choose.choice import owner_filter
 from synapse_git.changes.undo.model import hunks
 from synapse_git.changes.undo.model import steps as undo_steps
 from synapse_git.changes.undo.model.steps import UndoStep
@@ -88,14 +88,14 @@ def with_exact_owners(
     texts = line_matching.split(content.replace(b"\r\n", b"\n") if file.state.stored else content)
     if step.is_committed:
         # The writer's uncommitted changes go first. Otherwise they would stay on record, as rewritten by the actor.
-        strip = stripper(request, inherited=True)
+        strip = owner_filter(request, inherited=True)
         chosen = hunks.only_differing(texts, lines, strip)
         _, lines = hunks.without(Paths(step.path, step.path, step.path), chosen, strip)
-    lines = list(import_owners.by_way_of(lines, texts))  # each name that stays keeps its writer
+    lines = list(import_owners.reorder_through(lines, texts))  # each name that stays keeps its writer
     at_places = file_versions.hunks_at(step.places, line_owners.current(lines), texts)
     written = line_owners.write(lines, cause.writer, texts, exact=True, hunks=at_places)
     known, result = set(lines), []
-    settled = EarlierWriters(work.store, work.worktree, work.tree, step.path, cause).settle(written.lines)
+    settled = EarlierWriters(work.store, work.worktree, work.tree, step.path, cause).assign_fresh(written.lines)
     if request.with_corrections:
         settled = _without_corrected_lines(settled, known, request)
     for line in settled:

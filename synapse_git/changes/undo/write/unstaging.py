@@ -13,7 +13,7 @@ from synapse_git.changes.plumbing import index
 from synapse_git.changes.uncommitted import separation, staged_versions, worktree_files
 from synapse_git.changes.uncommitted.checkout_work import Blob, FileWork, Work
 from synapse_git.changes.uncommitted.separation import OwnerFilter
-from synapse_git.changes.undo.choose.choice import stripper
+from synapse_git.changes.undo.choose.choice import owner_filter
 from synapse_git.changes.undo.choose.trails import Trail
 from synapse_git.changes.undo.model import hunks
 from synapse_git.changes.undo.model.steps import UndoStep
@@ -50,7 +50,7 @@ class Unstaging:
         self._staged = staged
         self._strip = strip
         self._actor = request.acting
-        self._strip_agent = stripper(request, inherited=True)
+        self._strip_agent = owner_filter(request, inherited=True)
         self._unstaged: set[str] = set()
         self._whole: set[str] = set()
 

@@ -9,7 +9,7 @@ import click
 from synapse_git.base.errors import EXIT_REFUSED
 from synapse_git.cli.admin import self_test
 from synapse_git.cli.admin.demo import one_checkout, stage, two_machines
-from synapse_git.cli.admin.install import way_to_keep
+from synapse_git.cli.admin.install import install_advice
 from synapse_git.cli.common import output
 from synapse_git.cli.common.command import command
 from synapse_git.cli.common.context import Context
@@ -33,7 +33,7 @@ def demo(context: Context, team: bool) -> int:
         output.structure({"passed": passed, "scenes": played})
     elif passed:
         output.result("")
-        if typed := way_to_keep():
+        if typed := install_advice():
             output.result(f"To keep it:                        {typed}")
         output.result(story.next_step)
     else:

@@ -28,7 +28,7 @@ class Machine(NamedTuple):
     def run(self, *commands: str) -> None:
         """Run shell commands that prepare a story. Raises: CheckoutError."""
         for typed in commands:
-            self_test.must(["sh", "-c", typed], self.env, self.root)
+            self_test.run_checked(["sh", "-c", typed], self.env, self.root)
 
     def create_repository(self) -> None:
         for name, text in FILES.items():

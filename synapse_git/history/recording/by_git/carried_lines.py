@@ -155,10 +155,10 @@ def _match(
         found, lost = divide(lost, *file_owners.fresh_change(owned, content))
         if not found:
             continue
-        ownership = Ownership.of(file_owners.settle(owned, frozenset({carrier}), found))
+        ownership = Ownership.of(file_owners.assign_fresh(owned, frozenset({carrier}), found))
         # Otherwise the carrier's remaining lines may be from other changes.
         is_only_change = arrival == latest and arrival.entry.is_from_head
-        pops.append((arrival, file_owners.settle(owned, FRESH, moved).lines if is_only_change else None))
+        pops.append((arrival, file_owners.assign_fresh(owned, FRESH, moved).lines if is_only_change else None))
     return None if any(hunk.size for hunk in lost) else _Handover(ownership, pops)
 
 

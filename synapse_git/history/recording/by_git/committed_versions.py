@@ -31,7 +31,7 @@ def assign_removals(store: Store, worktree: int, git_dir: str, drafts: Iterable[
             if len({owner.name for removal in removals for owner in removal.owners}) == 1:
                 unowned = tuple(line_matching.fingerprint(line.text) for line in lines if line.removed_by == FRESH)
                 removals.append(Undone(removals[0].owners, removed=unowned))
-            draft.owned = draft.owned._replace(lines=line_owners.settle(lines, FRESH, removals))
+            draft.owned = draft.owned._replace(lines=line_owners.assign_fresh(lines, FRESH, removals))
 
 
 def _removals(store: Store, worktree: int, path: str) -> list[Undone]:

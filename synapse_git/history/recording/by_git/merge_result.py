@@ -31,7 +31,7 @@ class MergeResult(NamedTuple):
         """Raises: CheckoutError."""
         git_dir = checkout.git_dir
         merged = refs.pseudo_ref(git_dir, "AUTO_MERGE")
-        if merged and operations.stops(git_dir):
+        if merged and operations.stop_times(git_dir):
             return cls(checkout, (merged,), is_stopped=True)
         squashed = _squashed_commit(checkout)
         is_pending = bool(squashed) or refs.exists(git_dir, "MERGE_MSG")

@@ -56,7 +56,7 @@ def give_back_edited(store: Store, draft: Draft) -> None:
     if not writer.agents or not has_new_base or draft.reading.clean or draft.owned.lines is None:
         return
     for parked in parked_lines.of_file(store, sessions_of(writer.agents)[0], draft.path):
-        owned = file_owners.settle(draft.owned, frozenset({writer}), draft.returned)
+        owned = file_owners.assign_fresh(draft.owned, frozenset({writer}), draft.returned)
         content = store.blobs.get(parked.copy.blob) or b""
         if draft.reading.raw != draft.reading.stored:
             content = content.replace(b"\r\n", b"\n")

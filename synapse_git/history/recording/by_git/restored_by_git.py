@@ -233,7 +233,7 @@ class GitReturns:
         if reading.old:
             is_carried = reading.old.base != reading.base_key and not any(_fresh(draft))
         elif reading.base and self._old_head != self._head:  # the commits have renamed the file
-            is_carried = file_owners.settle(draft.owned, FRESH, draft.returned).owners.isdisjoint(FRESH)
+            is_carried = file_owners.assign_fresh(draft.owned, FRESH, draft.returned).owners.isdisjoint(FRESH)
         else:
             return
         if is_carried and not self.head_path.has_commit:
@@ -372,7 +372,7 @@ def _has_only_new_layout(draft: Draft) -> bool:
 
 
 def _settled(draft: Draft) -> Owned:
-    return file_owners.settle(draft.owned, frozenset({draft.cause.writer}), draft.returned)
+    return file_owners.assign_fresh(draft.owned, frozenset({draft.cause.writer}), draft.returned)
 
 
 def _fresh(draft: Draft) -> tuple[Counter[bytes], Counter[bytes]]:

@@ -205,7 +205,7 @@ class CheckoutReader:
         for one in found:
             is_tracked = bool(one.base) or one.path in forced
             one.ignored = not is_tracked and (one.path in matching or bool(one.old and one.old.ignored and not scanned))
-            one.excluded = self._selection.excluded.cover(one.path)
+            one.excluded = self._selection.excluded.covers(one.path)
             worthless = selection.is_temporary(one.path) or (one.ignored and selection.is_compiled(one.path))
             if one.old or is_tracked or not (worthless or rebuildable.intersection(repo_paths.upwards(one.path))):
                 yield one

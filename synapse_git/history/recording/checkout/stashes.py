@@ -64,7 +64,7 @@ class Stashes:
         self._known: dict[str, Stash] = {}
         self._dropped_at: dict[str, float] = {}
 
-    def look(self) -> None:
+    def refresh(self) -> None:
         """Call it before each pass."""
         listed, now = self._tree.stashes()[:MAX_STASHES], time.time()
         for name in self._dropped_at.keys() & listed:  # the same work, stashed again within a second

@@ -53,9 +53,9 @@ class EarlierWriters:
         if is_agents_recovery and _count_others_lines(draft) > others_before:
             draft.popped = True  # so the undo of this turn leaves those lines
 
-    def settle(self, lines: Sequence[Line]) -> list[Line]:
+    def assign_fresh(self, lines: Sequence[Line]) -> list[Line]:
         """``lines`` with an owner for each fresh change."""
-        return line_owners.settle(self._with_known_writers(lines), self._default)
+        return line_owners.assign_fresh(self._with_known_writers(lines), self._default)
 
     def _owned(self, draft: Draft) -> Owned:
         owned, default = draft.owned, self._default
@@ -71,8 +71,8 @@ class EarlierWriters:
         if owned.lines is not None:
             owned = owned._replace(lines=self._with_known_writers(owned.lines))
         if self._cause.reverts_commit and not any(entry.victims for entry in self._entries):
-            return file_owners.settle(owned, default, [])  # the turns have removed nobody's work
-        return file_owners.settle(owned, default, draft.returned)
+            return file_owners.assign_fresh(owned, default, [])  # the turns have removed nobody's work
+        return file_owners.assign_fresh(owned, default, draft.returned)
 
     def _with_known_writers(self, lines: Sequence[Line]) -> list[Line]:
         result = []
@@ -134,7 +134,7 @@ class EarlierWriters:
             return []
         writer = min(entry.owners)
         written = line_owners.write(base, writer, [text.replace(b"\r\n", b"\n") for text in texts])
-        return line_owners.settle(written.lines, frozenset({writer}))
+        return line_owners.assign_fresh(written.lines, frozenset({writer}))
 
     def _lines_in_head(self, entry: Entry) -> list[Line] | None:
         """HEAD's version at the time, None if it is not known. CRLF becomes LF, since Git may convert line ends."""
@@ -186,7 +186,7 @@ def _with_writers_of(earlier: Sequence[Line], lines: Sequence[Line]) -> list[Lin
         original, row = old[at_old], rows[at_new]
         if original.added_by and lines[row].added_by >= FRESH:
             result[row] = lines[row]._replace(added_by=original.added_by, corrects=original.corrects)
-    return line_owners.settle(result, FRESH, line_owners.removed_hunks(earlier))
+    return line_owners.assign_fresh(result, FRESH, line_owners.removed_hunks(earlier))
 
 
 def _count_others_lines(draft: Draft) -> int:

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, found, invite, join, origin
+from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, invite, join, origin, start_team
 from tests.support.waiting import until
 
 
@@ -12,7 +12,7 @@ def hosts(box, tmp_path):
     upstream = origin(box)
     with Host(tmp_path, "a") as a, Host(tmp_path, "b") as b:
         a.clone(upstream)
-        found(a, "--edits", "warn")
+        start_team(a, "--edits", "warn")
         b.env["USER"] = "ben"
         b.done("git", "clone", "-q", upstream, ".")
         yield a, b
@@ -45,7 +45,7 @@ def test_an_unrelated_repository_is_left_alone_until_the_printed_command_adds_it
 
 def test_a_password_in_the_owners_remote_stays_there(hosts):
     a, b = hosts
-    found(a, "--remote", "https://ana:made-up@example.invalid/acme/api")
+    start_team(a, "--remote", "https://ana:made-up@example.invalid/acme/api")
     b.done("git", "remote", "set-url", "origin", "git@example.invalid:acme/api.git")
     assert "Installed the Git hooks" in join(b, *invite(a)).out
     assert "made-up" not in (b.state / "hub.toml").read_text()

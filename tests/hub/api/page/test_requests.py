@@ -92,7 +92,7 @@ def test_only_the_persons_link_acts_and_only_in_its_repository(box, agent):
 
 
 def test_a_grant_is_private_and_taken_once(box):
-    secret = page_grants.give(box.env, "token", "/shop/.git")
+    secret = page_grants.grant(box.env, "token", "/shop/.git")
     (file,) = (box.state / "page-links").iterdir()
     assert file.stat().st_mode & 0o077 == 0 and page_grants.take(box.env, "another") is None
     assert page_grants.take(box.env, "token") == (secret, "/shop/.git")

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from synapse_git.agents.programs import PROGRAMS as CODING_AGENTS
-from synapse_git.cli.common.agent_setup import asking
+from synapse_git.cli.common.agent_setup import asking_programs
 from tests.faults.scale import variants
 from tests.hub.guard.agent_hooks.automatic_claims import held
 from tests.simulated_agent.agent import SimulatedAgent
@@ -91,10 +91,12 @@ def test_install_and_uninstall_leave_no_trace(box: Box, harness: str, project: P
     """For the project and for the user."""
     harness = installed_as(harness)
     box.done("synapse-git", "agents", "install", harness, "--user", cwd=project)
-    assert asking(str(project), box.env) == [harness] * (harness != "codex")  # whose user has to trust them first
+    assert asking_programs(str(project), box.env) == [harness] * (
+        harness != "codex"
+    )  # whose user has to trust them first
     for scope in ([], ["--user"]):
         box.done("synapse-git", "agents", "uninstall", harness, *scope, cwd=project)
-    assert asking(str(project), box.env) == []
+    assert asking_programs(str(project), box.env) == []
     assert box.done("git", "status", "--porcelain", cwd=project) == ""
     assert not Path(CODING_AGENTS[harness].users(box.env)).parent.exists()
 

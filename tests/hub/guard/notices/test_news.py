@@ -112,7 +112,9 @@ def test_an_agent_hears_of_a_change_that_was_committed_before_its_next_call(box,
 def test_only_the_blocks_that_have_changed_are_named(earlier, now, ranges):
     head, earlier, now = ([f"{word}\n".encode() for word in text.split()] for text in ("a b c", earlier, now))
     ana = Writer(("ana",))
-    lines = line_owners.settle(line_owners.write(line_owners.from_head(head), ana, now).lines, frozenset({ana}), ())
+    lines = line_owners.assign_fresh(
+        line_owners.write(line_owners.from_head(head), ana, now).lines, frozenset({ana}), ()
+    )
     assert list(changed_files._ranges(lines, {ana}, b"".join(earlier))) == ranges
 
 

@@ -51,7 +51,7 @@ def test_refs_and_conflicts(box: Box, formats: list[str]) -> None:
     side = make(box, formats)
     root, git_dir = str(box.cwd), str(box.cwd / ".git")
     assert checkout.linked(checkout.at(str(side))) == os.path.realpath(side)
-    assert [refs.branch(one) for one in checkout.every(git_dir)] == ["main", "side"]
+    assert [refs.branch(one) for one in checkout.all_git_dirs(git_dir)] == ["main", "side"]
 
     box.write("src/b.py", "main\n")
     assert "main and side conflict in 1 file\n  src/b.py, line 1: " in box.synapse("conflicts").out
@@ -63,11 +63,11 @@ def test_refs_and_conflicts(box: Box, formats: list[str]) -> None:
     box.done("git", "stash", "-q")
     assert refs.stamp(git_dir) != stamp and not heads.stand_still(git_dir)
     next_position = heads.log_size(git_dir)
-    commit, reset = heads.look(git_dir)
+    commit, reset = heads.new_moves(git_dir)
     assert (commit.at, commit.commits, reset.commits) == (position, True, False)
     assert heads.log_size(git_dir) == next_position and heads.stand_still(git_dir)
     box.done("git", "pack-refs", "--all")
-    assert not heads.look(git_dir)
+    assert not heads.new_moves(git_dir)
     known = box.done("git", "rev-parse", "HEAD^", "HEAD", "HEAD", "stash").split()
     assert [commit.old, commit.new, refs.head(git_dir), *refs.stash(git_dir)] == known
 

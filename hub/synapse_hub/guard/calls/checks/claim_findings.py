@@ -31,7 +31,7 @@ def of_held(
     """Such a claim stands for its holder's work in the file, so the table decides. Nothing is logged yet."""
     problem = ctx.claims.judge_edit(ctx.agent, here, [*held], tells_holder=False)
     if problem:
-        is_only_edits = bool(problem.get("conflicts")) and not problems.deliberate(problem)
+        is_only_edits = bool(problem.get("conflicts")) and not problems.explicit_conflicts(problem)
         yield Finding("", Claimed(here, problem, tuple(held.values()) if is_only_edits else (), is_edit, quotes))
 
 

@@ -16,7 +16,7 @@ _GREP = re.compile(rf"(?:-[EFwe]+ )*(?:(?:\\\[)?\w+/)?{_GONE}|-F \[gone\]")
 _AWK = re.compile(rf'\s*(?:(?:\$\d\s*~\s*)?/{_GONE}/|\$\d\s*==\s*"\[gone\]")\s*\{{\s*print\s+\$\d;?\s*\}}\s*')
 
 
-def feeds(command: ShellCommand, earlier: Sequence[ShellCommand]) -> bool:
+def feed_command(command: ShellCommand, earlier: Sequence[ShellCommand]) -> bool:
     """Do the command's unknown words come from one listing of branches, filtered for the word ``gone``?"""
     sources = [source for source in earlier if command.is_fed_by(source) and source.words]
     listings = [git_verb(source) for source in sources if source.program not in _TEXT_FILTERS]

@@ -10,7 +10,7 @@ from collections.abc import Iterator, Sequence
 from typing import Literal
 
 from synapse_git.changes.uncommitted import moves
-from synapse_git.changes.uncommitted.checkout_work import Work, by
+from synapse_git.changes.uncommitted.checkout_work import Work, written_by
 from synapse_git.changes.undo.request import UndoRequest
 from synapse_git.history.lines.writers import YOU
 from synapse_git.repo.checkout import Checkout
@@ -55,7 +55,7 @@ class _ChosenFiles:
         self._ctx = ctx
         self._here = here
         self._work = Work.of(ctx.recorder(here))
-        self._work.take_handed(ctx.view)
+        self._work.set_viewpoint(ctx.view)
         self._files = list(filter(None, map(self._work.file, paths)))
 
     def of_undo(self, writer: str) -> Iterator[Finding]:
@@ -81,12 +81,12 @@ class _ChosenFiles:
         if not paths or holder == OWN:
             return
         yield Finding(f"synapse-git {action}", NamedWork(action, ctx.place(here), holder, tuple(paths), is_joint))
-        if holder.is_live:  # no approval outranks a typed claim, so nobody is asked in vain
+        if holder.is_live:  # no approval outranks an explicit claim, so nobody is asked in vain
             claimed = [path for path in paths if not ctx.claims.is_held_only_by_edits(ctx.agent, here, path)]
             yield from claim_findings.of_others(ctx, here, in_tree(claimed, here), is_edit=False)
 
     def _paths_of(self, writer: str) -> list[str]:
-        return [file.path for file in self._files if any(map(by(writer), file.owners))]
+        return [file.path for file in self._files if any(map(written_by(writer), file.owners))]
 
     def _received_from(self, writer: str) -> Iterator[str]:
         """The files with lines that ``writer`` has passed to the caller. An undo of the writer takes those too."""
@@ -98,8 +98,8 @@ class _ChosenFiles:
 
     def _is_joined(self, partner: str, paths: Sequence[str]) -> bool:
         """Has one rewritten the other's lines in all these files? Git's hook counts that as building on them."""
-        joined = moves.joined_files(self._work.lines(), by(self._ctx.agent))
-        return all(any(map(by(partner), joined.get(path, ()))) for path in paths)
+        joined = moves.joined_files(self._work.lines(), written_by(self._ctx.agent))
+        return all(any(map(written_by(partner), joined.get(path, ()))) for path in paths)
 
 
 def _work_of_others(

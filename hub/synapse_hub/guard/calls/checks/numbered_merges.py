@@ -56,7 +56,7 @@ def _would_be_stopped(ctx: CheckContext, root: str) -> bool:
 def _explain(command: ShellCommand, branch: str, root: str) -> Explanation:
     reason = (
         f"{forge_commands.DELETING_MERGE} also removes the worktree of the pull request's branch, which this command "
-        f"does not name. That may be {texts.said(branch)}, and somebody else still uses its worktree "
+        f"does not name. That may be {texts.safe(branch)}, and somebody else still uses its worktree "
         f"{texts.shell(root)}."
     )
     words = forge_commands.with_selector(command, "BRANCH")

@@ -24,7 +24,7 @@ def check_removal(
     """
     removals = (Removes, RemovesWorktree, EndsPullRequest)
     removing = [step for step in steps if any(isinstance(effect, removals) for effect in step.effects)]
-    effects = [effect for step in resolve.settled(removing) for effect in step.effects]
+    effects = [effect for step in resolve.definite_steps(removing) for effect in step.effects]
     paths = [path for effect in effects if isinstance(effect, Removes) for path in effect.paths]
     folders = [os.path.realpath(path) for path in paths if os.path.isdir(path)]
     if not folders or not run.home:
@@ -32,7 +32,7 @@ def check_removal(
     for found in leads_back.repointed(run.home.common_dir):
         if not any(repo_paths.covers(folder, found.worktree) for folder in folders):
             continue
-        if notices.first(run.agent, f"removal of {found.worktree} under {found.virtualenv}"):
+        if notices.remember_if_new(run.agent, f"removal of {found.worktree} under {found.virtualenv}"):
             ways = (found.repair, "Then repeat the call. It is refused only this once.")
             raise Denied(Explanation(f"{found.problem}, and would stop working without it.", ways))
         # The agent has not repaired it, and the turn's end cannot find it once the worktree is gone.

@@ -200,7 +200,7 @@ def _has_processes(call: OpenCall) -> bool:
 
 def _refusal(agent: str) -> Explanation:
     reason = (
-        f"a command of {texts.said(agent)} is using the stash, which all worktrees share. "
+        f"a command of {texts.safe(agent)} is using the stash, which all worktrees share. "
         "If yours ran now, one of you could get the other's entry."
     )
     ways = (

@@ -45,7 +45,7 @@ def findings(ctx: CheckContext, commands: Sequence[ShellCommand], index: int) ->
     for branch in branch_logs.tips(here.common_dir):
         if any(fnmatchcase(prefix + branch, pattern) for pattern in patterns):
             candidates.append(branch)
-    if gone_branches.feeds(command, commands[:index]):
+    if gone_branches.feed_command(command, commands[:index]):
         candidates = sorted(gone_branches.possible(here.root).intersection(candidates))
     if by_branch:  # it spares those that are checked out
         checked_out = _checked_out(ctx, here)
@@ -94,7 +94,7 @@ def _new_branch(command: ShellCommand) -> str:
 
 def _checked_out(ctx: CheckContext, here: Checkout) -> set[str]:
     """The branches that will be checked out. A linked worktree does not count if the line may have removed it."""
-    git_dirs = checkout.every(here.common_dir)
+    git_dirs = checkout.all_git_dirs(here.common_dir)
     if any(step.name in ("git worktree remove", "git worktree prune") for step in ctx.earlier):
         git_dirs = git_dirs[:1]
     elsewhere = {refs.branch(git_dir) for git_dir in git_dirs if git_dir != here.git_dir}

@@ -87,7 +87,7 @@ def read_intent(event: AgentEvent) -> Intent:
 def without_command(event: AgentEvent) -> Intent:
     """As much as is known without parsing a command line. After a command has run, its words mean other files."""
     if event.tool:
-        return Intent(texts.said(event.tool, most=60), event.directory, event.edited_paths, writes="anything")
+        return Intent(texts.safe(event.tool, most=60), event.directory, event.edited_paths, writes="anything")
     if event.edits and not event.command:
         return Intent(EDIT, event.directory, event.edited_paths)
     return Intent("a command")

@@ -18,10 +18,10 @@ _OVERLOOKED = re.compile(rb"[ \t\r\f\v'\".\x80-\xff-]+")
 
 def is_missing(intent: Intent, arguments: object) -> bool:
     """Is the call only a patch, of which a hunk cannot apply? In doubt, it is taken to apply."""
-    return bool(misfits(intent, arguments))
+    return bool(failing_hunks(intent, arguments))
 
 
-def misfits(intent: Intent, arguments: object) -> dict[str, list[PatchHunk]]:
+def failing_hunks(intent: Intent, arguments: object) -> dict[str, list[PatchHunk]]:
     """By absolute path, the hunks that cannot apply. Empty unless the call is only a patch."""
     if not intent.is_edit:
         return {}

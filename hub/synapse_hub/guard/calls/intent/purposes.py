@@ -76,7 +76,7 @@ def _says_it_generates(name: str) -> bool:
 def name_of(command: ShellCommand) -> str:
     """Such as ``go build``. Arguments may hold secrets, so only a known runner's task is kept."""
     if command.program == "git":
-        return f"git {texts.said(programs.git_verb(command), most=_MAX_NAME_CHARACTERS) or '…'}"
+        return f"git {texts.safe(programs.git_verb(command), most=_MAX_NAME_CHARACTERS) or '…'}"
     name = [command.program or "a command"]
     if command.program in (*programs.TASK_RUNNERS, "mise", "synapse-git"):
         for word in command.words[1:3]:
@@ -84,7 +84,7 @@ def name_of(command: ShellCommand) -> str:
                 name.append(word)
             if word != "run":
                 break
-    return texts.said(" ".join(name), most=_MAX_NAME_CHARACTERS)
+    return texts.safe(" ".join(name), most=_MAX_NAME_CHARACTERS)
 
 
 def announcing_subcommand(command: ShellCommand) -> str:

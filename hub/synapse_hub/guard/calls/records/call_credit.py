@@ -46,7 +46,7 @@ class CallCredit(NamedTuple):
         if not os.path.isdir(home.common_dir):
             return
         roots = self._own_worktrees()
-        self.sessions.made(agent, roots)
+        self.sessions.add_worktrees(agent, roots)
         for there in self._checkouts_around(roots):
             self.presence.enter(agent, there)
         if self.snapshot.has_checked_out():
@@ -122,7 +122,7 @@ class CallCredit(NamedTuple):
             if sources := {worktree for worktree, held in by_worktree.items() if entry.id in held}:
                 is_foreign = sources.isdisjoint(own_ids)
             else:
-                fitting = {git_dir for git_dir in checkout.every(home.common_dir) if _fits(entry, git_dir)}
+                fitting = {git_dir for git_dir in checkout.all_git_dirs(home.common_dir) if _fits(entry, git_dir)}
                 is_foreign = bool(fitting) and fitting.isdisjoint(own_git_dirs)
             if not is_foreign:
                 own.append(entry.id)

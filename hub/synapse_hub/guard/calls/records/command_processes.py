@@ -50,7 +50,7 @@ class CommandProcesses:
         known = ((process.pid, process.start) for process in self._running)
         return [process for process in known if processes.is_running(*process)]
 
-    def saw(self, running: Sequence[Descendant]) -> None:
+    def note_running(self, running: Sequence[Descendant]) -> None:
         if self.ran_since is None:
             self.ran_since = min(process.began for process in running) - processes.START_PRECISION_S
             self._first_seen = self._last_seen = time.time()
@@ -69,7 +69,7 @@ class CommandProcesses:
         self.ran_since, self._running = None, ()
 
 
-def look_for(wanted: Collection[CommandProcesses], others: Collection[CommandProcesses]) -> None:
+def find_processes(wanted: Collection[CommandProcesses], others: Collection[CommandProcesses]) -> None:
     """Find the processes of ``wanted``. Each goes to the command that fits best, which may be one of ``others``."""
     for agent_pid in {command.agent_pid for command in wanted if not command.alive()} - {0}:
         rivals = [command for command in (*wanted, *others) if command.agent_pid == agent_pid]
@@ -80,7 +80,7 @@ def look_for(wanted: Collection[CommandProcesses], others: Collection[CommandPro
             if call := running_calls.best_match(possible, [process.command_line]):
                 running[spelled[call]].append(process)
         for command, its_own in running.items():
-            command.saw(its_own)
+            command.note_running(its_own)
 
 
 def _start_of(line: str) -> str:

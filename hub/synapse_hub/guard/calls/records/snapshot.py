@@ -33,7 +33,7 @@ class CallSnapshot(NamedTuple):
         return cls(
             home,
             refs.head(home.git_dir),
-            frozenset(checkout.every(home.common_dir)),
+            frozenset(checkout.all_git_dirs(home.common_dir)),
             frozenset(refs.stash(home.common_dir)),
             {here.git_dir: operation_keys(here.git_dir) for here in places if here.common_dir == home.common_dir},
             other_processes.snapshot() if background else None,
@@ -47,7 +47,7 @@ class CallSnapshot(NamedTuple):
 
     def new_worktrees(self) -> list[str]:
         roots = []
-        for git_dir in checkout.every(self.home.common_dir):
+        for git_dir in checkout.all_git_dirs(self.home.common_dir):
             if git_dir not in self.git_dirs:
                 with suppress(OSError):  # Claude Code renames the git dir of a worktree that it removes
                     roots.append(checkout.linked(git_dir))

@@ -122,7 +122,7 @@ def _is_blocked(ctx: CheckContext, here: Checkout, branch: Branch, main: Branch)
         there = ctx.checkout(main.root) if main.root else here
         if there is None or certain_failures.is_blocked(there, branch, main):
             return True
-        return bool(main.root) and _has_typed_claim(ctx, there, certain_failures.incoming_paths(here, branch, main))
+        return bool(main.root) and _has_explicit_claim(ctx, there, certain_failures.incoming_paths(here, branch, main))
     except CheckoutError:
         return False
 
@@ -131,11 +131,11 @@ def _may_clear_the_way(step: Step) -> bool:
     return step.name.startswith("synapse-git") or not all(isinstance(effect, Unknown) for effect in step.effects)
 
 
-def _has_typed_claim(ctx: CheckContext, there: Checkout, paths: Sequence[str]) -> bool:
+def _has_explicit_claim(ctx: CheckContext, there: Checkout, paths: Sequence[str]) -> bool:
     """Has another agent claimed one of these files by hand, in this checkout?"""
     for path in paths:
         for claim in ctx.claims.lines.claims_on(there, path):
-            may_give_way = ctx.sessions.is_held_for(ctx.agent, claim) or ctx.claims.persons.is_typed(claim)
+            may_give_way = ctx.sessions.is_held_for(ctx.agent, claim) or ctx.claims.persons.is_persons(claim)
             if claim.worktree and claim.kind is not ClaimKind.AUTOMATIC and not may_give_way:
                 return True
     return False

@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterator
 from functools import partial
 
 from synapse_git.base.errors import CheckoutError
-from synapse_git.changes.uncommitted.checkout_work import Work, by
+from synapse_git.changes.uncommitted.checkout_work import Work, written_by
 from synapse_git.merging.trial_merge import CommitFile
 from synapse_git.repo import partial_clones
 from synapse_git.repo.checkout import Checkout
@@ -41,9 +41,9 @@ def _committed_work(ctx: CheckContext, root: str) -> Iterator[CommitFile]:
     if here is None:
         return
     work = Work.of(ctx.recorder(here))
-    work.take_handed(ctx.view)
+    work.set_viewpoint(ctx.view)
     files = {file.path: file for file in work.files() if file.mode != GITLINK}
-    is_own = by(ctx.agent)
+    is_own = written_by(ctx.agent)
     own = {path for path, file in files.items() if any(map(is_own, file.owners))}
     for path in sorted(_committed_paths(ctx, here, files, own)):
         file = files[path]
@@ -64,7 +64,7 @@ def _committed_paths(ctx: CheckContext, here: Checkout, changed: Collection[str]
             if isinstance(effect, Stages):
                 staged.update(pathspecs.matching(here, step.directory, effect.pathspecs, left))
             elif isinstance(effect, Discards) and not effect.reapplied_after:
-                left.difference_update(file_lookups.doomed(ctx, here, step.directory, effect))
+                left.difference_update(file_lookups.discarded_files(ctx, here, step.directory, effect))
         if step.name == OWN_COMMIT:
             committed |= own & left
         elif any(isinstance(effect, Commits) for effect in step.effects):

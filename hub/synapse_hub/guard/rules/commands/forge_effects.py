@@ -34,7 +34,7 @@ from synapse_hub.shell.model.effects import (
 _PREFERRED_REMOTES = ("upstream", "github", "origin")
 
 
-def settle(step: Step, effect: EndsPullRequest | ResetsToRemote, earlier: Sequence[Step]) -> Iterator[Effect]:
+def as_git_effects(step: Step, effect: EndsPullRequest | ResetsToRemote, earlier: Sequence[Step]) -> Iterator[Effect]:
     """Replace ``effect`` with those of Git. ``earlier``: the settled steps before ``step``. Raises: CheckoutError."""
     if not os.path.isdir(step.directory) or not layout.is_below_guard(step.directory):
         return
@@ -54,7 +54,7 @@ def settle(step: Step, effect: EndsPullRequest | ResetsToRemote, earlier: Sequen
 def other_worktrees(git_dir: str) -> dict[str, str]:
     """Map each branch that another linked worktree has checked out to the real path of that worktree."""
     roots = {}
-    for other in checkout.every(checkout.shared(git_dir))[1:]:
+    for other in checkout.all_git_dirs(checkout.shared(git_dir))[1:]:
         with suppress(OSError):
             if not os.path.samefile(other, git_dir) and (branch := checkout.branch(other)):
                 roots[branch] = os.path.realpath(checkout.linked(other))

@@ -145,7 +145,7 @@ def _in_records(ctx: CheckContext, here: Checkout, path: str, names: Sequence[st
             yield Damage(path, "worktree record")
         elif _may_be_on_other_side(ctx, here, worktree):
             yield PrunedWorktree("", worktree.recorded)
-    for git_dir in checkout.every(here.common_dir)[1:]:
+    for git_dir in checkout.all_git_dirs(here.common_dir)[1:]:
         if names and os.path.basename(git_dir) != names[0]:
             continue
         with suppress(OSError):

@@ -13,7 +13,7 @@ from synapse_hub.guard.rules.model.facts import Loss
 from synapse_hub.shell.model.effects import Removes, Step
 
 
-def by(ctx: CheckContext, step: Step, stash_entries: incoming_files.StashLookup) -> Iterator[Loss]:
+def losses(ctx: CheckContext, step: Step, stash_entries: incoming_files.StashLookup) -> Iterator[Loss]:
     """Judge them as if ``step`` removed them. A remote's commits are known as of the last fetch."""
     effects = [effect for effect in step.effects if isinstance(effect, incoming_files.BringsFiles)]
     here = ctx.checkout(step.directory) if effects and step.directory else None
@@ -33,7 +33,7 @@ def by(ctx: CheckContext, step: Step, stash_entries: incoming_files.StashLookup)
             states[path] = state
     if states:
         removal = Removes(tuple(f"{here.root}/{path}" for path in states), by_name=False)
-        files = file_lookups.at_stake(ctx, here, states)
+        files = file_lookups.with_owners(ctx, here, states)
         is_uncopied = any(states[file.path].pending for file in files if file.owners)
         yield Loss(removal, ctx.place(here), files, uncopied=is_uncopied, is_replaced=True)
 

@@ -90,7 +90,7 @@ def _is_ignored_as_folder(here: Checkout, link: _NewEntry) -> bool:
 
 def _has_ignored_files_elsewhere(here: Checkout, path: str) -> bool:
     """Check the other worktrees. A folder such as ``.venv`` may ignore its content by a rule of its own."""
-    for git_dir in checkout.every(here.common_dir):
+    for git_dir in checkout.all_git_dirs(here.common_dir):
         root = checkout.work_tree(git_dir, os.environ)
         is_real = os.path.exists(f"{root}/{path}") and not os.path.islink(f"{root}/{path}")
         if is_real and root != git_dir:

@@ -21,13 +21,13 @@ from synapse_hub.shell.model.effects import Discards, MovesHead, Removes, Step, 
 _NEWEST_ENTRY = ("stash@{0}", "refs/stash@{0}")
 
 
-def typed_files(ctx: CheckContext, here: Checkout) -> set[str] | None:
+def persons_files(ctx: CheckContext, here: Checkout) -> set[str] | None:
     """The tracked files in which the person may have typed since the prompt; None without one."""
     recorder = ctx.recorder(here)
     prompt = prompts.of_turn(recorder.store, ctx.agent)
     if prompt is None:
         return None
-    return prompts.typed_since(recorder, here, prompt)
+    return prompts.edited_since(recorder, here, prompt)
 
 
 def disturbed_by_switch(ctx: CheckContext, here: Checkout, switch: MovesHead, edited: Sequence[str]) -> tuple[str, ...]:
@@ -35,7 +35,7 @@ def disturbed_by_switch(ctx: CheckContext, here: Checkout, switch: MovesHead, ed
     doubtful = ctx.files_of(here, Relation.DOUBTFUL)
     if not edited and not doubtful:
         return ()
-    typed = typed_files(ctx, here)
+    typed = persons_files(ctx, here)
     if typed is None:
         return tuple(edited)
     if typed:
@@ -69,7 +69,7 @@ def after_pop(ctx: CheckContext, here: Checkout, stash: Discards, paths: Collect
         return "unstaged"
     if pop is None or stash.files == "all":
         return ""
-    typed = typed_files(ctx, here)
+    typed = persons_files(ctx, here)
     if typed is None or typed:
         return ""
     if any(_writes_into(here, step, paths) for step in between):

@@ -71,7 +71,7 @@ class CheckContext:
         self.checkouts = checkouts
         self.author = author
         self.agent = author.name
-        self.view = sessions.handed(author.name)
+        self.view = sessions.viewpoint(author.name)
         # The agents whose work goes into this commit too, since they have asked for that.
         self.partners: Sequence[str] = ()
         self.home = home
@@ -246,7 +246,7 @@ class CheckContext:
     def _claims_of_others(self, here: Checkout) -> list[Claim]:
         """The claims in ``here`` of other agents that have not ended."""
         claims = self.claims.machine.in_worktree(here.tree())
-        claims = [claim for claim in claims if not self.claims.persons.is_typed(claim)]
+        claims = [claim for claim in claims if not self.claims.persons.is_persons(claim)]
         claims = [claim for claim in claims if not self.sessions.is_held_for(self.agent, claim)]
         present = KnownActors(self.sessions.env).not_ended({claim.owner for claim in claims})
         return [claim for claim in claims if claim.owner in present]

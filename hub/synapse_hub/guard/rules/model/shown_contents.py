@@ -32,7 +32,7 @@ class WorkSources(Protocol):
 
 def added_to(sources: WorkSources, agent: str, item: ApprovalItem) -> ApprovalItem:
     """``item``, which a call of ``agent`` needs, with its ``contents``. The history must be up to date."""
-    view = sources.sessions.handed(agent)
+    view = sources.sessions.viewpoint(agent)
 
     def is_holder(writer: Writer) -> bool:
         owner = owners.of_writer(writer, view)

@@ -159,7 +159,7 @@ def _changed_files(
     """The absolute paths of the files with changes that ``effect`` covers in ``state``."""
     directory = step.directory or here.root
     prefix = f"{here.root}/"
-    changed = {prefix + path for path in file_lookups.doomed(ctx, here, directory, effect)} - state.cleaned
+    changed = {prefix + path for path in file_lookups.discarded_files(ctx, here, directory, effect)} - state.cleaned
     written = [path.removeprefix(prefix) for path in state.written if path.startswith(prefix)]
     covered = pathspecs.matching(here, directory, effect.pathspecs, written)
     if covered and effect.files != "staged":

@@ -104,10 +104,10 @@ class Objection:
 
 def collect(findings: Iterable[Finding]) -> list[Objection]:
     """Make the objections to one call."""
-    return [against(finding) for finding in _with_signals_joined(findings)]
+    return [for_finding(finding) for finding in _with_signals_joined(findings)]
 
 
-def against(finding: Finding) -> Objection:
+def for_finding(finding: Finding) -> Objection:
     """Make the objection for one finding. It may be empty."""
     fact = finding.fact
     harms = tuple(dict.fromkeys(_harms(fact)))
@@ -171,16 +171,16 @@ def _final(fact: Fact) -> Final | None:
         case Claimed(problem=problem, held=()) | GitChange(problem=problem) if problem:
             return _of_problem(problem)
         case _:
-            return Final.CLAIMED if _meets_typed_claim(fact) else None
+            return Final.CLAIMED if _meets_explicit_claim(fact) else None
 
 
 def _of_problem(problem: Mapping[str, Any]) -> Final:
     if problem.get("conflicts"):
-        return Final.CLAIMED if problems.deliberate(problem) else Final.HOLDER_WORKS
+        return Final.CLAIMED if problems.explicit_conflicts(problem) else Final.HOLDER_WORKS
     return Final.UNCHECKED if problems.lacks_verdict(problem) else Final.NEEDS_CORRECTION
 
 
-def _meets_typed_claim(fact: Fact) -> bool:
+def _meets_explicit_claim(fact: Fact) -> bool:
     """Would the call change a whole checkout in which an agent has typed a claim?"""
     match fact:
         case HeadMove(at_work=at_work, spares_agents=False) | UsedWorktree(at_work=at_work):

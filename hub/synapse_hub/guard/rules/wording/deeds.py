@@ -163,8 +163,8 @@ def _of_named_work(work: NamedWork) -> Impact:
     deed = Impact(work.action, degree_of_action(work), work.place.root, work.paths, commits=work.action == "commit")
     match work.action:
         case "adopt":
-            warning = f"{texts.said(work.receiver)} may then commit or discard that work."
-            return deed._replace(verb=f"give {texts.said(work.receiver)}", warning=warning)
+            warning = f"{texts.safe(work.receiver)} may then commit or discard that work."
+            return deed._replace(verb=f"give {texts.safe(work.receiver)}", warning=warning)
         case "split":
             return deed._replace(verb="move to a new worktree")
         case "redo":
@@ -189,14 +189,14 @@ def _of_rewind(rewind: Rewind, harms: Sequence[Harm]) -> Impact:
 
 def _of_dropped_commits(dropped: DroppedCommits, harms: Sequence[Harm]) -> Impact:
     commits = _commits_of(dropped.commits, harms)
-    branch, remote = texts.said(dropped.branch), phrases.remote(dropped.remote)
+    branch, remote = texts.safe(dropped.branch), phrases.remote(dropped.remote)
     thing = _named(commits)
     if remote:
-        thing += f" from {texts.said(remote)}/{branch}"
+        thing += f" from {texts.safe(remote)}/{branch}"
     elif branch:
         thing += f" from {branch}"
     elif dropped.tag:
-        thing += f" from the tag {texts.said(dropped.tag)}"
+        thing += f" from the tag {texts.safe(dropped.tag)}"
     ids = shown_ids.of_dropped(dropped, commits)
     return Impact("drop", Degree.DISCARD, dropped.place.root, thing=thing, ids=ids, topic=Topic.BRANCH)
 
@@ -234,7 +234,7 @@ def _of_processes(processes: Sequence[ForeignProcess], pids: tuple[str, ...]) ->
     named = []
     for process in processes:
         if str(process.pid) in pids:
-            named.append(f"{texts.said(process.name)} (PID {process.pid})")
+            named.append(f"{texts.safe(process.name)} (PID {process.pid})")
     noun = "process" if len(named) == 1 else "processes"
     return Impact("stop", Degree.DISCARD, thing=f"{noun} {texts.few(named, _MAX_NAMED_FILES)}", ids=pids)
 

@@ -87,7 +87,7 @@ def of(command: str, fact: FixedFact) -> Explanation:  # noqa: C901 - one case f
         case Damage():
             return damage(command, fact)
         case ForcedPermanentBranch(branch):
-            shown = texts.said(branch)
+            shown = texts.safe(branch)
             return Explanation(f"{command} would take commits off the remote's {shown}. Others may build on it.")
         case Question(item, ways):
             return Explanation(item.question, ways)
@@ -112,14 +112,14 @@ def unrecoverable(command: str, removed: RemovedRepositories | RemovedFolders) -
 
 def push_to_main(command: str, push: PushToMain) -> Explanation:
     remote = phrases.remote(push.remote)
-    main, branch = texts.said(push.main), push.unnamed_from or push.current
+    main, branch = texts.safe(push.main), push.unnamed_from or push.current
     if push.unnamed_from:
         reason = (
-            f"{command} would move {main} on {texts.said(remote)}, although it does not name {main}: "
-            f"Git's settings send {texts.said(branch)} there."
+            f"{command} would move {main} on {texts.safe(remote)}, although it does not name {main}: "
+            f"Git's settings send {texts.safe(branch)} there."
         )
     else:
-        reason = f"{command} would move {main} on {texts.said(remote)} without a pull request."
+        reason = f"{command} would move {main} on {texts.safe(remote)} without a pull request."
     if branch in ("", "HEAD", push.main):
         way = f"To push to a new branch instead:  git push {texts.shell(remote)} HEAD:refs/heads/NAME"
         return Explanation(reason, (way,))
@@ -130,7 +130,7 @@ def push_to_main(command: str, push: PushToMain) -> Explanation:
 
 def pushed_amend(command: str, amend: PushedAmend) -> Explanation:
     reason = (
-        f"{command} would amend {amend.commit[:8]}, which is already pushed to {texts.said(amend.upstream)}. "
+        f"{command} would amend {amend.commit[:8]}, which is already pushed to {texts.safe(amend.upstream)}. "
         "The next pull would bring back whatever the amend takes out."
     )
     ways = (
@@ -143,7 +143,7 @@ def pushed_amend(command: str, amend: PushedAmend) -> Explanation:
 def main_amend(command: str, amend: MainAmend) -> Explanation:
     reason = (
         f"{command} would amend {phrases.commits([amend.commit])}, which is not yours, and is already on "
-        f"{texts.said(amend.main)}. Your changes would end up in a copy of that commit."
+        f"{texts.safe(amend.main)}. Your changes would end up in a copy of that commit."
     )
     if amend.operation:
         git = "git" if amend.place.is_current else f"git -C {texts.shell(amend.place.root)}"
@@ -210,14 +210,14 @@ def setting(command: str, forbidden: Setting) -> Explanation:
         is_lasting = forbidden.effect.scope != "command"
         return refusal._replace(ways=(way, *refusal.ways)) if is_lasting else refusal
     if key.partition(".")[0] == "synapse":
-        reason = f"{command} would change {texts.said(key)}. The guard's settings are for the user to set."
+        reason = f"{command} would change {texts.safe(key)}. The guard's settings are for the user to set."
         return Explanation(
             reason, (advice.users_setting(forbidden), "To see them:  git config --get-regexp '^synapse'")
         )
     if key in STRUCTURAL_SETTINGS:
         reason = f"{command} would change {key} for all worktrees, and Git would stop working in them."
         return Explanation(reason, ("For a bare copy:  git clone --bare . ../NAME.git",))
-    reason = f"{command} would change {texts.said(key)} for all worktrees, and so for everybody's commits."
+    reason = f"{command} would change {texts.safe(key)} for all worktrees, and so for everybody's commits."
     assignment = texts.shell(f"{key}={value or 'VALUE'}")
     return Explanation(reason, (f"For one command:  git -c {assignment} commit",))
 

@@ -61,7 +61,7 @@ def about_holders(change: GitChange, harms: Sequence[Harm], reader: RefusedAgent
         way = holder_advice.about_command(conflicts[0]) if is_commands else holder_advice.ask(holder)
         return [way, *(texts.takeover(conflict) for conflict in conflicts if conflict.get("quiet_s"))]
     # Files that were only swept up are left out, not waited for.
-    awaited = problems.deliberate(problem) if harms else conflicts
+    awaited = problems.explicit_conflicts(problem) if harms else conflicts
     wait = holder_advice.background_wait(reader, context.here, awaited) if context.here else ""
     if is_commands:
         return [holder_advice.about_command(conflicts[0]), *filter(None, [wait])]
@@ -104,7 +104,7 @@ def _would_include(holders: Holders) -> str:
 
 def _lines_say_it_all(problem: Mapping[str, Any], held: Collection[str], holders: Holders) -> bool:
     """Do the claims in the way only repeat that other agents have lines in these files?"""
-    if not held or problems.deliberate(problem) or not set(held).issubset(holders):
+    if not held or problems.explicit_conflicts(problem) or not set(held).issubset(holders):
         return False
     names = {owner.name for owners in holders.values() for owner in owners}
     return all(conflict["owner"] in names for conflict in problem["conflicts"])
@@ -112,7 +112,7 @@ def _lines_say_it_all(problem: Mapping[str, Any], held: Collection[str], holders
 
 def _earlier_tasks(work: Commit, holders: Holders) -> list[str]:
     sessions = work.earlier[-advice.MAX_EARLIER_SESSIONS :] if holders else ()
-    return [f'The task of {texts.said(session.name)} was: "{session.task}"' for session in sessions if session.task]
+    return [f'The task of {texts.safe(session.name)} was: "{session.task}"' for session in sessions if session.task]
 
 
 def _ways(change: GitChange, holders: Holders, held: Collection[str]) -> list[str]:
@@ -130,7 +130,7 @@ def _ways(change: GitChange, holders: Holders, held: Collection[str]) -> list[st
     is_staged = os.path.basename(context.index_file) == "index" and not work.persons_index
     swept = [file.path for file in mixed if PERSON not in file.owners and file.path not in context.unstaged]
     if swept and is_staged:
-        unstage = f"{_git(context, swept)} reset --quiet -- {typed(swept, _MOST_FOR_AGENTS)}"
+        unstage = f"{_git(context, swept)} reset --quiet -- {as_arguments(swept, _MOST_FOR_AGENTS)}"
         ways.append(f"Their lines are staged too, and would stop later commits. Unstage them:  {unstage}")
     if left_over := _left_over(holders):
         is_built_on = any(session.is_built_on for session in work.earlier)
@@ -188,14 +188,14 @@ def _for_reader(problem: Mapping[str, Any], change: ChangeContext) -> dict[str, 
 
 def _way_on(others: Sequence[str], held: Collection[str], change: ChangeContext, *, may_name: bool) -> list[str]:
     """What an agent does about unfinished work of ``others`` in its commit. ``may_name``: naming lets it in."""
-    named = f"{_git(change, others)} add -- {typed(others, _MOST_FOR_AGENTS)}"
+    named = f"{_git(change, others)} add -- {as_arguments(others, _MOST_FOR_AGENTS)}"
     operation = change.operation.name
     if change.operation.way_out and any(path in change.conflicted for path in others):
         begun = f"A {operation} is under way: leave it to whoever began it."
         finish = f"If you were asked to finish it, resolve its conflicts, and name the files to include:  {named}"
         return [begun, finish] if may_name else [begun]
     if change.operation.way_out and (apart := [path for path in others if path not in change.brought]):
-        unstage = f"{_git(change, apart)} reset --quiet -- {typed(apart, _MOST_FOR_AGENTS)}"
+        unstage = f"{_git(change, apart)} reset --quiet -- {as_arguments(apart, _MOST_FOR_AGENTS)}"
         return [f"Unstage it, and go on without adding it again:  {unstage}"]
     if change.operation.way_out:
         mixed = f"The {operation} has changed it too, and unstaging it would take that out."
@@ -220,7 +220,7 @@ def revert_warning(reverted: Reverted, root: str) -> str:
 
 
 def _reverted(reverted: Reverted) -> str:
-    return f"changes that the reset to {texts.said(reverted.target)} brought in: {phrases.paths(reverted.paths, _MOST)}"
+    return f"changes that the reset to {texts.safe(reverted.target)} brought in: {phrases.paths(reverted.paths, _MOST)}"
 
 
 def _squash(reverted: Reverted, root: str) -> str:
@@ -246,7 +246,7 @@ def _commit_without(left_out: Sequence[str], change: ChangeContext) -> str:
     takes_index = os.path.basename(change.index_file) in ("index", "index.lock")
     if takes_index and len(own) > _MOST >= len(excluded):
         git = _git(change)
-        rest = "-- :/ " + typed([f":(top,exclude,literal){path}" for path in excluded])
+        rest = "-- :/ " + as_arguments([f":(top,exclude,literal){path}" for path in excluded])
         add = f"{git} add {rest} && " if any(path in change.new for path in own) else ""
         return add + _commit_by_path(git, rest, change)
     return _commit(own, change) if own else ""
@@ -256,8 +256,8 @@ def _commit(paths: Sequence[str], change: ChangeContext) -> str:
     """The command that commits these files and no others."""
     most = _MOST_FOR_AGENTS if change.by_agent else _MOST
     git, new = _git(change, paths[:most]), [path for path in paths if path in change.new]
-    add = f"{git} add -- {typed(new, most)} && " if new else ""
-    return add + _commit_by_path(git, f"-- {typed(paths, most) or 'PATH…'}", change)
+    add = f"{git} add -- {as_arguments(new, most)} && " if new else ""
+    return add + _commit_by_path(git, f"-- {as_arguments(paths, most) or 'PATH…'}", change)
 
 
 def _commit_by_path(git: str, pathspecs: str, change: ChangeContext) -> str:
@@ -284,7 +284,7 @@ def git_commit(git: str, options: CommitOptions) -> str:
     return with_options(git, [*options.settings, "commit", *options.message, *options.flags])
 
 
-def typed(paths: Sequence[str], most: int = _MOST) -> str:
+def as_arguments(paths: Sequence[str], most: int = _MOST) -> str:
     """As one types them behind a command."""
     return " ".join(map(texts.shell, paths)) if len(paths) <= most else "PATH…"
 
@@ -298,7 +298,7 @@ def brief(problem: Mapping[str, Any], here: Checkout) -> str:
     total = problem.get("changed_total", 1)
     path = repo_paths.show(repo_paths.from_wire(conflicts[0]["changed"][0]))
     more = f", and {total - 1} more" if total > 1 else ""
-    return f"{texts.said(conflicts[0]['owner'])} is working on {path}{more}"
+    return f"{texts.safe(conflicts[0]['owner'])} is working on {path}{more}"
 
 
 def _without_them(held: Collection[str], problem: Mapping[str, Any], change: ChangeContext) -> str:

@@ -38,7 +38,7 @@ class RefusedAgent(NamedTuple):
 
 def ask(holder: str) -> str:
     """The line that says how to send ``holder`` a message."""
-    return f"Ask {texts.said(holder)}:  synapse-git send --to {texts.shell(holder)} TEXT"
+    return f"Ask {texts.safe(holder)}:  synapse-git send --to {texts.shell(holder)} TEXT"
 
 
 def about_owner(reader: RefusedAgent, holder: Owner) -> list[str]:
@@ -49,14 +49,14 @@ def about_owner(reader: RefusedAgent, holder: Owner) -> list[str]:
 def about_name(reader: RefusedAgent, holder: str) -> list[str]:
     """Say whether the holder would answer, and what to do then. An idle one reads no message and commits nothing."""
     if has_ended(reader.env, holder):
-        return [f"The session {texts.said(holder)} has ended. To see its claims:  synapse-git status", takeover(holder)]
+        return [f"The session {texts.safe(holder)} has ended. To see its claims:  synapse-git status", takeover(holder)]
     activity = reader.actors.activity(holder)
     if activity is WorkState.WAITING:
-        return [f"{texts.said(holder)} is waiting, and will go on by itself. {ask(holder)}"]
+        return [f"{texts.safe(holder)} is waiting, and will go on by itself. {ask(holder)}"]
     if activity is WorkState.IDLE:
         return [f"{_will_not_answer(holder)} If its changes are in your way, tell the user.", takeover(holder)]
     if agent_tasks.of(reader.env, holder):
-        return [f"{texts.said(holder)} is working. {ask(holder)}"]
+        return [f"{texts.safe(holder)} is working. {ask(holder)}"]
     return [ask(holder)]
 
 
@@ -87,7 +87,7 @@ def about_claims(reader: RefusedAgent, claimed: Claimed, *, offers_wait: bool) -
     if wait and not is_commands:
         return before_wait(reader, holder, wait)
     if offers_wait and not wait and (is_commands or not reader.actors.is_idle(holder)):
-        files = background_waits.behind(claimed.here, conflicts).operands
+        files = background_waits.for_conflicts(claimed.here, conflicts).operands
         wait = _short_wait(files, claimed.problem.get(problems.RESERVE, ""))
     ways = [about_command(conflicts[0])] if is_commands else about_name(reader, holder)
     return [*ways, wait] if wait else ways
@@ -122,9 +122,9 @@ def of_problem(reader: RefusedAgent, problem: Mapping[str, Any], action: str) ->
     owners = list(dict.fromkeys(conflict["owner"] for conflict in conflicts))
     if len(owners) == 1 and not _is_working(reader, owners[0]):
         reason = refusals.edit_conflict(action, problem["changed_total"], owners, conflicts[0], may_rest=True)
-    ways = (texts.said(problem["fix"], most=None),) if problem.get("fix") else ()
+    ways = (texts.safe(problem["fix"], most=None),) if problem.get("fix") else ()
     details = tuple(texts.conflicts(problem))
-    return Explanation(texts.said(reason, most=None), ways, details, code=problem.get("reason", ""))
+    return Explanation(texts.safe(reason, most=None), ways, details, code=problem.get("reason", ""))
 
 
 def _instead_of_waiting(reader: RefusedAgent, holders: Sequence[str]) -> str:
@@ -140,7 +140,7 @@ def _is_working(reader: RefusedAgent, holder: str) -> bool:
 
 
 def _will_not_answer(holder: str) -> str:
-    return f"{texts.said(holder)} is idle and will not answer."
+    return f"{texts.safe(holder)} is idle and will not answer."
 
 
 def _short_wait(files: str, reserve: str) -> str:

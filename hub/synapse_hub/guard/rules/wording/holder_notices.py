@@ -48,12 +48,12 @@ class ApprovedNotice(NamedTuple):
         if not done.harms:
             return ""
         deed = f"ran {self.finding.command} to {done.in_words()}"
-        return f"synapse-git: With the user's approval, {texts.said(self.agent)} {deed}. Do not undo that."
+        return f"synapse-git: With the user's approval, {texts.safe(self.agent)} {deed}. Do not undo that."
 
     def as_pending(self) -> str:
         """Word it for a call that may still take effect."""
         return (
-            f"synapse-git: The user has allowed {texts.said(self.agent)} to {self.in_words()}. "
+            f"synapse-git: The user has allowed {texts.safe(self.agent)} to {self.in_words()}. "
             "That had not happened when its call returned. If it has happened since, do not undo it."
         )
 
@@ -108,7 +108,7 @@ def _by_holder(objection: Objection) -> Iterator[tuple[str, list[Harm]]]:
 
 
 def _of_carried(holder: str, agent: str, command: str, fact: Loss | HeadMove | Stash) -> CarriedNotice:
-    root, start = fact.place.root, f"synapse-git: {texts.said(agent)} has"
+    root, start = fact.place.root, f"synapse-git: {texts.safe(agent)} has"
     match fact:
         case Loss(effect=Removes(paths, new_names=new_names)):
             moved = phrases.paths([path.removeprefix(f"{root}/") for path in paths])

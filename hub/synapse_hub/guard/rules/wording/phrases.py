@@ -66,7 +66,7 @@ def commits(named: Sequence[NamedCommit]) -> str:
         maker = commit.owner.name or commit.owner.giver or commit.author
         if commit.owner.relation is Relation.LEFT_OVER:
             maker = "an earlier session"
-        described.append(f"{title(commit.subject)} ({texts.said(maker, most=_MAX_TITLE_CHARACTERS)})")
+        described.append(f"{title(commit.subject)} ({texts.safe(maker, most=_MAX_TITLE_CHARACTERS)})")
     return _each_once(named, described)
 
 
@@ -85,11 +85,11 @@ def _each_once(named: Sequence[NamedCommit], described: Sequence[str]) -> str:
 
 
 def title(text: str) -> str:
-    return f'"{texts.said(text, most=_MAX_TITLE_CHARACTERS)}"'
+    return f'"{texts.safe(text, most=_MAX_TITLE_CHARACTERS)}"'
 
 
 def names(owners: Iterable[Owner]) -> str:
-    return " and ".join(sorted({texts.said(owner.name) for owner in owners if owner.name}))
+    return " and ".join(sorted({texts.safe(owner.name) for owner in owners if owner.name}))
 
 
 def with_verb(owners: Iterable[Owner], singular: str, plural: str) -> str:
@@ -122,18 +122,18 @@ def origin(owner: Owner) -> str:
     """Say where the lines of this owner come from."""
     match owner.relation:
         case Relation.PERSONS if owner.ended:
-            return f"left by {texts.said(owner.ended)}, which has ended"
+            return f"left by {texts.safe(owner.ended)}, which has ended"
         case Relation.PERSONS:
             return "the user's edit"
         case Relation.PASSED if owner.giver:
-            return f"passed on by {texts.said(owner.giver)}"
+            return f"passed on by {texts.safe(owner.giver)}"
         case Relation.PASSED:
             return "left by an earlier session"
         case Relation.LEFT_OVER:
-            return f"left by an earlier session, {texts.said(owner.name)}"
+            return f"left by an earlier session, {texts.safe(owner.name)}"
         case Relation.SIBLING:
-            return f"the work of an earlier subagent, {texts.said(owner.name)}"
+            return f"the work of an earlier subagent, {texts.safe(owner.name)}"
         case Relation.DOUBTFUL if owner.guess:
-            return texts.said(owner.guess)
+            return texts.safe(owner.guess)
         case _:
-            return texts.said(owner.name) or "perhaps the user's edit"
+            return texts.safe(owner.name) or "perhaps the user's edit"

@@ -125,11 +125,11 @@ def _of_agent(
     if not asked:
         return
     lasts = all(deed.lasts for deed in asked)
-    sentences = [f"{texts.said(holder)} is idle. This would {deeds.in_words(asked)}."]
+    sentences = [f"{texts.safe(holder)} is idle. This would {deeds.in_words(asked)}."]
     sentences += dict.fromkeys(deed.warning for deed in asked if deed.warning)
     if lasts:
-        rest = f"{_ALSO_ALLOWED[max(deed.degree for deed in asked)]} the rest of {texts.said(holder)}'s work"
-        sentences.append(f"A yes also lets {texts.said(agent)} {rest}, for this request only.")
+        rest = f"{_ALSO_ALLOWED[max(deed.degree for deed in asked)]} the rest of {texts.safe(holder)}'s work"
+        sentences.append(f"A yes also lets {texts.safe(agent)} {rest}, for this request only.")
     question = " ".join(sentences)
 
     paths_by_harm = defaultdict[tuple[str, Degree, bool], set[str]](set)

@@ -49,7 +49,7 @@ def test_a_yes_is_void_for_other_files_and_once_the_other_agent_works(box, tied)
     assert "NOT_OWNER" in two.run(joint, check=False).refusal
 
 
-def test_a_typed_claim_refuses_without_a_question(tied):
+def test_an_explicit_claim_refuses_without_a_question(tied):
     one, two, joint = tied
     one.play_turn("reserve it", ["synapse-git claim src/a.py -t tax"])
     refused = two.run(joint, check=False)

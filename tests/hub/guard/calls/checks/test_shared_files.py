@@ -105,7 +105,7 @@ def test_the_arguments_tell_which_lines_an_edit_would_change(arguments, touched,
 
     head = line_owners.from_head(split("first\nmiddle\nold\nlast\n"))
     written = line_owners.write(head, ANA, split('first\n"ana": 1\nmiddle\nlast\n'))
-    lines = line_owners.settle(written.lines, frozenset({ANA}))
+    lines = line_owners.assign_fresh(written.lines, frozenset({ANA}))
     steps = edit_preview.steps(arguments, "log".__eq__)
     found = (
         None
@@ -134,7 +134,7 @@ def test_a_quote_matches_whatever_its_typography(old, is_touched):
     committed = "it\u2019s old\n".encode()
     theirs = "say(\u201cDon\u2019t save \u2014\u00a0\ufb01le locked\u201d)\n".encode()
     written = line_owners.write(line_owners.from_head([committed, b"last\n"]), ANA, [committed, theirs, b"last\n"])
-    lines = line_owners.settle(written.lines, frozenset({ANA}))
+    lines = line_owners.assign_fresh(written.lines, frozenset({ANA}))
     content = edit_preview.result(lines, [edit_preview.Replace(old, "other")])
     touched = edit_preview.touched(lines, BEN, content, lambda *_: False)
     assert [line.text for line in touched] == ([theirs] if is_touched else [])

@@ -57,7 +57,7 @@ def test_a_patch_touches_a_neighbours_equal_line_only_if_it_goes_there(anchor, i
     ana, stub = Writer(("ana",)), b"    raise NotImplementedError\n"
     committed = [b"def tax():\n", stub, b"def fee():\n", b"    return 0\n"]
     written = line_owners.write(line_owners.from_head(committed), ana, [*committed, b"def rebate():\n", stub])
-    lines = line_owners.settle(written.lines, frozenset({ana}))
+    lines = line_owners.assign_fresh(written.lines, frozenset({ana}))
     content = previewed(lines, f"@@ {anchor}\n-{stub.decode()}+    return 5\n")
     assert bool(edit_preview.touched(lines, Writer(("ben",)), content, lambda *_: False)) == is_touched
 
@@ -65,6 +65,6 @@ def test_a_patch_touches_a_neighbours_equal_line_only_if_it_goes_there(anchor, i
 def test_the_line_end_that_a_patch_adds_to_a_neighbours_last_line_does_not_touch_it():
     ana = Writer(("ana",))
     written = line_owners.write(line_owners.from_head([b"first\n"]), ana, [b"first\n", b"theirs"])
-    lines = line_owners.settle(written.lines, frozenset({ana}))
+    lines = line_owners.assign_fresh(written.lines, frozenset({ana}))
     content = previewed(lines, "@@\n-first\n+changed\n")
     assert edit_preview.touched(lines, Writer(("ben",)), content, lambda *_: False) == []

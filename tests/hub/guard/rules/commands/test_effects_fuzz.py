@@ -16,7 +16,7 @@ import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
-from synapse_hub.guard.rules.commands.resolve import expanded, settled
+from synapse_hub.guard.rules.commands.resolve import definite_steps, expanded
 from synapse_hub.guard.rules.commands.table import endangered, step_of
 from synapse_hub.shell.files.file_commands import describe, may_write
 from synapse_hub.shell.model import effects
@@ -96,7 +96,7 @@ def doomed_by(top, step, effect):
 
 
 def steps_of(line, top):
-    return settled(map(step_of, expanded(read(line, str(top), asks_git=True))))
+    return definite_steps(map(step_of, expanded(read(line, str(top), asks_git=True))))
 
 
 def check(template, line):
