@@ -168,3 +168,8 @@ def test_another_word_gets_no_suggestion(typed, line):
     status, text = typed(line)
     assert status == 2
     assert "Did you mean" not in text
+
+
+def test_the_glossary_is_that_for_users():
+    assert topics.locate(["glossary"]).topic == "concepts glossary"
+    assert topics.locate(["internals/glossary"]).topic == "internals/glossary"

@@ -162,6 +162,8 @@ def _user_sections() -> Iterator[Section]:
 def _pages_called(name: str) -> list[str]:
     """Find the pages with this name or file name, the removed ones last."""
     wanted = name.lower().removeprefix("docs/").removesuffix(".md")
+    if wanted == "glossary":  # the users' glossary, not the contributors' page of that name
+        wanted = "reference/glossary"
     names = (*manual.pages(), *topic_aliases.PAGES)
     return [page for page in names if wanted in (page.lower(), posixpath.basename(page).lower())]
 
