@@ -24,7 +24,7 @@ from synapse_hub.core.events import Event
 from synapse_hub.core.state import State
 from synapse_hub.hub_config import HubFile
 from synapse_hub.team.claim_relay import ClaimRelay
-from synapse_hub.team.feed_lines import BatchEnd, FeedStart, Outlines, encode_line
+from synapse_hub.team.feed_lines import FeedStart, Outlines, UpTo, encode_line
 from synapse_hub.team.membership import Membership
 from synapse_hub.team.outline_board import OutlineBoard
 from synapse_hub.team.outline_relay import OutlineRelay, RelayPosition
@@ -204,9 +204,9 @@ class Feed:
             machines=tuple(sorted(team.members_of(shared))),
         )
 
-    def _end(self, listener: Listener, sharing: _Sharing, before: _Sharing | None) -> BatchEnd:
+    def _end(self, listener: Listener, sharing: _Sharing, before: _Sharing | None) -> UpTo:
         knows_machines = before is not None and before.machines == sharing.machines
-        return BatchEnd(
+        return UpTo(
             listener.seq,
             listener.now,
             owns=sharing.owned,

@@ -16,7 +16,7 @@ from synapse_hub.hub_config import HubFile, Namespace, Peer
 from synapse_hub.journal.sqlite_store import open_reader, read
 from synapse_hub.team.feed import Feed
 from synapse_hub.team.feed_client import FeedReader
-from synapse_hub.team.feed_lines import AnyLine, BatchEnd, Claimed, FeedMessage, FeedStart, decode_line
+from synapse_hub.team.feed_lines import AnyLine, Claimed, FeedMessage, FeedStart, UpTo, decode_line
 from synapse_hub.team.lease_cache import ClockReading, OwnerClaims
 from synapse_hub.team.membership import Membership
 from synapse_hub.team.outline_board import OutlineBoard
@@ -93,7 +93,7 @@ def test_after_the_snapshot_a_peer_is_told_what_has_changed(teller: Teller) -> N
     """Each task once, however often it changed."""
     teller.held("one")
     teller.held("two")
-    assert [type(line) for line in teller.hears()] == [FeedStart, Claimed, Claimed, BatchEnd]
+    assert [type(line) for line in teller.hears()] == [FeedStart, Claimed, Claimed, UpTo]
     teller.does(UpdateTask(agent="ana", namespace=SHARED, task_id="one", note="half"))
     teller.does(UpdateTask(agent="ana", namespace=SHARED, task_id="one", note="half way"))
     teller.does(msgspec.structs.replace(give("two"), namespace=SHARED))
@@ -101,7 +101,7 @@ def test_after_the_snapshot_a_peer_is_told_what_has_changed(teller: Teller) -> N
     assert sorted(type(line).__name__ for line in teller.hears()) == ["Claimed", "Claimed", "Freed", "UpTo"]
     assert set(teller.known()) == {"one", "three"}
     assert teller.claims.get((SHARED, "one"), 0.0).note == "half way"  # type: ignore[union-attr]  # it is there
-    assert [type(line) for line in teller.hears()] == [BatchEnd]
+    assert [type(line) for line in teller.hears()] == [UpTo]
 
 
 def test_what_does_not_begin_with_a_snapshot_is_not_believed(teller: Teller) -> None:
@@ -138,16 +138,16 @@ def test_what_is_told_was_so_at_the_time_that_is_told(teller: Teller) -> None:
     teller.rig.clock.at += 30
     teller.rig.answer(take("two", namespace=SHARED, worktree=""))
     end = teller.hears()[-1]
-    assert isinstance(end, BatchEnd) and end.now == teller.rig.clock.at - 30
+    assert isinstance(end, UpTo) and end.now == teller.rig.clock.at - 30
     teller.feed.publish([], teller.rig.hub.state)
     end = teller.hears()[-1]
-    assert isinstance(end, BatchEnd) and end.now == teller.rig.clock.at
+    assert isinstance(end, UpTo) and end.now == teller.rig.clock.at
 
 
 def test_inv_cr_4_what_the_hub_owns_is_told_with_each_batch(teller: Teller) -> None:
     """So that two that own the same find out."""
     end = teller.hears()[-1]
-    assert isinstance(end, BatchEnd) and end.owns == (SHARED,)
+    assert isinstance(end, UpTo) and end.owns == (SHARED,)
 
 
 def test_letters_for_agents_of_the_peer_are_told_until_they_are_acknowledged(teller: Teller) -> None:

@@ -10,7 +10,7 @@ import msgspec
 
 from synapse_hub.core.commands import Acknowledge
 from synapse_hub.journal.rows_and_snapshots import capture, restore
-from synapse_hub.team.feed_lines import BatchEnd, FeedMessage, FeedStart
+from synapse_hub.team.feed_lines import FeedMessage, FeedStart, UpTo
 from tests.hub.team.two_hubs import NAMESPACE, Pair, Side, pair
 
 LETTER = FeedMessage(seq=7, sender="a/ana", to="ben", body="yours")
@@ -24,7 +24,7 @@ async def told(team: Pair, letter: FeedMessage) -> None:
     """The owner tells b of a letter."""
 
     async def lines() -> AsyncIterator[str]:
-        for line in (FeedStart("h", 1, 1.0), letter, BatchEnd(1, 1.0)):
+        for line in (FeedStart("h", 1, 1.0), letter, UpTo(1, 1.0)):
             yield msgspec.json.encode(line).decode()
 
     await team.b.services.peer_feeds.follower("a").read(lines(), team.b.services.moment())
