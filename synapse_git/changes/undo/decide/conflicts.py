@@ -1,4 +1,4 @@
-"""Word the conflicts of a file as a whole. Those at single lines come from `check.ties`."""
+"""Word the conflicts of a file as a whole. Those at single lines come from `check.dependent_changes`."""
 
 from __future__ import annotations
 

@@ -53,7 +53,7 @@ def decide(work: Work, choice: Choice, part: FilePart) -> Decision:
     if part.earlier and not part.others:
         return _go_back(work, part, part.earlier, choice.strip)
 
-    # 2. The changes are taken out from among the later ones. `check.ties` then judges the result.
+    # 2. The changes are taken out from among the later ones. `check.dependent_changes` then judges the result.
     merged = by_merge.reverted(work.tree, part, choice.writers) if part.may_be_committed else None
     if merged == part.now and part.paths.result == part.path:
         return _stay(part)  # a later commit has reverted them
