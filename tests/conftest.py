@@ -32,22 +32,11 @@ _ROOM_BYTES = 2 << 30
 _LONG_FIRST = (
     "tests/simulated_days/test_days.py",
     *("tests/test_documents.py", "tests/hub/guard/agent_hooks/test_commands.py", "tests/e2e/", "tests/landing/"),
-    *(
-        "tests/faults/",
-        "tests/model_based/",
-        "tests/hub/guard/calls/",
-        "tests/hub/team/",
-        "tests/history/",
-        "tests/cli/",
-    ),
+    *("tests/faults/", "tests/model_based/", "tests/hub/guard/agent_hooks/", "tests/hub/guard/notices/"),
+    *("tests/hub/guard/calls/", "tests/hub/team/", "tests/history/", "tests/cli/"),
     *("tests/hooks/", "tests/changes/", "tests/hub/guard/git_hooks/", "tests/hub/guard/rules/", "tests/hub/watch/"),
-    *(
-        "tests/hub/guard/claims/",
-        "tests/hub/guard/line_authors/",
-        "tests/hub/test_",
-        "tests/invariants/",
-        "tests/hub/api/",
-    ),
+    *("tests/hub/guard/claims/", "tests/hub/guard/handovers/", "tests/hub/guard/losses/"),
+    *("tests/hub/guard/line_authors/", "tests/hub/test_", "tests/invariants/", "tests/hub/api/"),
     "",
 )
 
