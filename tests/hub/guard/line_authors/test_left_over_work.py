@@ -27,17 +27,16 @@ def writers(box):
 
 
 @pytest.mark.parametrize("removal", ["true", "rm src/b.py", "git rm -q src/b.py"])
-def test_the_advised_stash_names_its_files(box, repo, claude, removal):
-    evening = claude("evening")
-    evening.run("echo staged >src/a.py; git add src/a.py")
-    evening.append("src/a.py")
-    evening.run(removal)
-    evening.exit()
-    morning = claude("morning")
-    asked = morning.dry_run("git reset --hard").reason
-    box.write("notes.md")
-    morning.run(asked.partition("which needs no yes:  ")[2].splitlines()[0])
-    assert box.done("git", "status", "--porcelain").splitlines() == ["?? notes.md"]
+def test_the_advised_stash_of_ones_own_files_keeps_a_staged_version(box, repo, claude, removal):
+    mine, other = claude("mine"), claude("other")
+    other.write("notes.md")
+    other.run("git add notes.md")
+    mine.run("echo staged >src/a.py; git add src/a.py")
+    mine.append("src/a.py")
+    mine.run(removal)
+    refusal = mine.dry_run("git stash").reason
+    mine.run(refusal.partition("Only your own files:  ")[2].splitlines()[0])
+    assert box.done("git", "status", "--porcelain").splitlines() == ["A  notes.md"]
     assert box.done("git", "show", "stash^2:src/a.py") == "staged\n"
 
 
