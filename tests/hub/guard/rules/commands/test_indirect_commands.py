@@ -113,6 +113,7 @@ def test_head_in_a_new_worktree_is_the_commit_at_which_it_starts(box, repo, prop
     push = "git push -f --no-verify origin HEAD:feat"
     expect(proposed, "ask", f"synapse-git new x --from main -- {push}")
     sh(box, repo, "git switch -q main")
+    proposed.heard_by_next_call()  # it hears of the switch, or its first push of HEAD would be refused for that
     expect(proposed, "allow", f"synapse-git new x --from feat -- {push}")
     expect(proposed, "ask", f"synapse-git new x -- {push}")
 
