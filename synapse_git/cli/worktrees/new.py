@@ -153,7 +153,7 @@ def _behind_note(root: str) -> str:
     note = f"the branch is {distance.describe()}"
     if not update or not update.behind or not update.may_rebase:
         return note
-    return f"{note}. To update it: synapse-git -C {texts.shell(root)} {update.rebase_arguments()}"
+    return f"{note}. To update it: synapse-git -C {texts.shell(root)} land --rebase {texts.shell(update.base.short)}"
 
 
 def _subdirectory_note(context: Context, root: str) -> str:
