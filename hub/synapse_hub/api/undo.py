@@ -32,9 +32,12 @@ class LinesBody(Body, frozen=True, kw_only=True):
 
 
 class UndoBody(Body, frozen=True, kw_only=True):
-    """The body of a request to undo.
+    """The body of a request to undo changes. `UndoRequest` explains the options.
 
-    ``root``: the checkout's absolute path; ``agent``: the one that asks, '' for the person.
+    Attributes:
+        root: the checkout's absolute path.
+        writer: the agent or user whose changes are to be undone.
+        agent: the agent that sends the request, or '' for the user.
     """
 
     root: WirePath
@@ -58,7 +61,7 @@ class UndoBody(Body, frozen=True, kw_only=True):
 
 
 class RedoBody(Body, frozen=True, kw_only=True):
-    """The body of a request to redo. ``id``: of the undo. The others are as in `UndoBody`."""
+    """The body of a request to redo. ``id`` identifies the undo to reverse. The rest is as in `UndoBody`."""
 
     root: WirePath
     id: str
@@ -69,9 +72,9 @@ class RedoBody(Body, frozen=True, kw_only=True):
 
 
 async def ask(host: Host, services: Services, request: Request) -> Response:
-    """``POST /v2/undo``: `{undone, left, ignored, unstaged, turns, earlier_turn, refused}`.
+    """``POST /v2/undo``: undo the changes of one agent or of the user.
 
-    A dry run adds `patch`.
+    Returns `{undone, left, ignored, unstaged, turns, earlier_turn, refused}`. A dry run adds `patch`.
     """
     body = await requests.read(request, UndoBody)
     root = _root(body.root)
@@ -83,7 +86,7 @@ async def ask(host: Host, services: Services, request: Request) -> Response:
         if not (0 < lines.first <= lines.last and paths and matches(path, paths)):
             raise Rejected("INVALID_REQUEST", "each of lines needs a file among paths, and 1 <= first <= last")
         ranges.append(undo_request.LineRange(path, lines.first, lines.last))
-    asked = undo_request.UndoRequest(
+    what_to_undo = undo_request.UndoRequest(
         body.writer,
         body.agent,
         paths,
@@ -103,7 +106,7 @@ async def ask(host: Host, services: Services, request: Request) -> Response:
         kept_directories=_paths(body.kept_directories),
     )
     try:
-        outcome = await in_own_thread(host.undoing.undo, root, asked)
+        outcome = await in_own_thread(host.undoing.undo, root, what_to_undo)
     except SynapseError as error:
         raise Rejected("INVALID_REQUEST", str(error)) from error
     document: dict[str, object] = {
@@ -131,12 +134,13 @@ async def ask(host: Host, services: Services, request: Request) -> Response:
 
 
 async def redo(host: Host, services: Services, request: Request) -> Response:
-    """``POST /v2/redo``: `{redone, blocked, first}`. A dry run adds `patch`."""
+    """``POST /v2/redo``: reverse an undo. Returns `{redone, blocked, first}`. A dry run adds `patch`."""
     body = await requests.read(request, RedoBody)
     paths = _paths(body.paths)
-    root, asked = _root(body.root), RedoRequest(body.id, body.agent, body.dry_run, paths, _paths(body.kept_directories))
+    root = _root(body.root)
+    redo_request = RedoRequest(body.id, body.agent, body.dry_run, paths, _paths(body.kept_directories))
     try:
-        redone = await in_own_thread(host.undoing.redo, root, asked)
+        redone = await in_own_thread(host.undoing.redo, root, redo_request)
     except SynapseError as error:
         raise Rejected("INVALID_REQUEST", str(error)) from error
     document: dict[str, object] = {
@@ -163,17 +167,18 @@ def _root(given: WirePath) -> str:
 
 
 def _check_choice(body: UndoBody) -> None:
+    """Reject a request that names no writer, or whose options for choosing turns do not fit together."""
     if not body.writer:
         raise Rejected("INVALID_REQUEST", "writer must be a name")
-    choices = sum(map(bool, (body.last, body.turn, body.turns, body.since)))
-    if choices > 1 or min(body.turn, body.since) < 0 or min(body.turns, default=1) < 1:
+    turn_option_count = sum(map(bool, (body.last, body.turn, body.turns, body.since)))
+    if turn_option_count > 1 or min(body.turn, body.since) < 0 or min(body.turns, default=1) < 1:
         raise Rejected("INVALID_REQUEST", "give at most one of last, turn, turns and since. Turns are numbered from 1")
-    if (body.committed or body.with_corrections) and not choices:
+    if (body.committed or body.with_corrections) and not turn_option_count:
         raise Rejected("INVALID_REQUEST", "committed and with_corrections need one of last, turn, turns and since")
 
 
-def _row(about_file: msgspec.Struct) -> dict[str, object]:
-    return _with_wire_path(msgspec.structs.asdict(about_file))
+def _row(file_result: msgspec.Struct) -> dict[str, object]:
+    return _with_wire_path(msgspec.structs.asdict(file_result))
 
 
 def _with_wire_path(fields: dict[str, Any]) -> dict[str, object]:

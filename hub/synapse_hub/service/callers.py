@@ -1,6 +1,7 @@
-"""Translate a caller's names for agents, and find the hub that decides its request.
+"""Translate the agent names in a request to this hub's names, and find the hub that decides the request.
 
-At the owner of a namespace, an agent's name belongs to the hub that it came through.
+In a team, each machine runs a hub, and one hub (the owner) grants the claims. Two machines may each have an agent
+called `ana`. So the owner prefixes the name with the hub that sent the request, as in `laptop/ana`.
 """
 
 from __future__ import annotations
@@ -13,22 +14,22 @@ from synapse_hub.service.services import Services
 
 
 def digest(secret: str) -> str:
-    """Hash a secret with SHA-256, in hexadecimal. The hub stores only that."""
+    """Return a secret's SHA-256 hash in hexadecimal. The hub stores only the hash."""
     return hashlib.sha256(secret.encode()).hexdigest()
 
 
 def of_user(uid: int) -> str:
-    """Return the principal of a user of this machine."""
+    """Return the principal of a local user: the identity that the user's quota is charged to."""
     return f"uid:{uid}"
 
 
 def named(services: Services, hub: str, name: str) -> str:
-    """Translate the name that a caller acts under to its name here.
+    """Validate the name under which a caller acts, and return the name that this hub uses for the caller.
 
-    ``hub``: the calling hub, or ''. Raises: Rejected.
+    ``hub`` is the calling hub, or '' for a client on this machine. Raises: Rejected.
     """
-    if home := hub or services.team.id:
-        name = name.removeprefix(f"{home}/")
+    if callers_hub := hub or services.team.id:
+        name = name.removeprefix(f"{callers_hub}/")
     agent_name(name)
     if hub:
         return f"{hub}/{name}"
@@ -42,27 +43,32 @@ def named(services: Services, hub: str, name: str) -> str:
 
 
 def recipient(services: Services, hub: str, name: str) -> str:
-    """Translate the name of a recipient to its name here. Raises: Rejected."""
-    meant = services.team.names.local_name(name, hub)
-    agent_name(min(name, meant, key=len), "to")  # without the name of its hub it has to be one as well
-    return meant
+    """Return the name that this hub uses for a recipient whom the caller calls ``name``. Raises: Rejected."""
+    local_name = services.team.names.local_name(name, hub)
+    # One of the two names may have a hub's prefix. Validate the shorter one, since the name must be valid without the
+    # prefix.
+    agent_name(min(name, local_name, key=len), "to")
+    return local_name
 
 
 def deciding_peer(services: Services, hub: str, namespace: str) -> str:
-    """Find the peer that decides in ``namespace``; '' if this hub does. ``hub``: the calling hub, or ''.
+    """Return the name of the other hub that grants the claims in ``namespace``, or '' if this hub does.
+
+    ``hub`` is the calling hub, or '' for a client on this machine.
 
     Raises:
-        Rejected: UNGOVERNED or CONTESTED; to another hub NOT_AUTHORISED, unless it is a member where this one owns.
+        Rejected: UNGOVERNED or CONTESTED. A calling hub gets NOT_AUTHORISED, unless this hub owns the namespace and the
+            caller is a member.
 
     Spec: INV-MH-1, INV-MH-3, INV-CR-4
     """
-    found = services.team.resolve(namespace)
-    if found.refusal:
-        raise Rejected.of(found.refusal)
+    ownership = services.team.resolve(namespace)
+    if ownership.refusal:
+        raise Rejected.of(ownership.refusal)
     if hub and not services.team.is_member(hub, namespace):
         raise Rejected(
             "NOT_AUTHORISED",
             f"{hub} may not ask here for claims in {namespace or 'no namespace'}",
             "Ask the hub that owns it, or join its team",
         )
-    return found.owner if found.kind == "remote" else ""
+    return ownership.owner if ownership.kind == "remote" else ""

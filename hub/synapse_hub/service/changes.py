@@ -7,7 +7,7 @@ from collections.abc import AsyncIterator
 
 
 class Changes:
-    """Tells its subscribers that the writer has published events. On the event loop only."""
+    """Wakes its subscribers when the hub has published new journal events. Use it only on the event loop."""
 
     def __init__(self) -> None:
         self._followers: set[asyncio.Event] = set()
@@ -21,7 +21,7 @@ class Changes:
             event.set()
 
     async def subscribe(self, idle_s: float) -> AsyncIterator[bool]:
-        """Yield True at once and after each publication, and False after ``idle_s`` without one."""
+        """Yield True at once, and again after each `announce`. Yield False after ``idle_s`` seconds of silence."""
         event = asyncio.Event()
         self._followers.add(event)
         try:

@@ -1,4 +1,9 @@
-"""Handle edits of claimed files: the holder's extend its lease, and anybody else's are recorded."""
+"""React to changes on disk in files that somebody has claimed.
+
+An edit by the claim's holder extends the claim's lease. An edit by anybody else is "foreign", and is recorded.
+
+In a team, another hub (the owner) may grant the claims. It reports them through a stream, the "feed".
+"""
 
 from __future__ import annotations
 
@@ -19,67 +24,74 @@ _MAX_AHEAD_OF_FEED = 1000
 async def judge(
     services: Services, namespace: str, worktree: str, changes: Sequence[SeenChange], *, settled: bool = True
 ) -> list[EditFinding]:
-    """Record and return the ``changes`` that violate a claim. ``settled``: see `JudgedCheckout`."""
-    state, now, moment = services.hub.state, services.hub.now(), time.time()
+    """Record and return the ``changes`` that violate a claim.
+
+    ``settled`` is true if agents' hooks have had time to report which of the changes they made.
+    """
+    state, now, wall_now = services.hub.state, services.hub.now(), time.time()
     tree = tree_key(namespace, worktree)
     activity = services.checkouts.activity(tree)
     holders = (claim.owner for claim in services.claims.in_worktree(worktree))
-    present = frozenset({*holders, *activity.present(moment)})
-    place = JudgedCheckout(
+    present = frozenset({*holders, *activity.present(wall_now)})
+    checkout = JudgedCheckout(
         namespace,
         worktree,
         present,
         activity,
         settled,
-        clock_ahead=moment - now,
+        clock_ahead=wall_now - now,
         person=agent_names.person(),
         edits_unannounced=partial(_edits_unannounced, services),
     )
-    findings = list(find(place, changes, claims_at(state, namespace, worktree, now)))
-    own = {one.claim.key: one.claim for one in findings if isinstance(one.claim, Claim) and not one.foreign}
-    if tasks := tuple(key for key, claim in own.items() if claim.wants_extension(now)):
+    findings = list(find(checkout, changes, claims_at(state, namespace, worktree, now)))
+    edited_by_holder = {
+        found.claim.key: found.claim for found in findings if isinstance(found.claim, Claim) and not found.foreign
+    }
+    if tasks := tuple(key for key, claim in edited_by_holder.items() if claim.wants_extension(now)):
         services.hub.submit(ExtendLeases(tasks=tasks))
-    granting = services.team.resolve(namespace)
-    if granting.kind == "remote":
-        cache = services.leases.of(granting.owner)
-        for finding in find(place, changes, partial(cache.covering, namespace, worktree, now=now)):
+    ownership = services.team.resolve(namespace)
+    if ownership.kind == "remote":
+        cache = services.leases.of(ownership.owner)
+        for finding in find(checkout, changes, partial(cache.covering, namespace, worktree, now=now)):
             findings.append(finding)
             if not finding.foreign and finding.claim.wants_extension(now):
                 services.forwarder.keep_alive(finding.claim.owner)
+        # Another machine may have claimed a file so recently that the feed has not reported it yet. Remember the change
+        # for `judge_late_claims`.
         for seen in changes:
             if settled and not cache.of_others(namespace, worktree, seen.path, now):
                 services.checkouts.ahead_of_feed[namespace, worktree, seen.path] = seen
         trim(services.checkouts.ahead_of_feed, _MAX_AHEAD_OF_FEED)
-    foreign = [one for one in findings if one.foreign]
-    paths = {one.seen.path for one in foreign if not one.may_be_own}
-    for one in changes:
-        activity.changed(one.path, foreign=one.path in paths)
-    for record in evidence(place, foreign):
+    foreign = [finding for finding in findings if finding.foreign]
+    violated_paths = {finding.seen.path for finding in foreign if not finding.may_be_own}
+    for change in changes:
+        activity.changed(change.path, foreign=change.path in violated_paths)
+    for record in evidence(checkout, foreign):
         await services.transact(record)
         services.reports.send_soon()
     return foreign
 
 
 async def judge_late_claims(services: Services) -> None:
-    """Judge edits again whose files a colleague had claimed before the feed said so."""
+    """Check recent edits again, against the claims of other machines that the feed has reported since."""
     edits, now = services.checkouts.ahead_of_feed, services.hub.now()
     claimed: dict[tuple[str, str], list[SeenChange]] = {}
     for key, seen in list(edits.items()):
         namespace, worktree, path = key
-        granting = services.team.resolve(namespace)
-        if granting.kind == "remote":
-            cache = services.leases.of(granting.owner)
+        ownership = services.team.resolve(namespace)
+        if ownership.kind == "remote":
+            cache = services.leases.of(ownership.owner)
             if cache.of_others(namespace, worktree, path, now):
                 claimed.setdefault((namespace, worktree), []).append(seen)
             elif not cache.is_complete_until(seen.at):
-                continue
+                continue  # the feed has not caught up with this edit yet
         del edits[key]
     for (namespace, worktree), changes in claimed.items():
         await judge(services, namespace, worktree, changes)
 
 
 def _edits_unannounced(services: Services, holder: str) -> bool:
-    """Does ``holder`` work on this machine, without hooks?"""
+    """Return true if ``holder`` works on this machine, and has no hooks that announce its edits."""
     if services.consent is None or services.consent.has_hooks(holder):
         return False
     return bool(services.claims.owned(holder)) and services.team.names.host(holder) == services.team.id

@@ -1,4 +1,7 @@
-"""Answer the query of an agent that may work under the person's own claims, once the person has said yes."""
+"""Tell an agent whether it may change files that the user has claimed.
+
+Such a claim refuses the change like any other, until the user approves that the agent works on those files.
+"""
 
 from __future__ import annotations
 
@@ -15,23 +18,27 @@ from synapse_hub.writer import Answered
 async def query_with_consent(
     services: Services, consent: PersonsConsent, query: Query, paths: Sequence[str], principal: str
 ) -> Judgement:
-    """Judge a query. A refusal has ``questions`` if the agent lacks only their approval. Raises: Rejected."""
+    """Check ``paths`` against the claims, taking the user's approvals into account.
 
-    async def judge(outranks: Callable[[str], bool] | None) -> Judgement:
-        trial = QueryTrial(services, query, Caller(principal, outranks=outranks))
+    If the agent lacks only the user's approval, the refusal includes the ``questions`` to ask. Raises: Rejected.
+    """
+
+    async def judge(may_ignore_holder: Callable[[str], bool] | None) -> Judgement:
+        trial = QueryTrial(services, query, Caller(principal, outranks=may_ignore_holder))
         trial.judge(paths)
         return await trial.finish()
 
-    items = consent.unanswered(query, paths)
-    if items is None:
-        return await judge(None)
-    after_yes = await judge(consent.is_person)
-    if not items:
-        return after_yes
-    before_yes = await judge(None)
-    if after_yes.verdict == "refuse" or not before_yes.document().get("conflicts"):
-        return before_yes
-    document = dict(before_yes.document())
-    document["questions"] = [item.question for item in items]
-    document["stakes"] = encode(items)
+    open_questions = consent.unanswered(query, paths)
+    if open_questions is None:
+        return await judge(None)  # no approval applies to these paths
+    with_approval = await judge(consent.is_person)
+    if not open_questions:
+        return with_approval
+    without_approval = await judge(None)
+    # Asking the user is pointless if the change would be refused anyway, or if no claim is in its way.
+    if with_approval.verdict == "refuse" or not without_approval.document().get("conflicts"):
+        return without_approval
+    document = dict(without_approval.document())
+    document["questions"] = [item.question for item in open_questions]
+    document["stakes"] = encode(open_questions)
     return Judgement(Answered(Decided([], document), document["seq"], document["now"]))

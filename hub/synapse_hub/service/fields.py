@@ -1,4 +1,4 @@
-"""Validate and normalise the fields of a body, once, before anything is decided."""
+"""Validate and normalise the fields of a request's body, once, before the hub acts on it. See `checked`."""
 
 from __future__ import annotations
 
@@ -40,10 +40,10 @@ def agent_name(name: str, field: str = "agent") -> str:
         raise Rejected(
             "NAME_OWNED", f"{constants.HUB_AGENT} is the name the hub itself speaks under", "Use another name"
         )
-    return _word(name, field)
+    return _printable_name(name, field)
 
 
-def _word(text: str, field: str) -> str:
+def _printable_name(text: str, field: str) -> str:
     if not text.strip() or not text.isprintable() or len(text.encode()) > constants.MAX_NAME_BYTES:
         reason = "INVALID_TASK" if field == "task_id" else "INVALID_REQUEST"
         raise Rejected(reason, f"{field} must be 1 to {constants.MAX_NAME_BYTES} bytes of printable text, not blank")
@@ -52,7 +52,7 @@ def _word(text: str, field: str) -> str:
 
 def label(text: str, field: str) -> str:
     """Validate a short printable text that may be empty, and return it. Raises: Rejected."""
-    return text and _word(text, field)
+    return text and _printable_name(text, field)
 
 
 def remark(text: str, field: str) -> str:
@@ -88,18 +88,18 @@ def _storable(data: Any, field: str) -> Any:
     raise Rejected("INVALID_REQUEST", f"{field} holds a number that is not finite or too large", "Send it as text")
 
 
-def _number(seq: int, field: str) -> int:
+def _message_number(seq: int, field: str) -> int:
     if seq < 0:
         raise Rejected("INVALID_REQUEST", f"{field} is the number of a message", "Give back the seq of the last one")
     return seq
 
 
-# A field means the same in every command, with few exceptions.
+# The check for each field name. A name has the same check in every command, except as listed in `_EXCEPTIONS`.
 _CHECKS: dict[str, Callable[[Any, str], Any]] = {
     "agent": agent_name,
     "to": agent_name,
-    "task_id": _word,
-    "name": _word,
+    "task_id": _printable_name,
+    "name": _printable_name,
     "namespace": label,
     "worktree": label,
     "status": label,
@@ -111,7 +111,7 @@ _CHECKS: dict[str, Callable[[Any, str], Any]] = {
     **dict.fromkeys(("text", "reason_text"), lambda text, field: remark(_not_blank(text, field), field)),
     "body": _message,
     "data": _storable,
-    "seq": _number,
+    "seq": _message_number,
     "paths": lambda paths, _: tuple(map(repo_paths.normalise, paths)),
     "ttl_s": lambda ttl_s, _: clamp_ttl(ttl_s),
     "wait_s": lambda wait_s, _: min(max(finite(wait_s, 0.0), 0.0), constants.MAX_WAIT_SECONDS),
@@ -125,9 +125,9 @@ _EXCEPTIONS: dict[type[Body], dict[str, Callable[[Any, str], Any]]] = {
 
 
 def checked(body: B, **known: Any) -> B:
-    """Validate and normalise the fields of ``body``. Raises: Rejected, InvalidScope.
+    """Return a copy of ``body`` with its fields validated and normalised. Raises: Rejected, InvalidScope.
 
-    ``known``: fields to set, which are checked already.
+    ``known`` has field values that the caller has already checked. They replace those of ``body``.
     """
     for name, default, check in _checks(type(body)):
         if name not in known and (value := getattr(body, name)) != default:
@@ -137,6 +137,10 @@ def checked(body: B, **known: Any) -> B:
 
 @cache
 def _checks(kind: type[Body]) -> list[tuple[str, Any, Callable[[Any, str], Any]]]:
-    """The fields of ``kind`` that are checked, with their defaults, which need none."""
+    """List the name, default and check of each field of ``kind`` that has a check. Defaults need no check."""
     checks = _CHECKS | _EXCEPTIONS.get(kind, {})
-    return [(one.name, one.default, checks[one.name]) for one in msgspec.structs.fields(kind) if one.name in checks]
+    return [
+        (field.name, field.default, checks[field.name])
+        for field in msgspec.structs.fields(kind)
+        if field.name in checks
+    ]

@@ -1,4 +1,4 @@
-"""Decode the JSON of a request, a frame or a spooled file into a typed body."""
+"""Decode JSON into a typed body. It comes from a request, a WebSocket frame, or a file left by a hook."""
 
 from __future__ import annotations
 
@@ -26,10 +26,14 @@ def parse(raw: bytes, kind: type[T]) -> T:
 
 
 def _parse_leniently(raw: bytes, kind: type[T]) -> T:
-    """Decode JSON that has numbers that are not finite (Spec: INV-LL-3), or paths that are not UTF-8."""
+    """Decode JSON that msgspec rejects, since it has NaN, an infinity, or paths that are not UTF-8.
+
+    Spec: INV-LL-3
+    """
     try:
         document = json.loads(raw)
-        # It lets lone surrogates through, which no later writer of this document could put down.
+        # `json.loads` accepts lone surrogates, which could not be written as UTF-8 later. Encoding the document here
+        # rejects them.
         json.dumps(document, ensure_ascii=False).encode()
         if isinstance(document, dict):
             if isinstance(paths := document.get("paths"), list):
@@ -42,9 +46,11 @@ def _parse_leniently(raw: bytes, kind: type[T]) -> T:
         raise Rejected("INVALID_REQUEST", str(error), fix) from None
 
 
+# Matches a bracket or a whole string, so that the brackets inside strings are not counted.
 _BRACKETS = re.compile(rb'"(?:[^"\\]|\\.)*"?|[\[\]{}]', re.DOTALL)
-_STEPS = {b"[": 1, b"{": 1, b"]": -1, b"}": -1}
+_DEPTH_CHANGE = {b"[": 1, b"{": 1, b"]": -1, b"}": -1}
 
 
 def _too_deep(raw: bytes) -> bool:
-    return constants.MAX_JSON_DEPTH + 1 in accumulate(_STEPS.get(found[0], 0) for found in _BRACKETS.finditer(raw))
+    depths = accumulate(_DEPTH_CHANGE.get(token[0], 0) for token in _BRACKETS.finditer(raw))
+    return constants.MAX_JSON_DEPTH + 1 in depths

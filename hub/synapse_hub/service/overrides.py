@@ -1,4 +1,7 @@
-"""Record changes that went in against a verdict, also those that hooks spooled while no hub was running."""
+"""Record overrides: changes that were made although the check against the claims did not allow them.
+
+If no hub is running, a hook saves ("spools") the override in a file. `ingest` records those files later.
+"""
 
 from __future__ import annotations
 
@@ -23,21 +26,22 @@ from synapse_hub.service.fields import checked
 from synapse_hub.service.json_bodies import parse
 from synapse_hub.writer import Answered
 
-# Of the files in overrides/. One without the field `format` has format 1.
+# The format version of the files in overrides/. A file without a `format` field has version 1.
 _SPOOL_FORMAT = 1
 log = logging.getLogger("synapse_hub")
 
 
 def keyed(command: RecordOverride, principal: str, key: str) -> Command:
-    """Wrap an override in its idempotency key, if any. A sent and a spooled copy are equal. Spec: INV-CR-1."""
+    """Attach the idempotency ``key``, if any, so that the override is recorded only once. Spec: INV-CR-1."""
     if not key:
         return command
-    said = msgspec.json.encode(replace(command, spooled_at=None, paths=repo_paths.paths_to_wire(command.paths)))
-    digest = hashlib.sha256(said).hexdigest()
+    # An override may be both sent and spooled. Leave out `spooled_at`, so that the two copies have the same digest.
+    encoded = msgspec.json.encode(replace(command, spooled_at=None, paths=repo_paths.paths_to_wire(command.paths)))
+    digest = hashlib.sha256(encoded).hexdigest()
     return Keyed(sender=f"{principal}/{command.agent}", verb="override", key=key, digest=digest, command=command)
 
 
-def _spooled(path: str, raw: bytes) -> RecordOverride:
+def _parse_spooled(path: str, raw: bytes) -> RecordOverride:
     """Parse a spooled override, ignoring unknown fields. Raises: NewerFormat, Rejected, InvalidScope."""
     stored = parse(raw, dict[str, Any])
     formats.check(path, msgspec.convert(stored.get("format", 1), int), _SPOOL_FORMAT)
@@ -51,18 +55,19 @@ def _warn_once(text: str) -> None:
 
 
 def ingest(directory: str, transact: Callable[[Command], Answered]) -> None:
-    """Record the overrides that hooks left in ``directory`` while no hub could be asked, oldest first.
+    """Record the overrides that hooks saved in ``directory`` while the hub was unreachable, oldest first.
 
-    A file goes when it is on record, never before. Each goes by its name as it would by an idempotency key: what the
-    hub was told as well is not recorded again. A file that cannot be understood is kept as ``….rejected``.
-    One of a newer format stays as it is, for a newer hub.
+    A file is deleted only after its override is recorded. The file's name serves as the idempotency key, so an override
+    that also reached the hub directly is not recorded twice.
+
+    A file that cannot be parsed is renamed to ``NAME.rejected``. A file in a newer format is left for a newer hub.
     """
     with suppress(FileNotFoundError):
         for name in sorted(name for name in os.listdir(directory) if name.endswith(".json")):
             path = os.path.join(directory, name)
             try:
                 with open(path, "rb") as file:
-                    command = _spooled(path, file.read())
+                    command = _parse_spooled(path, file.read())
             except formats.NewerFormat as error:
                 _warn_once(str(error))
                 continue
@@ -70,6 +75,6 @@ def ingest(directory: str, transact: Callable[[Command], Answered]) -> None:
                 log.warning("override %s cannot be read (%s); kept as %s.rejected", name, error, name)
                 os.replace(path, path + ".rejected")
                 continue
-            once = keyed(command, of_user(os.geteuid()), name.removesuffix(".json"))
-            if isinstance(transact(once).outcome, Decided):
+            keyed_command = keyed(command, of_user(os.geteuid()), name.removesuffix(".json"))
+            if isinstance(transact(keyed_command).outcome, Decided):
                 os.unlink(path)

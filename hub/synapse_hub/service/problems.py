@@ -1,4 +1,4 @@
-"""A refusal as a problem document, the form in which clients and hooks read it."""
+"""Format a refusal as the JSON error document that clients and hooks read."""
 
 from __future__ import annotations
 

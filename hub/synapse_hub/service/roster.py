@@ -1,31 +1,32 @@
-"""Track the connections of each session, and tell the writer when a session's last one closes.
+"""Track the open connections of each session, and end a session when its last connection closes.
 
-Belongs to the event loop. Which session a name is bound to is durable, and decided in `core/name_ownership.py`.
+A session reserves an agent's name with a secret. The name is then "bound" to that session. The binding is stored in the
+journal, and decided in `core/name_ownership.py`. Use this module only on the event loop.
 """
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 
 from synapse_git.base.constants import IDENTITY_CLOSE_CODE, NAME_OWNED_CLOSE_CODE
 from synapse_hub.core.commands import EndSessions, ExtendLeases
 from synapse_hub.core.events import Event, MessageSent, NameReclaimed, NameReleased
 from synapse_hub.writer import Hub
 
-# A session: a name, and the digest of the secret that it is bound by.
+# Identifies a session: the agent's name, and the digest of the session's secret.
 SessionKey = tuple[str, str]
-_NORMAL = 1000
+_NORMAL_CLOSE_CODE = 1000
 
 
 class Link:
-    """One connection of a session. ``ending``: the close code and reason, once the hub wants it to end."""
+    """One connection of a session. The hub sets ``ending`` to a close code and a reason in order to close it."""
 
     def __init__(self, agent: str, secret_sha256: str) -> None:
         self.agent = agent
         self.secret_sha256 = secret_sha256
         self.bound = False
-        # The number of the last message that it was told.
+        # The sequence number of the last message that was sent over this connection.
         self.told = 0
         self.ending: tuple[int, str] | None = None
         self.woken = asyncio.Event()
@@ -35,7 +36,7 @@ class Link:
         return (self.agent, self.secret_sha256)
 
     def end(self, code: int, reason: str) -> None:
-        """Ask the connection to close. The first code and reason count."""
+        """Ask the connection to close. If this is called twice, the first code and reason are kept."""
         self.ending = self.ending or (code, reason)
         self.woken.set()
 
@@ -46,11 +47,15 @@ class Roster:
     def __init__(self, hub: Hub) -> None:
         self._hub = hub
         self._links: dict[SessionKey, set[Link]] = {}
-        # Connections, those included that have not said yet whose they are.
+        # The number of open connections, including those that have not identified their session yet.
         self.connections = 0
 
     def enter(self, link: Link) -> None:
-        """Add a connection. Call it before the name is bound, so that another's close does not end the session."""
+        """Add a connection.
+
+        Call this before binding the name. Otherwise the session would end if its only other connection closed in
+        between.
+        """
         self._links.setdefault(link.key, set()).add(link)
 
     def leave(self, link: Link) -> None:
@@ -67,22 +72,28 @@ class Roster:
             if isinstance(event, NameReclaimed):
                 self._end(event.agent, NAME_OWNED_CLOSE_CODE, "the name was taken back by its user")
             elif isinstance(event, NameReleased):
-                self._end(event.agent, _NORMAL, "released")
+                self._end(event.agent, _NORMAL_CLOSE_CODE, "released")
             elif isinstance(event, MessageSent):
                 self._wake(event.to)
 
     def _wake(self, to: str | None) -> None:
         """Wake the connections of ``to``, or all for None, to fetch their messages."""
-        bound = self._hub.state.names.live.get(to) if to is not None else None
-        concerned = (
-            self._links.values() if to is None else [self._links.get((to, bound.secret_sha256 if bound else ""), ())]
-        )
-        for links in concerned:
+        connection_sets: Iterable[Iterable[Link]]
+        if to is None:
+            connection_sets = self._links.values()
+        else:
+            binding = self._hub.state.names.live.get(to)
+            connection_sets = [self._links.get((to, binding.secret_sha256 if binding else ""), ())]
+        for links in connection_sets:
             for link in links:
                 link.woken.set()
 
     def reconcile(self) -> None:
-        """Extend the leases of connected sessions, and reconcile the connections with the state. Call it regularly."""
+        """Do the periodic upkeep of sessions. Call it regularly.
+
+        Extend the leases of connected sessions, end the sessions that have no connection, and close the connections
+        whose session has lost its name.
+        """
         state, now = self._hub.state, self._hub.now()
         held = (claim for agent in state.names.live for claim in state.owned(agent, now))
         if tasks := tuple(claim.key for claim in held if claim.wants_extension(now)):

@@ -1,4 +1,7 @@
-"""Recognise the worktree in which `doctor` tries a refusal. It is neither shown nor recorded."""
+"""Recognise the temporary worktree in which `synapse-git doctor` tests that a refusal works.
+
+The hub neither lists that worktree nor records its edits.
+"""
 
 from synapse_git.agents.agent_names import PROOF
 from synapse_hub.core.events import WorktreeRegistered

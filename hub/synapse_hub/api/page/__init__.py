@@ -1,1 +1,1 @@
-"""The page that `synapse-git web` opens: its listener, its files, what it reads and what it does."""
+"""The web page that `synapse-git web` opens: its listener, static files, queries and actions."""

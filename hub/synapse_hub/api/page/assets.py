@@ -10,7 +10,8 @@ from starlette.responses import HTMLResponse, PlainTextResponse, Response
 
 _FOLDER = Path(__file__).with_name("static")
 _MEDIA_TYPES = {".css": "text/css", ".js": "text/javascript"}
-# Only the tags with the nonce count, and the modules that their script imports. No string can become markup.
+# The Content Security Policy. The browser runs only the scripts and styles whose tags have the nonce, and the modules
+# that those scripts import. Trusted Types keep any string from being inserted as HTML.
 _POLICY = (
     "default-src 'none'; connect-src 'self'; img-src data:; script-src 'nonce-{nonce}'; style-src 'nonce-{nonce}'; "
     "base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'"
@@ -18,7 +19,7 @@ _POLICY = (
 
 
 def answer(name: str) -> Response:
-    """``name``: of a file, or '' for the page itself."""
+    """Return the static file ``name``, or the page's HTML if ``name`` is empty."""
     if not name:
         nonce = secrets.token_urlsafe(18)
         markup = (_FOLDER / "index.html").read_text("utf-8").replace("{nonce}", nonce)
