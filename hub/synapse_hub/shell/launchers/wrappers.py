@@ -1,4 +1,11 @@
-"""Programs that start another one: wrappers such as ``env`` and ``uv run``, shells, and ``xargs``."""
+"""Find the command that really runs when one program starts another.
+
+To check ``sudo env A=1 git reset --hard``, the guard must see the ``git reset``. `unwrapped` strips wrappers such as
+``env`` and ``uv run``. `script_of` finds the script that a shell runs, and `xargs_commands` lists the commands that
+``xargs`` runs.
+
+Nothing is executed, so some words are unknown. Such a `Word` is None.
+"""
 
 from __future__ import annotations
 
@@ -16,21 +23,27 @@ from synapse_hub.shell.model.options import Arguments, all_values, arguments
 
 SHELLS = ("sh", "bash", "dash", "zsh", "ksh", "ash")
 ASSIGNMENT = re.compile(r"[A-Za-z_]\w*=")
-# After ``NAME=``, a value that only the shell knows. No real word has a NUL.
+# Follows ``NAME=`` in a word if the assigned value is unknown. No real word contains a NUL.
 UNKNOWN_VALUE = "\0"
-# In a script that `xargs` or `find` starts, this variable stands for an item that is not known.
+# The shell variable that `for_each` writes into a script in place of an unknown item from `xargs` or `find`.
 UNKNOWN_ITEM = "_item_"
 
 
 class _Wrapper(NamedTuple):
-    """``valued``: its options that take a value; ``own``: operands before the program; ``chdir``: options that move."""
+    """The command-line syntax of a wrapper program.
+
+    Attributes:
+        valued: the options that take a value, separated by spaces.
+        own: how many operands come before the wrapped command, such as 1 for ``timeout 5 make``.
+        chdir: the options that change the working directory.
+    """
 
     valued: str = ""
     own: int = 0
     chdir: tuple[str, ...] = ()
 
 
-_UV = (
+_UV_VALUED_OPTIONS = (
     "p w python with with-editable with-requirements project directory package extra group only-group no-group "
     "env-file index index-url default-index extra-index-url from config-file cache-dir color"
 )
@@ -43,7 +56,7 @@ _WRAPPERS = {
     **dict.fromkeys(("npx", "bunx", "npm exec"), _Wrapper("p package")),
     **dict.fromkeys(("conda run", "mamba run", "micromamba run"), _CONDA),
     **dict.fromkeys(("timeout", "gtimeout"), _Wrapper("k s kill-after signal", own=1)),
-    **dict.fromkeys(("uv run", "uvx"), _Wrapper(_UV, chdir=("directory",))),
+    **dict.fromkeys(("uv run", "uvx"), _Wrapper(_UV_VALUED_OPTIONS, chdir=("directory",))),
     "caffeinate": _Wrapper("t w"),
     "chrt": _Wrapper(own=1),
     "cross-env": _Wrapper(),
@@ -63,20 +76,27 @@ _WRAPPERS = {
     "watch": _Wrapper("n interval"),
     "xvfb-run": _Wrapper("e f n p s w server-args"),
 }
-# These run what follows ``--``.
+# These wrappers run the command that follows ``--``.
 _AFTER_DASHES = ("mise exec", "mise x", "dotenv", "dotenvx run", "op run", "doppler run")
+# The subcommands of synapse-git that can start another command, and their options that take a value.
 _OUR_STARTERS = frozenset(("alone", "new", "run", "with", "session"))
 _OUR_VALUED = "C agent of from at slots wait t task ttl note"
 
 
 class DirectoryChange(Enum):
-    """A change of directory that no word names."""
+    """A change to a directory whose path is not on the command line, such as the copy of ``synapse-git alone``."""
 
     INTO_PRIVATE_COPY = auto()
 
 
 class Unwrapped(NamedTuple):
-    """``words``: from the real program on; ``moves``: the directories that wrappers change to, in order."""
+    """A command without its wrappers.
+
+    Attributes:
+        words: the real program and its arguments.
+        moves: the directories that the wrappers change to, in order.
+        env: the variables that the wrappers set. None is an unknown value, and '' an unset variable.
+    """
 
     words: list[Word]
     moves: list[Word | DirectoryChange | IntoWorktree]
@@ -84,7 +104,13 @@ class Unwrapped(NamedTuple):
 
 
 class Script(NamedTuple):
-    """What a shell runs. ``text``: None if unknown; ``from_input``: it reads its standard input instead."""
+    """The code that a shell runs.
+
+    Attributes:
+        text: the code, or None if it is unknown.
+        parameters: the positional parameters, from ``$1`` on.
+        from_input: the shell reads the code from its standard input instead.
+    """
 
     text: Word
     parameters: list[Word]
@@ -92,29 +118,35 @@ class Script(NamedTuple):
 
 
 def unwrapped(words: list[Word]) -> Unwrapped:
+    """Strip all wrappers from a command, and collect their changes of directory and environment.
+
+    >>> unwrapped(["sudo", "env", "-C", "src", "A=1", "git", "status"])
+    Unwrapped(words=['git', 'status'], moves=['src'], env={'A': '1'})
+    """
     moves: list[Word | DirectoryChange | IntoWorktree] = []
     env: dict[str, Word] = {}
     depth = 0
-    while (ours := _started_by_us(words)) or (name := _wrapper_name(words)):
+    while (our_command := _unwrap_synapse_git(words)) or (name := _wrapper_name(words)):
         depth += 1
         Limit.WRAPPERS.check(depth)
-        if ours:
-            words = ours.words
-            moves += ours.moves
-            env |= ours.env
+        if our_command:
+            words = our_command.words
+            moves += our_command.moves
+            env |= our_command.env
             continue
         rest = words[len(name.split()) :]
         if name in _AFTER_DASHES:
             words = rest[rest.index("--") + 1 :]
             continue
         wrapper = _WRAPPERS[name]
-        given = arguments(rest, wrapper.valued, leading=True)
-        if name == "command" and given.has("v", "V"):
+        parsed = arguments(rest, wrapper.valued, leading=True)
+        if name == "command" and parsed.has("v", "V"):
+            # `command -v NAME` only looks NAME up, as `type` does.
             return Unwrapped(["type"], moves, env)
-        moves += [given.values[option] for option in wrapper.chdir if option in given.values]
-        words = _started(name, given, given.operands[wrapper.own :])
+        moves += [parsed.values[option] for option in wrapper.chdir if option in parsed.values]
+        words = _wrapped_command(name, parsed, parsed.operands[wrapper.own :])
         if name == "env":
-            unset = [given.value("u"), *all_values(rest[: len(rest) - len(given.operands)], "unset")]
+            unset = [parsed.value("u"), *all_values(rest[: len(rest) - len(parsed.operands)], "unset")]
             env |= dict.fromkeys(filter(None, unset), "")
         assignments = [*takewhile(ASSIGNMENT.match, (word or "" for word in words))]
         words = words[len(assignments) :]
@@ -123,44 +155,49 @@ def unwrapped(words: list[Word]) -> Unwrapped:
     return Unwrapped([None if word and UNKNOWN_VALUE in word else word for word in words], moves, env)
 
 
-def _started_by_us(words: list[Word]) -> Unwrapped | None:
-    """The command of ``alone``, ``new``, ``run``, ``with`` or ``session run``, however we are called; else None."""
+def _unwrap_synapse_git(words: list[Word]) -> Unwrapped | None:
+    """Return the command that synapse-git starts, or None if ``words`` are not such a call.
+
+    The subcommands that start one are ``alone``, ``new``, ``run``, ``with`` and ``session run``. The program may be
+    called as ``synapse-git``, ``git-synapse``, ``git synapse`` or ``python -m synapse_git``.
+    """
     if _OUR_STARTERS.isdisjoint(words):
         return None
     program, rest = program_of(words), words[1:]
     moves: list[Word | DirectoryChange | IntoWorktree] = []
     if program == "git":
-        of_git = arguments(rest, "C c", leading=True)
-        if of_git.operands[:1] != ["synapse"]:
+        git_arguments = arguments(rest, "C c", leading=True)
+        if git_arguments.operands[:1] != ["synapse"]:
             return None
-        moves, rest = [of_git.values.get("C", ".")], of_git.operands[1:]
+        moves, rest = [git_arguments.values.get("C", ".")], git_arguments.operands[1:]
     elif program.startswith("python") and rest[:2] == ["-m", "synapse_git"]:
         rest = rest[2:]
     elif program not in ("synapse-git", "git-synapse"):
         return None
-    given = _our_arguments(rest)
-    directory = given.values.get("C", ".")
-    match given.operands:
+    parsed = _our_arguments(rest)
+    directory = parsed.values.get("C", ".")
+    match parsed.operands:
         case ["alone", *command] if command:
             return Unwrapped(command, [*moves, directory, DirectoryChange.INTO_PRIVATE_COPY], {})
         case ["new", branch, *command] if command:
             worktree = IntoWorktree(
-                branch, given.value("at"), "reuse" in given.options, given.values.get("from", "HEAD")
+                branch, parsed.value("at"), "reuse" in parsed.options, parsed.values.get("from", "HEAD")
             )
             return Unwrapped(command, [*moves, directory, worktree], {})
         case ["run", *_] if "--" in rest[:-1]:
-            env = {"SYNAPSE_AGENT": given.values["agent"]} if "agent" in given.values else {}
+            env = {"SYNAPSE_AGENT": parsed.values["agent"]} if "agent" in parsed.values else {}
             return Unwrapped(rest[rest.index("--") + 1 :], [*moves, directory], env)
         case ["with", _, *command] if command:
-            return Unwrapped(command, [*moves, "."], {})  # its -C only selects the repository of the lock
+            # For `with`, -C only selects the repository of the lock. The command runs in the current directory.
+            return Unwrapped(command, [*moves, "."], {})
         case ["session", "run", *command] if command:
-            env = {"SYNAPSE_AGENT": given.values["agent"]} if "agent" in given.values else {}
+            env = {"SYNAPSE_AGENT": parsed.values["agent"]} if "agent" in parsed.values else {}
             return Unwrapped(command, [*moves, directory], env)
     return None
 
 
 def _our_arguments(words: list[Word]) -> Arguments:
-    """Split the words after our program. The options of ``alone`` and ``session run`` end at their command."""
+    """Parse synapse-git's arguments. For ``alone`` and ``session run``, options end where the command begins."""
     given = arguments(words, _OUR_VALUED)
     for verbs in (["alone"], ["session", "run"]):
         if given.operands[: len(verbs)] == verbs:
@@ -173,6 +210,7 @@ def _our_arguments(words: list[Word]) -> Arguments:
 
 
 def _wrapper_name(words: list[Word]) -> str:
+    """Return the name of the wrapper that ``words`` begin with, such as ``sudo`` or ``uv run``, or '' if none."""
     program = program_of(words)
     for name in (f"{program} {words[1]}", program) if len(words) > 1 else ():
         if name in _WRAPPERS or (name in _AFTER_DASHES and "--" in words):
@@ -180,8 +218,8 @@ def _wrapper_name(words: list[Word]) -> str:
     return ""
 
 
-def _started(name: str, given: Arguments, words: list[Word]) -> list[Word]:
-    """The command that a wrapper starts. ``words``: what follows its own operands."""
+def _wrapped_command(name: str, given: Arguments, words: list[Word]) -> list[Word]:
+    """Return the command that the wrapper ``name`` starts. ``words`` are the words after the wrapper's own operands."""
     if name == "env" and (line := given.value("S", "split-string")) != "":
         return ["env", *_split(line), *words]
     if name == "env" and words[:1] == ["-"]:
@@ -198,6 +236,7 @@ def _started(name: str, given: Arguments, words: list[Word]) -> list[Word]:
 
 
 def _split(line: Word) -> list[Word]:
+    """Split the value of ``env -S`` into words. Return one unknown word if that cannot be done reliably."""
     try:
         return [None] if line is None or "$" in line or len(line) > MAX_PATH_CHARACTERS else [*shlex.split(line)]
     except ValueError:
@@ -205,48 +244,50 @@ def _split(line: Word) -> list[Word]:
 
 
 def script_of(words: list[Word]) -> Script:
-    """What the shell that ``words`` start will run. A script file is unknown."""
-    letters = set[str]()
+    """Return the script that a shell command such as ``bash -c CODE`` runs. The text of a script file is unknown."""
+    option_letters = set[str]()
     remaining = deque(words[1:])
     while remaining and (option := remaining[0] or "").startswith(("-", "+")):
         remaining.popleft()
         if option in ("-", "--"):
             break
         if option.startswith("--"):
-            values = int(option in ("--rcfile", "--init-file"))
+            value_count = int(option in ("--rcfile", "--init-file"))
         else:
-            letters.update(option[1:])
-            values = option.count("o") + option.count("O")
-        for _ in range(min(values, len(remaining))):
+            option_letters.update(option[1:])
+            value_count = option.count("o") + option.count("O")
+        for _ in range(min(value_count, len(remaining))):
             remaining.popleft()
     rest = [*remaining]
-    if "n" in letters:  # only checks the syntax
+    # With -n, the shell only checks the syntax.
+    if "n" in option_letters:
         return Script("", [])
-    if "c" in letters:
+    if "c" in option_letters:
         return Script(rest[0] if rest else "", rest[2:])
-    if "s" in letters or not rest:
+    if "s" in option_letters or not rest:
         return Script(None, rest, from_input=True)
     return Script(None, rest[1:], from_input=rest[0] == "/dev/stdin")
 
 
 def xargs_commands(words: list[Word], text: Word) -> list[list[Word]]:
-    """The commands that ``xargs`` runs on the input ``text``."""
+    """Return the commands that ``xargs`` runs if ``text`` is its standard input."""
     valued = "I J n P d a s L E R S i= l= e= max-args max-procs delimiter arg-file max-chars max-lines"
-    given = arguments(words[1:], valued, leading=True)
-    command = given.operands or ["echo"]
-    replaces = not given.options.isdisjoint(("I", "J", "i", "replace"))
-    items = _items(given, text, by_line=replaces)
-    if replaces:
-        mark = given.value("I", "J", "i", "replace") or "{}"
-        return for_each(command, mark, items)
-    size = given.value("n", "max-args") or ""
-    if size.isdecimal() and len(size) < 9 and int(size):
-        Limit.EXPANDED_WORDS.check(len(command) * len(items) // int(size))
-        return [[*command, *items[at : at + int(size)]] for at in range(0, len(items), int(size))]
-    return [[*command, *items]] if items or not given.has("r", "no-run-if-empty") else []
+    parsed = arguments(words[1:], valued, leading=True)
+    command = parsed.operands or ["echo"]
+    has_placeholder = not parsed.options.isdisjoint(("I", "J", "i", "replace"))
+    items = _items(parsed, text, by_line=has_placeholder)
+    if has_placeholder:
+        placeholder = parsed.value("I", "J", "i", "replace") or "{}"
+        return for_each(command, placeholder, items)
+    batch_size = parsed.value("n", "max-args") or ""
+    if batch_size.isdecimal() and len(batch_size) < 9 and int(batch_size):
+        Limit.EXPANDED_WORDS.check(len(command) * len(items) // int(batch_size))
+        return [[*command, *items[start : start + int(batch_size)]] for start in range(0, len(items), int(batch_size))]
+    return [[*command, *items]] if items or not parsed.has("r", "no-run-if-empty") else []
 
 
 def _items(given: Arguments, text: Word, *, by_line: bool) -> list[Word]:
+    """Split the input of ``xargs`` into items. Return one unknown item for input or options that are not supported."""
     if text is None or given.has("a", "arg-file", "d", "delimiter", "L", "l"):
         return [None]
     if given.has("0", "null"):
@@ -257,17 +298,22 @@ def _items(given: Arguments, text: Word, *, by_line: bool) -> list[Word]:
 
 
 def for_each(command: list[Word], mark: str, items: list[Word]) -> list[list[Word]]:
-    """``command`` for each item, which takes the place of a placeholder such as ``{}``. Raises: TooComplex."""
+    """Return a copy of ``command`` for each item, with the item in place of ``mark``, a placeholder such as ``{}``.
+
+    Raises: TooComplex.
+    """
     Limit.EXPANDED_WORDS.check(len(command) * len(items))
-    places = sum(word.count(mark) for word in command if word)
-    Limit.EXPANDED_CHARACTERS.check(sum(places * len(item or "") for item in items))
+    mark_count = sum(word.count(mark) for word in command if word)
+    Limit.EXPANDED_CHARACTERS.check(sum(mark_count * len(item or "") for item in items))
     Limit.EXPANDED_CHARACTERS.check(sum(len(word or "") for word in command) * len(items))
     commands = [[_replaced(word, mark, item) for word in command] for item in items]
     script = script_of(command).text if None in items and program_of(command) in SHELLS else None
     if script and mark in script:
-        # The item may be any code, so the script stays unknown. But its typed commands run too.
-        typed = script.replace(f"'{mark}'", mark).replace(mark, "${" + UNKNOWN_ITEM + "}")
-        commands.append([typed if word == script else _replaced(word, mark, None) for word in command])
+        # In `xargs -I{} sh -c 'git stash; cat {}'`, an unknown item could be any shell code, so the whole script counts
+        # as unknown. But `git stash` runs too, and must be checked. So add one more command, whose script has a
+        # variable in place of the item.
+        with_variable = script.replace(f"'{mark}'", mark).replace(mark, "${" + UNKNOWN_ITEM + "}")
+        commands.append([with_variable if word == script else _replaced(word, mark, None) for word in command])
     return commands
 
 

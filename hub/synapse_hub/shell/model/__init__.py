@@ -1,1 +1,1 @@
-"""Commands and effects as values, and the helpers that all readers of commands share."""
+"""Data types for commands and their effects, and the helpers that all code which analyses commands shares."""

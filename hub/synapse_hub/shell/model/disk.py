@@ -1,4 +1,8 @@
-"""The file system as a command will find it: what is there now, and what earlier commands of the line make."""
+"""Predict the file system that a command will see, without running the command line that it is part of.
+
+In ``mkdir out && cp a.py out``, the directory ``out`` does not exist yet when the line is checked. `Disk` combines the
+real file system with what the earlier commands of the line will create.
+"""
 
 from __future__ import annotations
 
@@ -13,23 +17,29 @@ from fnmatch import fnmatchcase
 from synapse_hub.shell.model.command import joined
 from synapse_hub.shell.model.limits import MAX_PATH_CHARACTERS, Budget, Limit
 
-# The time that one line may spend on wildcards, walks and regular expressions. What is not found by then is unknown.
+# The time that one command line may spend on wildcards, directory walks and regular expressions. Any result that is not
+# ready by then counts as unknown.
 _SEARCH_CPU_S = 1.0
 _SEARCH_S = 3.0
 _MAX_LINKS = 20
 
 
 class OutOfTime(Exception):
-    """A search has used up the line's time."""
+    """The command line has used up its time for searches."""
 
 
 class Disk:
-    """Paths are absolute.
+    """The real file system, plus the changes that one command line has made so far. Paths are absolute.
 
-    ``uncertain``: an earlier command may have made files that are not known. ``made_from``: for a file that the line
-    writes, the files that its content is derived from. ``new_checkouts``: the tops of checkouts that the line makes.
-    ``originals``: for those of ``synapse-git new``, the checkouts that they are made from. ``starts``: the
-    revisions at which they begin. ``moved``: the new paths of what the line moves.
+    The ``add`` and ``remove`` methods only record a change in memory.
+
+    Attributes:
+        uncertain: an earlier command may have created files that are not recorded here.
+        made_from: for each file that the line writes, the files that its content is derived from.
+        moved: the new paths of the files and directories that the line moves.
+        new_checkouts: the top directories of the checkouts that the line creates.
+        originals: for each worktree that ``synapse-git new`` creates, the checkout that it is created from.
+        starts: for each of those worktrees, the revision that it starts at.
     """
 
     def __init__(self, budget: Budget) -> None:
@@ -43,18 +53,19 @@ class Disk:
         self.originals: dict[str, str] = {}
         self.starts: dict[str, str] = {}
         self._directories = set[str]()
-        self._names = defaultdict[str, set[str]](set)
+        self._new_names_by_directory = defaultdict[str, set[str]](set)
         self._removed = set[str]()
         self._links: dict[str, str] = {}
         self._search_began: tuple[float, float] | None = None
         self._temporaries = 0
 
     def add(self, path: str, *, directory: bool = False) -> None:
+        """Record that the line creates ``path``, and any missing parent directories."""
         if directory:
             self._directories.add(path)
         parent, name = os.path.split(path)
-        while name and name not in self._names[parent]:
-            self._names[parent].add(name)
+        while name and name not in self._new_names_by_directory[parent]:
+            self._new_names_by_directory[parent].add(name)
             if not os.path.isdir(parent):
                 self._directories.add(parent)
                 parent, name = os.path.split(parent)
@@ -71,12 +82,16 @@ class Disk:
         self.moved.add(path)
 
     def is_moved(self, path: str) -> bool:
-        """Does the line move something to ``path``, or to a directory above it?"""
-        return not self.moved.isdisjoint(_upwards(path))
+        """Return true if the line moves something to ``path``, or to a directory above it."""
+        return not self.moved.isdisjoint(_path_and_parents(path))
 
     def before_line(self, path: str) -> str:
-        """Find the present place of what the line moves or copies to the new ``path``. Any other path stays."""
-        for copy in _upwards(path):
+        """Return where the content of ``path`` is before the line runs.
+
+        After ``mv old new``, that is ``old/a.py`` for ``new/a.py``. A path that already exists, or that the line
+        neither moves nor copies anything to, is returned unchanged.
+        """
+        for copy in _path_and_parents(path):
             if copy in self._copies and not os.path.lexists(path):
                 return self._copies[copy] + path[len(copy) :]
         return path
@@ -85,7 +100,7 @@ class Disk:
         self._removed.add(path)
 
     def has_backup(self, path: str) -> bool:
-        """Has the line put a copy beside it, such as ``.env.bak``, that is still there?"""
+        """Return true if the line has made a copy beside ``path``, such as ``.env.bak``, that still exists."""
         return path in self._backups and self._backups[path] not in self._removed
 
     def add_backup(self, path: str, copy: str) -> None:
@@ -93,23 +108,26 @@ class Disk:
         self._removed.discard(copy)
 
     def passes(self, test: str, path: str) -> bool | None:
-        """The result of ``test -e``, ``-f`` or ``-d``; None if it is another test, or the line may have changed it."""
+        """Predict the result of ``test -e``, ``test -f`` or ``test -d``.
+
+        Return None for any other test, or if the line may have changed the result.
+        """
         probe = {"-e": os.path.exists, "-f": os.path.isfile, "-d": os.path.isdir}.get(test)
-        if not probe or not path or self.is_new(path) or not self._removed.isdisjoint(_upwards(path)):
+        if not probe or not path or self.is_new(path) or not self._removed.isdisjoint(_path_and_parents(path)):
             return None
         return probe(path) or (None if self.uncertain else False)
 
     def add_temporary(self, template: str, *, directory: bool) -> str:
-        """A made-up name for what ``mktemp`` makes."""
+        """Record a file or directory that ``mktemp`` creates, and return an invented path for it."""
         self._temporaries += 1
         path = f"{template}{self._temporaries}"
         self.add(path, directory=directory)
         return path
 
     def is_new(self, path: str) -> bool:
-        """Does the line write it?"""
+        """Return true if the line writes ``path``."""
         parent, name = os.path.split(path)
-        return name in self._names.get(parent, ())
+        return name in self._new_names_by_directory.get(parent, ())
 
     def exists(self, path: str) -> bool:
         return self.is_new(path) or os.path.lexists(path)
@@ -122,16 +140,19 @@ class Disk:
         return path in self._links or os.path.islink(path)
 
     def followed(self, path: str) -> str:
-        """``path`` with the links resolved that the line makes."""
+        """Resolve those symbolic links in ``path`` that the line creates."""
         for _ in range(_MAX_LINKS):
-            link = next((one for one in _upwards(path) if one in self._links), None) if self._links else None
+            link = next((one for one in _path_and_parents(path) if one in self._links), None) if self._links else None
             if link is None:
                 break
             path = self._links[link] + path[len(link) :]
         return path
 
     def path(self, directory: str, word: str | None) -> str:
-        """What a program in ``directory`` means by ``word``; '' if unknown. ``link/`` is the target of the link."""
+        """Return the absolute path that ``word`` means to a program in ``directory``, or '' if it is unknown.
+
+        With a trailing slash, as in ``link/``, a symbolic link stands for its target.
+        """
         self._budget.spend()
         if not word or len(word) > MAX_PATH_CHARACTERS or not (directory or word.startswith("/")):
             return ""
@@ -139,7 +160,8 @@ class Disk:
         full = joined(directory, word)
         if ".." in parts:
             full = "/" if word.startswith("/") else directory
-            for part in parts:  # the kernel follows links before it goes up
+            # The kernel follows a link before it applies `..`, so `link/..` is the parent of the link's target.
+            for part in parts:
                 full = joined(os.path.realpath(self.followed(full)) if part == ".." else full, part)
         if self._links:
             full = os.path.join(self.followed(os.path.dirname(full)), os.path.basename(full))
@@ -148,36 +170,43 @@ class Disk:
         return full
 
     def check_time(self) -> None:
-        """Raises: OutOfTime."""
+        """Raise OutOfTime if the line has used up its time for searches. The first call starts the timer."""
         now, cpu = time.monotonic(), time.thread_time()
         self._search_began = began, cpu_began = self._search_began or (now, cpu)
         if now - began > _SEARCH_S or cpu - cpu_began > _SEARCH_CPU_S:
             raise OutOfTime
 
     def names(self, directory: str) -> list[str]:
-        """The sorted entries of a directory. Raises: OutOfTime."""
+        """Return the sorted entries of a directory, including those that the line creates. Raises: OutOfTime."""
         self.check_time()
         directory = self.followed(directory)
-        found = set(self._names.get(directory, ()))
+        found = set(self._new_names_by_directory.get(directory, ()))
         with suppress(OSError):
             found.update(os.listdir(directory))
         return sorted(found)
 
     def matches(self, directory: str, pattern: str, *, hidden: bool) -> list[str]:
-        """Expand a wildcard. ``**`` is recursive, as in zsh. ``hidden``: it matches dot files.
+        """Expand a wildcard. ``**`` is recursive, as in zsh. If ``hidden`` is true, wildcards match dot files too.
 
         Raises: OutOfTime, TooComplex.
         """
         Limit.WILDCARD.check(len(pattern))
         first, *rest = pattern.split("/")
-        found = list(self._step(directory, "", first, last=not rest, hidden=hidden)) if first else ["/"]
-        for at, part in enumerate(rest, 1):
-            last = at == len(rest)
-            found = [path for start in found for path in self._step(directory, start, part, last=last, hidden=hidden)]
-        return sorted(filter(None, found))
+        paths = list(self._match_component(directory, "", first, last=not rest, hidden=hidden)) if first else ["/"]
+        for index, part in enumerate(rest, 1):
+            last = index == len(rest)
+            paths = [
+                path
+                for start in paths
+                for path in self._match_component(directory, start, part, last=last, hidden=hidden)
+            ]
+        return sorted(filter(None, paths))
 
-    def _step(self, directory: str, start: str, part: str, *, last: bool, hidden: bool) -> Iterator[str]:
-        """The matches of one component below ``start``. All but the ``last`` are directories, and end in a slash."""
+    def _match_component(self, directory: str, start: str, part: str, *, last: bool, hidden: bool) -> Iterator[str]:
+        """Yield the paths below ``start`` that match ``part``, one component of a wildcard.
+
+        Unless the component is the ``last``, only directories match, and their paths end in a slash.
+        """
         self.check_time()
         full = joined(directory, start)
         if not part:
@@ -195,12 +224,12 @@ class Disk:
             yield start
             for name in names:
                 if self.is_directory(joined(full, name)) and not self.is_link(joined(full, name)):
-                    yield from self._step(directory, f"{start}{name}/", part, last=False, hidden=hidden)
+                    yield from self._match_component(directory, f"{start}{name}/", part, last=False, hidden=hidden)
         else:
             yield from (f"{start}{name}/" for name in names if self.is_directory(joined(full, name)))
 
 
-def _upwards(path: str) -> Iterator[str]:
+def _path_and_parents(path: str) -> Iterator[str]:
     while path:
         yield path
         path = path.rpartition("/")[0]

@@ -1,7 +1,12 @@
-"""What a command does, as far as it can hurt somebody: a closed set of values.
+"""The "effects" of a command: the things it does that can harm somebody's work, such as discarding changes.
 
-`rules.commands.table` makes them from a command's words, `rules.commands.resolve` settles those that depend on the
-repository, and `rules.verdicts` judges what the look-ups find for them.
+Each kind of effect is a class here, and `Effect` is the union of them all. A `Step` is one command with its effects.
+`rules.commands.table` derives the effects from the command's words. `rules.commands.resolve` replaces those that depend
+on the state of the repository. The guard then looks up whose work each effect touches, and `rules.verdicts` judges the
+result.
+
+A command is analysed before it runs. So a value is "unknown" if only the running shell could supply it, as with an
+environment variable. "Advice" is the text of a refusal that suggests another command.
 """
 
 from __future__ import annotations
@@ -13,11 +18,11 @@ from synapse_hub.shell.model.command import Order, Word
 
 # The pathspec for the whole checkout.
 EVERYTHING = (":/",)
-# A revision that only the shell knows.
+# Stands for a revision that is unknown.
 UNKNOWN_REVISION = "?"
-# A pathspec that only the shell knows. Git rejects an empty one, so no real one looks like this.
+# Stands for a pathspec that is unknown. Git rejects an empty pathspec, so this cannot be mistaken for a real one.
 UNKNOWN_PATHSPEC = ""
-# The name of the step for our own `commit`.
+# The `Step.name` of synapse-git's own commit command.
 OWN_COMMIT = "synapse-git commit"
 
 # ---- files, by absolute paths ----
@@ -25,7 +30,12 @@ OWN_COMMIT = "synapse-git commit"
 
 @dataclass(frozen=True)
 class Writes:
-    """``in_place``: the old content is edited or appended to, not replaced. ``source``: the file that is put there."""
+    """The command writes to the file ``path``.
+
+    Attributes:
+        in_place: the old content is edited or appended to, not replaced.
+        source: the file that is copied or moved to ``path``.
+    """
 
     path: str
     in_place: bool = False
@@ -34,10 +44,12 @@ class Writes:
 
 @dataclass(frozen=True)
 class Removes:
-    """Files or directories. ``moved_to``: the directory in which they live on, if they are moved.
+    """The command deletes or moves files or directories.
 
-    ``by_name``: the command spells each of them out, and uses no wildcard or search.
-    ``new_names``: for each of ``paths``, where it is moved. Empty if that is not known.
+    Attributes:
+        moved_to: if they are moved, the directory that they end up in.
+        by_name: the command spells out each path, and uses no wildcard or search.
+        new_names: for each of ``paths``, the path that it is moved to. Empty if that is not known.
     """
 
     paths: tuple[str, ...]
@@ -51,12 +63,15 @@ class Removes:
 
 @dataclass(frozen=True)
 class Discards:
-    """Changes leave the files. ``source``: ``index`` keeps what is staged, and ``stash`` keeps all in a stash entry.
+    """Git removes uncommitted changes from the working tree, as in ``git restore`` or ``git stash``.
 
-    ``spelled_out``: no pathspec came from a wildcard of the shell or from a listing.
-    ``reapplied_after``: for an autostash, the revision that is merged in before the changes come back.
-    ``options``: those that advice repeats, as ``git restore`` or ``git stash push`` takes them.
-    ``revision``: the commit whose files are written, unless ``source`` is the index; '' if files are only removed.
+    Attributes:
+        source: with ``commit``, the files are reset to a commit. With ``index``, staged changes are kept. With
+            ``stash``, all the changes are kept in a stash entry.
+        spelled_out: no pathspec came from a shell wildcard or from the output of a listing command.
+        reapplied_after: for an autostash, the revision that is merged in before the changes are reapplied.
+        options: the options to repeat in advice, in the form that ``git restore`` or ``git stash push`` takes.
+        revision: the commit whose files are written, unless ``source`` is the index. '' if files are only removed.
     """
 
     pathspecs: tuple[str, ...] = EVERYTHING
@@ -71,7 +86,10 @@ class Discards:
 
 @dataclass(frozen=True)
 class Cleans:
-    """``git clean`` with these arguments. ``spelled_out``: as for `Discards`."""
+    """``git clean`` runs with these arguments.
+
+    ``spelled_out`` is true if no pathspec came from a shell wildcard or from the output of a listing command.
+    """
 
     arguments: tuple[str, ...]
     spelled_out: bool = True
@@ -79,9 +97,12 @@ class Cleans:
 
 @dataclass(frozen=True)
 class Stages:
-    """As ``git add`` does. ``named``: the files that are called by their own names, absolute.
+    """Git stages changes, as in ``git add``.
 
-    ``pathspecs`` is empty if the words do not tell what is staged.
+    Attributes:
+        pathspecs: empty if the command does not show what is staged.
+        named: the absolute paths of the files that the command names individually.
+        new_files: untracked files are staged too.
     """
 
     pathspecs: tuple[str, ...] = ()
@@ -95,10 +116,13 @@ class Unstages:
 
 
 class CommitOptions(NamedTuple):
-    """The words of a commit command that advice repeats, unquoted.
+    """The options of a commit command to repeat in advice. The words are not shell-quoted.
 
-    ``message``: the options that give it. ``flags``: the others, one word each. ``settings``: Git's ``-c`` options.
-    ``selection``: the options that only `synapse-git commit` has, such as ``--of``.
+    Attributes:
+        message: the options that give the commit message.
+        flags: the other options, one word each.
+        settings: Git's ``-c`` options.
+        selection: the options that only `synapse-git commit` has, such as ``--of``.
     """
 
     message: tuple[str, ...] = ()
@@ -109,7 +133,7 @@ class CommitOptions(NamedTuple):
 
 @dataclass(frozen=True)
 class Commits:
-    """``only``: it takes what the same command stages, and not the rest of the index."""
+    """Git makes a commit. If ``only`` is true, it commits just what this command stages, not the rest of the index."""
 
     only: bool = False
     options: CommitOptions = field(default=CommitOptions(), compare=False)
@@ -117,6 +141,8 @@ class Commits:
 
 @dataclass(frozen=True)
 class TakesStash:
+    """Git applies or deletes a stash entry, or clears the whole stash."""
+
     entry: str
     verb: Literal["apply", "pop", "drop", "clear"]
     restores_index: bool = field(default=False, compare=False)
@@ -127,14 +153,17 @@ class TakesStash:
 
 @dataclass(frozen=True)
 class MovesHead:
-    """``target``: the branch or commit to switch to, begin at, rename or pull, where the words tell.
+    """Git moves HEAD, or renames a branch, in the way that ``how`` names.
 
-    ``name``: that of a new branch, '' if only the shell knows it. ``merges``: uncommitted changes may conflict.
-    ``checks_files``: Git refuses the switch if it would overwrite an edit.
-    ``brings``: for a pull or a rebase, the revision whose plain merge gives the same files.
-    ``start``: the commit that a rebase, or a switch without a ``target``, checks out.
-    ``replays``: for a rebase that names its branch, the upstream and that branch.
-    ``may_conflict``: False for a pull that only fast-forwards.
+    Attributes:
+        target: the branch or commit to switch to, start the new branch at, rename or pull, if the command shows it.
+        name: the name of a new branch, or '' if it is unknown.
+        merges: uncommitted changes are merged into the new files, and may conflict (``git switch --merge``).
+        checks_files: Git refuses the switch if it would overwrite an uncommitted change.
+        brings: for a pull or a rebase, a revision such that a plain merge of it would produce the same files.
+        start: the commit that a rebase checks out, or that a switch without a ``target`` checks out.
+        replays: for ``git rebase UPSTREAM BRANCH``, the upstream and the branch.
+        may_conflict: false for a pull that can only fast-forward.
     """
 
     how: Literal["switch", "new branch", "rename", "pull", "rebase", "bisect"]
@@ -150,9 +179,9 @@ class MovesHead:
 
 @dataclass(frozen=True)
 class Rewinds:
-    """The current branch gives up its commits above ``to``: a reset or an amend.
+    """A reset or an amend drops the commits after ``to`` from the current branch.
 
-    ``with_content``: their changes leave the files too.
+    If ``with_content`` is true, their changes are removed from the working tree too.
     """
 
     to: str
@@ -161,9 +190,10 @@ class Rewinds:
 
 @dataclass(frozen=True)
 class CutsOut:
-    """A rebase moves what is above ``upstream`` to ``onto``. If that lies below, the commits between them go.
+    """``git rebase --onto`` moves the commits after ``upstream`` to ``onto``.
 
-    ``branch``: '' for the current one.
+    If ``onto`` is an ancestor of ``upstream``, the commits between the two are dropped. ``branch`` is '' for the
+    current branch.
     """
 
     onto: str
@@ -173,10 +203,13 @@ class CutsOut:
 
 @dataclass(frozen=True)
 class Rewrites:
-    """Branches get new commits in the place of those that ``kept`` lacks. Git runs no hook and checks no worktree.
+    """Git replaces the commits of a branch that are not reachable from ``kept``, as in ``git history``.
 
-    ``branch``: the only one that moves, which may be ``HEAD``; '' for each that has ``commit``.
-    ``drops``: ``commit`` goes, and its changes with it.
+    Git runs no hook for this, and does not check whether a worktree uses the branch.
+
+    Attributes:
+        branch: the only branch that moves, which may be ``HEAD``. If '', every branch that contains ``commit`` moves.
+        drops: ``commit`` is dropped, together with its changes.
     """
 
     branch: str
@@ -187,9 +220,13 @@ class Rewrites:
 
 @dataclass(frozen=True)
 class Replays:
-    """Each branch that ``revisions`` name is rewritten as by `Rewrites`, if its tip is among the commits they select.
+    """``git replay --onto`` rewrites several branches, each in the way that `Rewrites` describes.
 
-    ``revisions``: arguments for ``git rev-list``. ``contained``: branches that they do not name move too.
+    A branch is rewritten if ``revisions`` name it, and its tip is among the commits that they select.
+
+    Attributes:
+        revisions: arguments for ``git rev-list``.
+        contained: branches that ``revisions`` do not name are rewritten too.
     """
 
     revisions: tuple[str, ...]
@@ -198,9 +235,12 @@ class Replays:
 
 @dataclass(frozen=True)
 class Merges:
-    """It may stop at a conflict. ``mainline``: the parent against which a merge commit is picked.
+    """Git merges, cherry-picks or reverts ``revisions``, and may stop at a conflict.
 
-    ``brings``: as for `MovesHead`. ``commits``: false if the result is only staged.
+    Attributes:
+        mainline: the number of the parent against which a merge commit is cherry-picked or reverted.
+        brings: a revision such that a plain merge of it would produce the same files.
+        commits: false if the result is only staged.
     """
 
     verb: str
@@ -214,14 +254,16 @@ class Merges:
 
 @dataclass(frozen=True)
 class ForgetsMerge:
-    """Git silently ends the merge, pick or revert that waits for its commit, if there is one."""
+    """If a merge, cherry-pick or revert is waiting to be committed, Git silently ends it."""
 
 
 @dataclass(frozen=True)
 class GivesUp:
-    """An operation in progress ends unfinished. ``resets``: the files that it puts back.
+    """An operation in progress, such as a rebase, is abandoned.
 
-    ``rewinds``: the commits that it has made so far are dropped.
+    Attributes:
+        resets: which files Git resets.
+        rewinds: the commits that the operation has made so far are dropped.
     """
 
     resets: Literal["nothing", "staged", "tracked"]
@@ -230,11 +272,13 @@ class GivesUp:
 
 @dataclass(frozen=True)
 class Requires:
-    """Git refuses the command unless ``state`` holds, and then the step's other effects do not happen.
+    """A precondition. Unless ``state`` holds, Git refuses the command, and the step's other effects do not happen.
 
-    ``clean checkout``: no tracked file is changed, or autostash is on. ``clean worktree``: the one that the step
-    removes has no untracked files either. ``unmodified files``: those of ``pathspecs``. ``operation``: one is in
-    progress.
+    The states are:
+        clean checkout: no tracked file is changed, or autostash is on.
+        clean worktree: the worktree that the step removes has neither changed nor untracked files.
+        unmodified files: the files that match ``pathspecs`` are unchanged.
+        operation: an operation, such as a rebase, is in progress.
     """
 
     state: Literal["clean checkout", "clean worktree", "unmodified files", "operation"]
@@ -243,10 +287,14 @@ class Requires:
 
 @dataclass(frozen=True)
 class Keeps:
-    """The branch or tag with the full name ``ref`` holds on to ``revision``.
+    """Git points a branch or tag at ``revision``, which keeps that commit reachable.
 
-    Without a revision it is deleted. A branch needs no verdict then, since Git checks that it is merged.
-    ``forced``: it replaces a tag of that name.
+    An empty ``revision`` means that the ref is deleted. For a branch, the guard need not judge that deletion, since Git
+    itself checks that the branch is merged.
+
+    Attributes:
+        ref: the full name, such as ``refs/tags/v1``.
+        forced: an existing tag of that name is replaced.
     """
 
     revision: str
@@ -255,7 +303,7 @@ class Keeps:
 
     @property
     def dropped_tag(self) -> str:
-        """The name of the tag that it deletes or replaces; '' for none."""
+        """The name of the tag that is deleted or replaced, or '' if there is none."""
         if self.ref.startswith("refs/tags/") and (self.forced or not self.revision):
             return self.ref.removeprefix("refs/tags/")
         return ""
@@ -263,7 +311,10 @@ class Keeps:
 
 @dataclass(frozen=True)
 class MovesBranch:
-    """By force; an empty ``to`` deletes it. ``unchecked``: Git does that also where the branch is checked out."""
+    """Git moves a branch by force, or deletes it by force if ``to`` is empty.
+
+    If ``unchecked`` is true, Git does so even if a worktree has the branch checked out.
+    """
 
     branch: str
     to: str = ""
@@ -272,7 +323,10 @@ class MovesBranch:
 
 @dataclass(frozen=True)
 class ForcePushes:
-    """``remote`` and ``branch`` are empty for Git's defaults; an empty ``source`` deletes the branch there."""
+    """Git force-pushes ``source`` to a remote branch, or deletes the remote branch if ``source`` is empty.
+
+    ``remote`` and ``branch`` are empty if Git's defaults apply.
+    """
 
     remote: str
     source: str
@@ -281,10 +335,13 @@ class ForcePushes:
 
 @dataclass(frozen=True)
 class Pushes:
-    """Any push. ``remote`` and ``refspecs`` are empty for Git's defaults; options such as ``--all`` become refspecs.
+    """Git pushes, with or without force.
 
-    ``prunes``: the remote's branches that a wildcard matches are deleted if they do not exist here.
-    ``mirrors``: it is forced and prunes, and all refs are the default.
+    Attributes:
+        remote: empty if Git's default applies.
+        refspecs: empty if Git's default applies. Options such as ``--all`` are converted to refspecs.
+        prunes: remote branches that match a wildcard refspec are deleted if they do not exist locally.
+        mirrors: ``--mirror``. The push is forced, prunes, and covers all refs by default.
     """
 
     remote: str = ""
@@ -299,7 +356,7 @@ class Pushes:
 
 @dataclass(frozen=True)
 class Signals:
-    """``program``, such as ``pkill``, may send a signal. Only the process table can tell to whom."""
+    """``program``, such as ``pkill``, may send a signal. Finding the processes that get it takes the process table."""
 
     program: str
     arguments: tuple[str | None, ...]
@@ -307,16 +364,19 @@ class Signals:
 
 @dataclass(frozen=True)
 class PrunesWorktrees:
-    """Git forgets the worktrees that it cannot find. ``root``: only the one that it has recorded at this path."""
+    """Git forgets worktrees whose directories are missing. If ``root`` is set, it forgets only the one at that path."""
 
     root: str = ""
 
 
 @dataclass(frozen=True)
 class Configures:
-    """``key`` is in lower case, and may be a whole section. ``value`` is None where it ``unsets``, or not known.
+    """The command sets or unsets a Git setting.
 
-    ``file``: the one that `git config` writes, as ``--show-scope`` calls it; '' for one that is named by its path.
+    Attributes:
+        key: the key in lower case. It may be a whole section.
+        value: None if the key is unset, or if the value is unknown.
+        file: the file that `git config` writes, as ``--show-scope`` names it. '' if the command gives a file's path.
     """
 
     key: str
@@ -328,7 +388,10 @@ class Configures:
 
 @dataclass(frozen=True)
 class Administers:
-    """A command of ours that is the person's to run. ``arguments``: all of its words after the program."""
+    """A synapse-git command runs that is meant for the user, and not for an agent.
+
+    ``arguments`` are all the words after the program's name.
+    """
 
     verb: Literal["allow", "comment", "seen", "uninstall"]
     arguments: tuple[str | None, ...] = field(default=(), compare=False)
@@ -336,11 +399,15 @@ class Administers:
 
 @dataclass(frozen=True)
 class Lands:
-    """``synapse-git land``. ``names``: its operands, None where only the shell knows one. The rest are its options.
+    """``synapse-git land`` runs. All fields but ``names`` come from its options.
 
-    ``pull_request``: None leaves it to the repository's setting.
-    ``base``: the value of ``--into``, '' if there is none or only the shell knows it.
-    ``rebase``: nothing lands. The current branch is rebased on the one name.
+    Attributes:
+        names: the operands, with None for an unknown one.
+        everything: ``--all`` is given.
+        into: ``--into`` is given.
+        pull_request: true for ``--pr``, false for ``--no-pr``. With None, the repository's setting decides.
+        base: the value of ``--into``, or '' if it is absent or unknown.
+        rebase: nothing is landed. Instead, the current branch is rebased on the single entry of ``names``.
     """
 
     names: tuple[str | None, ...] = ()
@@ -353,22 +420,28 @@ class Lands:
 
 @dataclass(frozen=True)
 class Tidies:
-    """``synapse-git tidy``. Only the repository can tell which worktrees it removes."""
+    """``synapse-git tidy`` runs. Which worktrees it removes depends on the state of the repository."""
 
 
 @dataclass(frozen=True)
 class Unknown:
-    """The words do not tell. ``may_discard``: but they belong to a program that removes or replaces work."""
+    """The command's words do not show what it does.
+
+    ``may_discard`` is true if its program is known to remove or replace work.
+    """
 
     may_discard: bool = False
 
 
-# ---- what the repository has to settle ----
+# ---- effects that depend on the state of the repository ----
 
 
 @dataclass(frozen=True)
 class IfPath:
-    """``word`` may name a file or a revision. Git takes it for a revision if there is one."""
+    """The effects depend on whether ``word`` names a file or a revision, as in ``git checkout WORD``.
+
+    ``then`` applies to a file, and ``otherwise`` to a revision. If such a revision exists, Git prefers it.
+    """
 
     word: str
     then: tuple[Effect, ...]
@@ -393,7 +466,7 @@ class IfTurnedOff:
 
 @dataclass(frozen=True)
 class RemovesWorktree:
-    """``name``: its path, or the last components of that."""
+    """Git removes or moves a worktree. ``name`` is the worktree's path, or the last components of the path."""
 
     name: str
     moved: bool = False
@@ -401,10 +474,12 @@ class RemovesWorktree:
 
 @dataclass(frozen=True)
 class EndsPullRequest:
-    """The local branch of a pull request is deleted.
+    """``gh`` merges or closes a pull request, and deletes its local branch.
 
-    ``branch``: '' for the current one, and `UNKNOWN_REVISION` if only the forge or the shell knows it.
-    ``removes_worktree``: another linked worktree that has the branch goes too, unless it has uncommitted changes.
+    Attributes:
+        branch: '' for the current branch. `UNKNOWN_REVISION` if only GitHub or the running shell knows the name.
+        removes_worktree: if another linked worktree has the branch checked out, that worktree is removed too, unless it
+            has uncommitted changes.
     """
 
     branch: str
@@ -413,10 +488,11 @@ class EndsPullRequest:
 
 @dataclass(frozen=True)
 class ResetsToRemote:
-    """A local branch is reset to the remote's branch of that name.
+    """A local branch is reset to the remote branch of the same name, as in ``gh repo sync --force``.
 
-    ``branch``: '' for main, and `UNKNOWN_REVISION` if only the forge or the shell knows it.
-    ``checks_out``: the branch is checked out first, so the files are reset even if it is not the current one.
+    Attributes:
+        branch: '' for main. `UNKNOWN_REVISION` if only the hosting service or the running shell knows the name.
+        checks_out: the branch is checked out first, so the files are reset even if it was not the current branch.
     """
 
     branch: str
@@ -425,7 +501,12 @@ class ResetsToRemote:
 
 @dataclass(frozen=True)
 class Sparsifies:
-    """``git sparse-checkout VERB``. ``directories``: its known operands. ``cone``: None keeps the present mode."""
+    """``git sparse-checkout VERB`` runs.
+
+    Attributes:
+        directories: the operands that are known.
+        cone: whether cone mode is used. None keeps the current mode.
+    """
 
     verb: str
     directories: tuple[str, ...] = ()
@@ -434,14 +515,14 @@ class Sparsifies:
 
 @dataclass(frozen=True)
 class Prepares:
-    """``synapse-git prepare``. ``name``: a worktree's path or branch."""
+    """``synapse-git prepare`` copies dependencies into a worktree. ``name`` is the worktree's path or branch."""
 
     name: str
 
 
 @dataclass(frozen=True)
 class RunsAlias:
-    """``name`` is no command of Git's own. ``options``: those of Git itself, before it."""
+    """``git NAME`` runs, where NAME may be an alias since it is not a built-in. ``options`` come before NAME."""
 
     name: str
     arguments: tuple[str | None, ...]
@@ -469,7 +550,7 @@ InCheckout: TypeAlias = (
     | Configures
     | PrunesWorktrees
 )
-"""These are judged in the checkout in which their command runs."""
+"""The effects that are judged in the checkout in which their command runs."""
 Unsettled: TypeAlias = (
     IfPath
     | IfConfigured
@@ -482,7 +563,7 @@ Unsettled: TypeAlias = (
     | Prepares
     | RunsAlias
 )
-"""`rules.commands.resolve` replaces these with others."""
+"""The effects that depend on the repository's state. `rules.commands.resolve` replaces them with other effects."""
 Effect: TypeAlias = (
     InCheckout | Unsettled | Writes | Removes | Commits | Requires | Signals | Administers | Lands | Unknown
 )
@@ -490,9 +571,12 @@ Effect: TypeAlias = (
 
 @dataclass(frozen=True)
 class Step:
-    """One command. ``name``: such as ``git stash``; ``directory``: where it acts, '' if only the shell knows.
+    """One command of a command line, with its effects.
 
-    ``words``: those of a Git command, for advice that repeats it.
+    Attributes:
+        name: what messages call the command, such as ``git stash``.
+        directory: where the command acts, or '' if that is unknown.
+        words: for a Git command, its words, so that advice can repeat it.
     """
 
     name: str
@@ -503,7 +587,7 @@ class Step:
 
     @property
     def is_git(self) -> bool:
-        """Do its effects say what Git will do? That also holds for `synapse-git commit --amend`."""
+        """True if the effects describe what Git will do. That includes `synapse-git commit --amend`."""
         if self.name.startswith(("git ", "gh ", "glab ")):
             return True
         return any(isinstance(effect, Rewinds) for effect in self.effects)

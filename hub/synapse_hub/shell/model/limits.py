@@ -1,4 +1,7 @@
-"""The limits that keep the cost of reading a line in proportion to its length. A line beyond one is refused."""
+"""Limits that keep the cost of analysing a shell command line proportional to its length.
+
+A line that exceeds a limit is refused.
+"""
 
 from __future__ import annotations
 
@@ -9,12 +12,12 @@ from synapse_hub.shell.model.command import TooComplex
 
 # The kernel refuses a longer path.
 MAX_PATH_CHARACTERS = 4096
-# For whatever no other limit catches.
+# A limit on CPU time, for expensive lines that no other limit catches.
 _MAX_CPU_S = 5.0
 
 
 class Limit(Enum):
-    """Each has its maximum, and what is counted."""
+    """A limit on one command line. Each value is the maximum, and a description of what is counted."""
 
     ALIASES = 100, "uses of Git's aliases"
     EXPANDED_CHARACTERS = 8_000_000, "characters from variables, braces and substitutions"
@@ -29,14 +32,17 @@ class Limit(Enum):
     WRAPPERS = 32, "wrappers around one program"
 
     def check(self, count: int) -> None:
-        """Raises: TooComplex."""
+        """Raise TooComplex if ``count`` exceeds this limit."""
         maximum, counted = self.value
         if count > maximum:
             raise TooComplex(f"the command has more than {maximum:,} {counted}. Split it, or put it into a script")
 
 
 class Budget:
-    """What one line has used so far. Expansion can multiply it: ``a=$a$a``."""
+    """The words, characters and CPU time that one command line has used so far.
+
+    Even a short line can expand to a huge size, for example by repeating ``a=$a$a``.
+    """
 
     def __init__(self) -> None:
         self._began = time.thread_time()
@@ -44,7 +50,7 @@ class Budget:
         self._characters = 0
 
     def spend(self, *, words: int = 0, characters: int = 0) -> None:
-        """Also checks the time. Raises: TooComplex."""
+        """Add to the totals. Raise TooComplex if a total, or the CPU time, exceeds its limit."""
         self._words += words
         self._characters += characters
         Limit.EXPANDED_WORDS.check(self._words)

@@ -9,7 +9,13 @@ from synapse_hub.shell.model.command import Word
 
 
 class Arguments(NamedTuple):
-    """``options``: letters and long names; ``values``: of those that take one; ``after``: there is a ``--``."""
+    """The parsed arguments of a program.
+
+    Attributes:
+        options: the letters and long names of the options, without dashes.
+        values: the value of each option that takes one.
+        after: the arguments include ``--``.
+    """
 
     options: set[str]
     values: dict[str, Word]
@@ -17,44 +23,50 @@ class Arguments(NamedTuple):
     after: bool
 
     def has(self, *names: str) -> bool:
-        """Is one of these options given? A long one may be abbreviated to two letters or more."""
+        """Return true if any of these options is given. A long option may be abbreviated to two letters or more."""
         abbreviations = tuple(option for option in self.options if len(option) > 1)
         return any(name in self.options or name.startswith(abbreviations) for name in names)
 
     def value(self, *names: str) -> Word:
-        """The value of the first of these options that is given, '' if none is."""
+        """Return the value of the first of these options that is given, or '' if none is given."""
         return next((self.values[name] for name in names if name in self.values), "")
 
 
 def arguments(words: Sequence[Word], valued: str, *, leading: bool = False) -> Arguments:
-    """``valued``: the options that take a value; ``i=`` takes one only in the same word.
+    """Parse ``words`` into options and operands. An unknown word (None) counts as an operand.
 
-    ``leading``: the options end at the first operand, as those of a wrapper do.
+    Args:
+        valued: the options that take a value, separated by spaces. A trailing ``=``, as in ``i=``, means that the value
+            must be attached: ``-iVALUE``.
+        leading: stop parsing options at the first operand, as ``sudo`` does.
     """
-    takes = valued.split()
-    found = Arguments(set(), {}, [], after=False)
+    valued_names = valued.split()
+    parsed = Arguments(set(), {}, [], after=False)
     rest = iter(words)
     for word in rest:
         if word == "--":
-            return found._replace(operands=[*found.operands, *rest], after=True)
+            return parsed._replace(operands=[*parsed.operands, *rest], after=True)
         if word is None or not word.startswith("-") or word == "-":
-            found.operands.append(word)
+            parsed.operands.append(word)
             if leading:
-                found.operands.extend(rest)
+                parsed.operands.extend(rest)
         elif word.startswith("--"):
             name, equals, value = word[2:].partition("=")
-            found.options.add(name)
-            found.values[name] = value if equals else next(rest, "") if name in takes else ""
+            parsed.options.add(name)
+            if not equals and name in valued_names:
+                parsed.values[name] = next(rest, "")
+            else:
+                parsed.values[name] = value
         else:
-            for at, letter in enumerate(word[1:], 2):
-                found.options.add(letter)
-                if letter in takes or f"{letter}=" in takes:
-                    found.values[letter] = word[at:] or (next(rest, "") if letter in takes else "")
+            for value_start, letter in enumerate(word[1:], 2):
+                parsed.options.add(letter)
+                if letter in valued_names or f"{letter}=" in valued_names:
+                    parsed.values[letter] = word[value_start:] or (next(rest, "") if letter in valued_names else "")
                     break
-    return found
+    return parsed
 
 
 def all_values(words: Sequence[Word], name: str) -> list[Word]:
-    """Every value of a long option that may be repeated."""
+    """Return every value of the long option ``name``, which may be repeated."""
     found = [words[at + 1] for at, word in enumerate(words[:-1]) if word == f"--{name}"]
     return [*found, *(word.partition("=")[2] for word in words if word and word.startswith(f"--{name}="))]

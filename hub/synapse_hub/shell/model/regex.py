@@ -1,7 +1,8 @@
 """Match the POSIX regular expressions of ``grep``, ``sed`` and ``awk`` without backtracking.
 
-Python's `re` can take exponential time, and cannot be interrupted. Here all attempts advance together: a set of
-positions in the text is an integer with one bit for each.
+Python's `re` can take exponential time, and cannot be interrupted. This matcher instead follows all possible matches at
+once. It keeps a set of positions in the text as a bit mask, in which bit N stands for the position before character N.
+Each part of the expression is compiled to a `_Step`, a function from one such set to the next.
 """
 
 from __future__ import annotations
@@ -11,10 +12,12 @@ import string
 from collections.abc import Callable, Iterator, Sequence
 
 _MAX_CHARACTERS = 200
+# One token of an expression: a bracket expression such as `[^a-z[:digit:]]`, an escaped character, or any character.
 _SYMBOL = re.compile(r"\[\^?+\]?+(?:\[:[a-z]+:\]|[^\]\[])*+\]|\\.|.", re.DOTALL)
+# One member of a bracket expression: `[:digit:]`, `a-z` or `a`.
 _MEMBER = re.compile(r"\[:(?P<name>[a-z]+):\]|(?P<first>.)(?:-(?P<last>.))?", re.DOTALL)
 # Basic expressions spell these operators with a backslash.
-_EXTENDED = "()|+?{}"
+_EXTENDED_OPERATORS = "()|+?{}"
 _WORD = string.ascii_letters + string.digits + "_"
 _CLASSES = {
     "alnum": string.ascii_letters + string.digits,
@@ -26,31 +29,39 @@ _CLASSES = {
     "upper": string.ascii_uppercase,
 }
 
-# From a text and the positions at which a part of the expression starts, to those at which it ends.
+# A compiled part of an expression. It takes the text and the positions at which the part may start to match, and
+# returns the positions at which those matches end.
 _Step = Callable[[str, int], int]
 
 
 class Unsupported(Exception):
-    """The expression has an interval, a back-reference or an error, or is too long."""
+    """The expression is invalid or too long, or uses a feature such as an interval (``a{2}``) or a back-reference."""
 
 
 class Regex:
-    """``check_time`` is called during matching, and raises to end it. Raises: Unsupported."""
+    """A compiled basic or extended expression.
+
+    ``check_time`` is called repeatedly during matching, and may raise an exception to abort it.
+
+    Raises: Unsupported.
+    """
 
     def __init__(self, pattern: str, check_time: Callable[[], None], *, extended: bool) -> None:
         if len(pattern) > _MAX_CHARACTERS or "\n" in pattern:
             raise Unsupported
         self._check_time = check_time
         self._symbols = [*(_SYMBOL.findall(pattern) if extended else _as_extended(_SYMBOL.findall(pattern)))]
-        self._step = self._alternatives()
+        self._step = self._parse_alternatives()
         if self._symbols:
+            # An unmatched `)` has stopped the parser.
             raise Unsupported
 
     def occurs_in(self, text: str) -> bool:
-        return bool(self._step(text, (2 << len(text)) - 1))
+        all_positions = (2 << len(text)) - 1
+        return bool(self._step(text, all_positions))
 
     def spans(self, text: str) -> Iterator[tuple[int, int]]:
-        """The start and end of each match that ``s/…/…/g`` replaces: leftmost, longest, and not overlapping."""
+        """Yield the start and end of each match that ``s/…/…/g`` replaces: leftmost, longest, and not overlapping."""
         previous_end = -1
         for start in range(len(text) + 1):
             if start >= previous_end and (ends := self._step(text, 1 << start)):
@@ -59,7 +70,8 @@ class Regex:
                     yield start, end
                     previous_end = end
 
-    def _alternatives(self) -> _Step:
+    def _parse_alternatives(self) -> _Step:
+        """Consume and compile the symbols up to the next unmatched ``)``, or to the end."""
         branches: list[list[_Step]] = [[]]
         while self._symbols and self._symbols[0] != ")":
             symbol = self._symbols.pop(0)
@@ -68,7 +80,7 @@ class Regex:
             elif symbol in ("*", "+", "?") and branches[-1]:
                 branches[-1].append(self._repeated(branches[-1].pop(), symbol))
             elif symbol == "(":
-                branches[-1].append(self._alternatives())
+                branches[-1].append(self._parse_alternatives())
                 if not self._symbols:
                     raise Unsupported
                 self._symbols.pop(0)
@@ -87,6 +99,8 @@ class Regex:
         return ends
 
     def _repeated(self, step: _Step, operator: str) -> _Step:
+        """Return a step that repeats ``step`` as ``operator`` says: ``*``, ``+`` or ``?``."""
+
         def repeat(text: str, starts: int) -> int:
             ends = new = step(text, starts)
             while new and operator != "?":
@@ -99,23 +113,27 @@ class Regex:
 
 
 def literal(text: str) -> str:
-    """An extended expression that matches ``text``."""
+    """Return an extended expression that matches ``text`` literally."""
     return re.sub(r"[][\\.*+?(){}|^$]", r"\\\g<0>", text)
 
 
 def _as_extended(symbols: Sequence[str]) -> Iterator[str]:
-    """In a basic expression, ``^``, ``$`` and ``*`` are operators only where that makes sense."""
+    """Convert the symbols of a basic expression to extended syntax."""
     for before, symbol, after in zip(["\\(", *symbols], symbols, [*symbols[1:], "\\)"], strict=False):
         is_first = before in ("\\(", "\\|")
-        if symbol[-1] in _EXTENDED:
+        if symbol[-1] in _EXTENDED_OPERATORS:
+            # The two syntaxes use the backslash in opposite ways here, so remove it or add it.
             yield symbol[1:] or f"\\{symbol}"
         elif (symbol == "^" and not is_first) or (symbol == "$" and after not in ("\\)", "\\|")):
+            # In a basic expression, `^` is an anchor only at the start of a branch, and `$` only at its end.
             yield f"\\{symbol}"
         else:
+            # A `*` with nothing before it to repeat is an ordinary character.
             yield "\\*" if symbol == "*" and (is_first or before == "^") else symbol
 
 
 def _atom(symbol: str) -> _Step:
+    """Compile an anchor, or a symbol that matches one character."""
     match symbol:
         case "^":
             return lambda _, starts: starts & 1
@@ -135,6 +153,7 @@ def _atom(symbol: str) -> _Step:
 
 
 def _bracket(inner: str) -> _Step:
+    """Compile a bracket expression. ``inner`` is the text between the brackets."""
     ranges: list[tuple[str, str]] = []
     for member in _MEMBER.finditer(inner.removeprefix("^")):
         if not member["name"]:
@@ -148,13 +167,15 @@ def _bracket(inner: str) -> _Step:
 
 
 def _character(fits: Callable[[str], bool]) -> _Step:
+    """Return a step that consumes one character for which ``fits`` is true."""
+
     def step(text: str, starts: int) -> int:
         ends = 0
         while starts:
-            at = starts.bit_length() - 1
-            starts ^= 1 << at
-            if at < len(text) and fits(text[at]):
-                ends |= 2 << at
+            position = starts.bit_length() - 1
+            starts ^= 1 << position
+            if position < len(text) and fits(text[position]):
+                ends |= 2 << position
         return ends
 
     return step

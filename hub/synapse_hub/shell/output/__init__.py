@@ -1,1 +1,1 @@
-"""What listings and filters would print, where later words of the line depend on it."""
+"""Predict the output of programs such as ``find`` and ``grep``, when the rest of a command line depends on it."""

@@ -1,6 +1,6 @@
-"""The changed files of a guarded checkout, from which `listings` are made up.
+"""Read the changed files of a guarded checkout, so that `listings` can predict the output of Git commands.
 
-The query is fixed: it takes no word of an agent's line. It may raise `CheckoutError`.
+The Git command that runs here is fixed: it includes no word from an agent's command line.
 """
 
 from __future__ import annotations
@@ -12,7 +12,13 @@ from synapse_git.repo import git
 
 
 class FileStatus(NamedTuple):
-    """``staged``, ``unstaged``: its letters in ``git status``. ``source``: the path that it was renamed from."""
+    """One entry of ``git status --porcelain``.
+
+    Attributes:
+        staged: the first status letter.
+        unstaged: the second status letter.
+        source: for a renamed or copied file, the original path.
+    """
 
     path: str
     staged: str
@@ -30,7 +36,7 @@ class Untracked(Enum):
 
 
 def files(root: str, untracked: Untracked) -> list[FileStatus]:
-    """Paths are relative to ``root``."""
+    """Return the entries of ``git status``, with paths relative to ``root``. Raises: CheckoutError."""
     entries = iter(git.output(root, "status", "--porcelain", "-z", *untracked.value).split("\0")[:-1])
     return [
         FileStatus(entry[3:], entry[0], entry[1], next(entries) if {*entry[:2]} & {"R", "C"} else "")

@@ -1,4 +1,9 @@
-"""Which files a ``find`` command reaches. The program is not run: its common tests are evaluated here."""
+"""Predict which files a ``find`` command selects, without running it.
+
+To check ``find . -name '*.py' -delete``, the guard must know which files would be deleted. `search` parses the command,
+`found_by` evaluates its common tests against the disk, and `commands_of` turns its actions into ordinary commands. "The
+line" is the shell command line that the ``find`` is part of.
+"""
 
 from __future__ import annotations
 
@@ -24,20 +29,23 @@ from synapse_hub.shell.model.limits import Limit
 
 _MAX_FOUND = 2000
 _MAX_QUERY_WORDS = 200
-_EXECUTING = ("-exec", "-execdir", "-ok", "-okdir")
-_BY_PATTERN = ("-name", "-iname", "-path", "-ipath", "-wholename")
-_SECONDS = {"-mmin": 60, "-mtime": 86_400}
-_VALUED = (*_BY_PATTERN, *_SECONDS, "-type", "-maxdepth", "-mindepth", "-size", "-newer", "-regex")
-_BYTES = {"": 512, "c": 1, "k": 1 << 10, "M": 1 << 20, "G": 1 << 30}
+_EXEC_ACTIONS = ("-exec", "-execdir", "-ok", "-okdir")
+_PATTERN_TESTS = ("-name", "-iname", "-path", "-ipath", "-wholename")
+_SECONDS_PER_UNIT = {"-mmin": 60, "-mtime": 86_400}
+_VALUED = (*_PATTERN_TESTS, *_SECONDS_PER_UNIT, "-type", "-maxdepth", "-mindepth", "-size", "-newer", "-regex")
+_BYTES_PER_UNIT = {"": 512, "c": 1, "k": 1 << 10, "M": 1 << 20, "G": 1 << 30}
 _TYPES = {"f": stat.S_IFREG, "d": stat.S_IFDIR, "l": stat.S_IFLNK}
 _BASIC_SPELLING = {"+": r"\+", "?": r"\?", r"\+": "+", r"\?": "?"}
 _OR = ("-o", "-or")
 
 
 class Search(NamedTuple):
-    """``starts``: the paths to search. ``query``: the expression, with ``-print`` for each action; None if unknown.
+    """A ``find`` command, split into its parts.
 
-    ``actions``: each with its own words.
+    Attributes:
+        starts: the paths to search.
+        query: the expression, with each action replaced by ``-print``. None if it cannot be evaluated.
+        actions: the words of each action, such as ``["-exec", "rm", "{}", ";"]``.
     """
 
     starts: list[str]
@@ -47,7 +55,15 @@ class Search(NamedTuple):
 
 @dataclass
 class _Entry:
-    """``path``: as ``find`` prints it. ``kind``: the file type of `stat`. The actions set the last two."""
+    """A file or directory that the search visits.
+
+    Attributes:
+        path: the path as ``find`` prints it.
+        full: the absolute path at which the file is now.
+        kind: the file type, such as `stat.S_IFDIR`.
+        is_printed: set when the expression reaches ``-print`` for this entry.
+        is_pruned: set when the expression reaches ``-prune`` for this entry.
+    """
 
     path: str
     full: str
@@ -61,10 +77,11 @@ _Test = Callable[[_Entry], bool]
 
 
 class _Unsupported(Exception):
-    """The expression has another test, or an error."""
+    """The result cannot be predicted, for example because the expression is invalid or has an unsupported test."""
 
 
 def search(words: list[Word]) -> Search:
+    """Split the words of a ``find`` command into its starting paths, its expression and its actions."""
     rest = deque(words[2:] if words[1:2] == ["-P"] else words[1:])
     starts: list[Word] = []
     while rest and not (rest[0] or "").startswith(("-", "(", "!")):
@@ -73,19 +90,20 @@ def search(words: list[Word]) -> Search:
     actions: list[list[Word]] = []
     remaining = iter(rest)
     for word in remaining:
-        if word in ("-delete", "-print", "-print0", *_EXECUTING):
+        if word in ("-delete", "-print", "-print0", *_EXEC_ACTIONS):
             action: list[Word] = [word]
-            while word in _EXECUTING and action[-1] != ";" and action[-2:] != ["{}", "+"]:
+            while word in _EXEC_ACTIONS and action[-1] != ";" and action[-2:] != ["{}", "+"]:
                 action.append(next(remaining, ";"))
             actions.append(action)
             Limit.FIND_ACTIONS.check(len(actions))
             query += ["-depth", "-print"] if word == "-delete" else ["-print"]
         else:
             query += [word, next(remaining, None)] if word in _VALUED else [word]
-    # Whether a later action is reached depends on the status of a command before it.
-    conditional = any(action[0] in _EXECUTING for action in actions[:-1])
-    branching = len(actions) > 1 and not {*_OR}.isdisjoint(query)
-    if None in (*starts, *query) or conditional or branching or len(query) > _MAX_QUERY_WORDS:
+    # In `-exec grep -q x {} ; -delete`, only the exit status of `grep` decides whether a file is deleted.
+    depends_on_exit_status = any(action[0] in _EXEC_ACTIONS for action in actions[:-1])
+    # With `-o`, each action may apply to different files, but the query yields only one list of files.
+    has_alternative_actions = len(actions) > 1 and not {*_OR}.isdisjoint(query)
+    if None in (*starts, *query) or depends_on_exit_status or has_alternative_actions or len(query) > _MAX_QUERY_WORDS:
         return Search([], None, actions)
     if not actions:
         query = ["(", *query, ")", "-print"] if query else ["-print"]
@@ -93,7 +111,10 @@ def search(words: list[Word]) -> Search:
 
 
 def found_by(asked: Search, directory: str, disk: Disk) -> list[Word]:
-    """The paths as ``find`` prints them. A None among them stands for those that are not known. Raises: TooComplex."""
+    """Return the selected paths as ``find`` prints them. A None in the list stands for further, unknown paths.
+
+    Raises: TooComplex.
+    """
     if asked.query is None or not os.path.isdir(disk.before_line(directory)):
         return [None]
     paths: list[Word] = []
@@ -108,10 +129,10 @@ def found_by(asked: Search, directory: str, disk: Disk) -> list[Word]:
 
 
 def commands_of(action: list[Word], paths: list[Word]) -> list[list[Word]]:
-    """What ``-delete`` or ``-exec`` amounts to for these paths."""
+    """Return the commands that are equivalent to applying ``-delete`` or ``-exec`` to ``paths``."""
     if action[0] == "-delete":
         return [["rm", "--", *paths]] if paths else []
-    if action[0] not in _EXECUTING:
+    if action[0] not in _EXEC_ACTIONS:
         return []
     if action[-1] == "+":
         return [[*action[1:-2], *paths]] if paths else []
@@ -119,7 +140,7 @@ def commands_of(action: list[Word], paths: list[Word]) -> list[list[Word]]:
 
 
 class _Query:
-    """A parsed expression. Raises: _Unsupported, regex.Unsupported, TooComplex."""
+    """A parsed ``find`` expression. The constructor raises _Unsupported, regex.Unsupported or TooComplex."""
 
     def __init__(self, words: list[str], directory: str, disk: Disk) -> None:
         self._words = deque(words)
@@ -127,27 +148,35 @@ class _Query:
         self._disk = disk
         self._depths = {"-mindepth": 0, "-maxdepth": 10_000}
         self._prunes = True
-        self._test = self._alternatives()
+        self._test = self._parse_alternatives()
         if self._words:
             raise _Unsupported
 
     def walk(self, starts: list[str]) -> Iterator[str]:
-        """Shallow files come first, since time may run out in a directory of dependencies. Raises: OutOfTime."""
-        waiting = deque[_Entry]()
+        """Yield the paths that the expression selects at or below ``starts``.
+
+        The walk is breadth-first, since time may run out in a large directory of dependencies.
+
+        Raises:
+            OutOfTime: if the line's time for searches is used up.
+            _Unsupported: after the last path, if there may be further, unknown paths.
+        """
+        pending = deque[_Entry]()
         is_complete = True
         for start in filter(None, starts):
             full = os.path.join(self._directory, start)
             if not os.path.lexists(full):
-                new = os.path.normpath(full)
-                full = self._disk.before_line(new)
-                if full != new or self._disk.is_new(new):
-                    is_complete = False  # the line may put more there
+                missing_path = os.path.normpath(full)
+                full = self._disk.before_line(missing_path)
+                if full != missing_path or self._disk.is_new(missing_path):
+                    # The line creates this starting path, and may put more files there than can be seen now.
+                    is_complete = False
             with suppress(OSError, ValueError):
-                waiting.append(_Entry(start, full, stat.S_IFMT(os.lstat(full).st_mode), 0))
-            waiting += self._moved_below(start)
-        while waiting:
+                pending.append(_Entry(start, full, stat.S_IFMT(os.lstat(full).st_mode), 0))
+            pending += self._moved_below(start)
+        while pending:
             self._disk.check_time()
-            entry = waiting.popleft()
+            entry = pending.popleft()
             with suppress(OSError):
                 if entry.depth >= self._depths["-mindepth"]:
                     self._test(entry)
@@ -155,51 +184,57 @@ class _Query:
                     yield entry.path
                 descends = entry.depth < self._depths["-maxdepth"] and not (entry.is_pruned and self._prunes)
                 if entry.kind == stat.S_IFDIR and descends:
-                    waiting += _children(entry)
+                    pending += _children(entry)
         if not is_complete:
             raise _Unsupported
 
     def _moved_below(self, start: str) -> Iterator[_Entry]:
-        """Find what the line moves into ``start`` from elsewhere. Raises: OutOfTime."""
+        """Yield the entries that the line moves into ``start`` from elsewhere. Raises: OutOfTime."""
         top = joined(self._directory, start)
-        for new in sorted(self._disk.moved):
+        for new_path in sorted(self._disk.moved):
             self._disk.check_time()
-            if not new.startswith(f"{top}/"):
+            if not new_path.startswith(f"{top}/"):
                 continue
-            present = self._disk.before_line(new)
-            inner = new.removeprefix(f"{top}/")
-            depth = inner.count("/") + 1
-            if depth <= self._depths["-maxdepth"] and not repo_paths.covers(top, present):
+            current_path = self._disk.before_line(new_path)
+            relative_path = new_path.removeprefix(f"{top}/")
+            depth = relative_path.count("/") + 1
+            if depth <= self._depths["-maxdepth"] and not repo_paths.covers(top, current_path):
                 with suppress(OSError, ValueError):
-                    yield _Entry(os.path.join(start, inner), present, stat.S_IFMT(os.lstat(present).st_mode), depth)
+                    yield _Entry(
+                        os.path.join(start, relative_path),
+                        current_path,
+                        stat.S_IFMT(os.lstat(current_path).st_mode),
+                        depth,
+                    )
 
-    def _alternatives(self) -> _Test:
+    def _parse_alternatives(self) -> _Test:
         branches: list[list[_Test]] = [[]]
         while self._words and self._words[0] != ")":
             if self._words[0] in _OR:
                 self._words.popleft()
                 branches.append([])
             else:
-                branches[-1].append(self._term())
+                branches[-1].append(self._parse_term())
         if not all(branches):
             raise _Unsupported
         return lambda entry: any(all(test(entry) for test in branch) for branch in branches)
 
-    def _term(self) -> _Test:
+    def _parse_term(self) -> _Test:
         word = self._words.popleft() if self._words else ""
         match word:
             case "-a" | "-and":
-                return self._term()
+                return self._parse_term()
             case "!" | "-not":
-                negated = self._term()
+                negated = self._parse_term()
                 return lambda entry: not negated(entry)
             case "(":
-                group = self._alternatives()
+                group = self._parse_alternatives()
                 if not self._words:
                     raise _Unsupported
                 self._words.popleft()
                 return group
             case "-depth":
+                # With -depth, -prune has no effect.
                 self._prunes = False
                 return lambda _: True
             case "-maxdepth" | "-mindepth" if re.fullmatch(r"\d{1,4}", self._words[0]):
@@ -211,29 +246,31 @@ class _Query:
                 return _matching(self._words.popleft(), self._disk)
             case _ if word in _VALUED:
                 return _comparison(word, self._words.popleft())
-            case _ if word in _PLAIN:
-                return _PLAIN[word]
+            case _ if word in _TESTS_WITHOUT_VALUE:
+                return _TESTS_WITHOUT_VALUE[word]
         raise _Unsupported
 
 
 def _comparison(test: str, value: str) -> _Test:
-    if test in _BY_PATTERN and not re.search(r"\\|\[:", value):
+    """Compile a test that takes a value, such as ``-name '*.py'`` or ``-size +1M``. Raises: _Unsupported."""
+    if test in _PATTERN_TESTS and not re.search(r"\\|\[:", value):
         Limit.WILDCARD.check(len(value))
-        fold = str.lower if test.startswith("-i") else str
-        pattern = fold(value).replace("[^", "[!")
+        fold_case = str.lower if test.startswith("-i") else str
+        pattern = fold_case(value).replace("[^", "[!")
         if test.endswith("path") or test == "-wholename":
-            return lambda entry: fnmatchcase(fold(entry.path), pattern)
-        return lambda entry: fnmatchcase(fold(entry.path.rstrip("/").rpartition("/")[2]), pattern)
+            return lambda entry: fnmatchcase(fold_case(entry.path), pattern)
+        return lambda entry: fnmatchcase(fold_case(entry.path.rstrip("/").rpartition("/")[2]), pattern)
     if test == "-type" and value in _TYPES:
         return lambda entry: entry.kind == _TYPES[value]
-    if test in _SECONDS and re.fullmatch(r"[-+]\d{1,6}", value):
+    if test in _SECONDS_PER_UNIT and re.fullmatch(r"[-+]\d{1,6}", value):
         # -mtime drops the fraction of a day, so +1 means two days or more.
-        units = int(value[1:]) + (test == "-mtime" and value[0] == "+")
-        limit = time.time() - units * _SECONDS[test]
+        extra_day = 1 if test == "-mtime" and value[0] == "+" else 0
+        units = int(value[1:]) + extra_day
+        limit = time.time() - units * _SECONDS_PER_UNIT[test]
         return lambda entry: (os.lstat(entry.full).st_mtime < limit) == (value[0] == "+")
     if test == "-size" and (size := re.fullmatch(r"([-+]?)(\d{1,12})([ckMG]?)", value)):
         compare = {"-": operator.lt, "+": operator.gt, "": operator.eq}[size[1]]
-        return lambda entry: compare(math.ceil(os.lstat(entry.full).st_size / _BYTES[size[3]]), int(size[2]))
+        return lambda entry: compare(math.ceil(os.lstat(entry.full).st_size / _BYTES_PER_UNIT[size[3]]), int(size[2]))
     raise _Unsupported
 
 
@@ -246,7 +283,10 @@ def _newer_than(reference: str) -> _Test:
 
 
 def _matching(pattern: str, disk: Disk) -> _Test:
-    """GNU's default syntax is the basic one, but for ``+`` and ``?``, which are operators without a backslash."""
+    """Compile a ``-regex`` test, which must match the whole path.
+
+    GNU find uses basic regular expressions by default, except that ``+`` and ``?`` are operators without a backslash.
+    """
     Limit.WILDCARD.check(len(pattern))
     basic = re.sub(r"\[[^]]*\]|\\.|[+?]", lambda symbol: _BASIC_SPELLING.get(symbol[0], symbol[0]), pattern)
     whole = regex.Regex(rf"^\({basic}\)$", disk.check_time, extended=False)
@@ -259,8 +299,10 @@ def _children(parent: _Entry) -> Iterator[_Entry]:
         for child in listing:
             if child.is_symlink():
                 kind = stat.S_IFLNK
+            elif child.is_dir():
+                kind = stat.S_IFDIR
             else:
-                kind = stat.S_IFDIR if child.is_dir() else stat.S_IFREG if child.is_file() else 0
+                kind = stat.S_IFREG if child.is_file() else 0
             yield _Entry(prefix + child.name, child.path, kind, parent.depth + 1)
 
 
@@ -280,4 +322,4 @@ def _prune(entry: _Entry) -> bool:
     return True
 
 
-_PLAIN: dict[str, _Test] = {"-empty": _is_empty, "-print": _print, "-prune": _prune}
+_TESTS_WITHOUT_VALUE: dict[str, _Test] = {"-empty": _is_empty, "-print": _print, "-prune": _prune}

@@ -1,7 +1,11 @@
-"""The output of Git's queries about branches and changes, as in ``git branch | grep old | xargs git branch -D``.
+"""Predict the output of Git commands that list branches or changed files.
 
-The line's command is not run. Its output is made up here from the branches and the status of a guarded checkout, as
-`ref_lists` and `checkout_state` read them. The output of any other form, or in any other directory, is unknown.
+To check ``git branch | grep old | xargs git branch -D``, the guard must know what ``git branch`` will print. The
+agent's command is not run. Instead, `output_of` builds its output from the branches and the status of the checkout,
+which `ref_lists` and `checkout_state` read.
+
+This works only for the subcommands and options in `_LISTINGS`, and only in a checkout where the guard is installed. Any
+other output is unknown. "The line" is the whole shell command line.
 """
 
 from __future__ import annotations
@@ -23,17 +27,18 @@ from synapse_hub.shell.output.checkout_state import FileStatus, Untracked
 
 _MAX_LINES = 2000
 _MAX_WORDS = 20
-_BY_HISTORY = ("merged", "no-merged", "contains", "no-contains")
-_CHANGE_TRACKING = ("fetch", "pull", "push", "remote")
-_KEEP_CURRENT_BRANCH = ("add", "branch", "commit", "fetch", "merge", "pull", "push", "reset", "restore", "tag")
+_HISTORY_FILTERS = ("merged", "no-merged", "contains", "no-contains")
+_VERBS_THAT_CHANGE_TRACKING = ("fetch", "pull", "push", "remote")
+_VERBS_THAT_KEEP_BRANCH = ("add", "branch", "commit", "fetch", "merge", "pull", "push", "reset", "restore", "tag")
+# A field of a `--format` string, such as `%(refname:short)`.
 _ATOM = re.compile(r"%\(([^()]*)\)")
 
-# From the words and the top of the checkout to the lines of the output. None if they are unknown.
+# Takes the command's arguments and the checkout's top directory. Returns the output lines, or None if they are unknown.
 _Listing = Callable[[GitWords, str], list[str] | None]
 
 
 def output_of(command: ShellCommand, earlier: Sequence[ShellCommand]) -> Word:
-    """None if it is unknown. ``earlier``: the commands of the line before this one.
+    """Return what the Git ``command`` prints after the ``earlier`` commands of the line, or None if that is unknown.
 
     Raises: CheckoutError, TooComplex.
     """
@@ -50,16 +55,16 @@ def output_of(command: ShellCommand, earlier: Sequence[ShellCommand]) -> Word:
         return _current_branch(words, root, earlier)
     if _is_changed_by(words, earlier):
         return None
-    text = _listed(words, root)
+    text = _current_output(words, root)
     if text is None or words.verb != "branch":
         return text
-    for before in filter(_writes, earlier):
-        text = _after_switch(text, GitWords(invocation(before), ()))
+    for earlier_command in filter(_writes, earlier):
+        text = _after_switch(text, GitWords(invocation(earlier_command), ()))
     return text
 
 
 def _is_understood(command: ShellCommand, words: GitWords) -> bool:
-    """Is it one of `_LISTINGS`, with no option that we do not know?"""
+    """Return true if the command is one of `_LISTINGS`, and has only supported options."""
     if words.verb not in _LISTINGS or len(command.words) > _MAX_WORDS or None in command.words:
         return False
     called = invocation(command)
@@ -70,17 +75,18 @@ def _is_understood(command: ShellCommand, words: GitWords) -> bool:
 
 
 def _guarded_root(directory: str) -> str:
-    """Find the top of the checkout around ``directory``. '' unless it is guarded."""
+    """Return the top directory of the checkout that contains ``directory``, or '' unless that checkout is guarded."""
     root = layout.root_around(os.path.realpath(directory)) if os.path.isdir(directory) else ""
     return root if root and layout.guarded_root(root) else ""
 
 
 def _is_changed_by(words: GitWords, earlier: Sequence[ShellCommand]) -> bool:
-    """May the earlier commands of the line have changed the answer by the time it is given?"""
-    if _shows_tracking(words) and any(git_verb(before) in _CHANGE_TRACKING for before in earlier):
-        return True  # which upstreams are gone is known only after the fetch
+    """Return true if the ``earlier`` commands of the line may change what this listing prints."""
+    if _shows_tracking(words) and any(git_verb(before) in _VERBS_THAT_CHANGE_TRACKING for before in earlier):
+        # Which upstream branches are gone is known only after the fetch has run.
+        return True
     listing, _ = _LISTINGS[words.verb]
-    lists_plain_branches = listing is _branches and not words.has(*_BY_HISTORY)
+    lists_plain_branches = listing is _branches and not words.has(*_HISTORY_FILTERS)
     return any(map(_writes, earlier)) and not lists_plain_branches
 
 
@@ -88,14 +94,14 @@ def _writes(command: ShellCommand) -> bool:
     return bool(git_verb(command)) and not only_reads(command)
 
 
-def _listed(words: GitWords, root: str) -> Word:
-    """Make up the output as it would be now."""
+def _current_output(words: GitWords, root: str) -> Word:
+    """Return what the command would print if it ran now, or None if that is unknown."""
     for word in (*words.operands, words.value("format")):
         Limit.WILDCARD.check(len(word or ""))
     listing, _ = _LISTINGS[words.verb]
     try:
         lines = listing(words, root)
-    except git.GitFailed:  # the line's own command will fail too
+    except git.GitFailed:  # the agent's command will fail too
         return None
     if lines is None or len(lines) > _MAX_LINES:
         return None
@@ -114,15 +120,19 @@ def _asks_current_branch(words: GitWords) -> bool:
 
 
 def _current_branch(words: GitWords, root: str, earlier: Sequence[ShellCommand]) -> Word:
-    """The name is unknown once the line may have changed it, unless it has just made that branch."""
+    """Predict the output of a command that prints the current branch, such as ``git branch --show-current``.
+
+    Return None if an earlier command may have changed the branch. The exception is a command such as ``git switch -c
+    NAME``, which shows the new name.
+    """
     for command in filter(git_verb, reversed(earlier)):
-        before = GitWords(invocation(command), ())
-        if before.verb in ("checkout", "switch"):
-            name = before.value("b", "B", "c", "C") if before.directory == words.directory else ""
+        earlier_words = GitWords(invocation(command), ())
+        if earlier_words.verb in ("checkout", "switch"):
+            name = earlier_words.value("b", "B", "c", "C") if earlier_words.directory == words.directory else ""
             return f"{name}\n" if name else None
-        renames = before.verb == "branch" and before.has("m", "M", "move")
-        cleans_up = before.verb == "worktree" and before.subcommand in ("remove", "prune")
-        if renames or not (only_reads(command) or cleans_up or before.verb in _KEEP_CURRENT_BRANCH):
+        renames = earlier_words.verb == "branch" and earlier_words.has("m", "M", "move")
+        cleans_up = earlier_words.verb == "worktree" and earlier_words.subcommand in ("remove", "prune")
+        if renames or not (only_reads(command) or cleans_up or earlier_words.verb in _VERBS_THAT_KEEP_BRANCH):
             return None
     if current := refs.branch(layout.git_dir_of(root)):
         return f"{current}\n"
@@ -134,14 +144,15 @@ def _shows_tracking(words: GitWords) -> bool:
 
 
 def _branches(words: GitWords, root: str) -> list[str] | None:
-    """``git branch`` and ``git for-each-ref refs/heads``."""
+    """Predict the output of ``git branch`` or ``git for-each-ref refs/heads``."""
     current = refs.branch(layout.git_dir_of(root))
     patterns = [*map(str, words.operands)]
-    if words.verb == "branch" and patterns and not words.has("list", "l", *_BY_HISTORY):
-        return None  # it makes a branch
+    if words.verb == "branch" and patterns and not words.has("list", "l", *_HISTORY_FILTERS):
+        return None  # `git branch NAME` creates a branch
     if words.verb == "for-each-ref" and {pattern.split("/")[:2] == ["refs", "heads"] for pattern in patterns} != {True}:
+        # Without a pattern, or with one outside refs/heads, it would list more than branches.
         return None
-    commits = {name: git.commit_id(root, words.value(name) or "HEAD") for name in _BY_HISTORY if words.has(name)}
+    commits = {name: git.commit_id(root, words.value(name) or "HEAD") for name in _HISTORY_FILTERS if words.has(name)}
     if not all(commits.values()) or any(words.count(name) > 1 for name in commits):
         return None
     order = words.value("sort") or "refname"
@@ -149,14 +160,16 @@ def _branches(words: GitWords, root: str) -> list[str] | None:
         return None
     branches = ref_lists.shown_branches(root, commits, tracks=_shows_tracking(words), order=order)
     if patterns:
-        branches = [branch for branch in branches if any(_names(words.verb, pattern, branch) for pattern in patterns)]
+        branches = [
+            branch for branch in branches if any(_matches_branch(words.verb, pattern, branch) for pattern in patterns)
+        ]
     if words.has("format") or words.verb == "for-each-ref":
         return _formatted(words.value("format") or "%(objectname) commit\t%(refname)", branches)
     width = max((len(branch.name) for branch in branches), default=0)
     return [_branch_line(branch, current, words.count("v", "verbose"), width) for branch in branches]
 
 
-def _names(verb: str, pattern: str, branch: ShownBranch) -> bool:
+def _matches_branch(verb: str, pattern: str, branch: ShownBranch) -> bool:
     if verb == "branch":
         return fnmatchcase(branch.name, pattern)
     ref = f"refs/heads/{branch.name}"
@@ -165,6 +178,8 @@ def _names(verb: str, pattern: str, branch: ShownBranch) -> bool:
 
 
 def _formatted(form: str, branches: Iterable[ShownBranch]) -> list[str] | None:
+    # The parts alternate between literal text (even indexes) and field names (odd indexes).
+    """Expand the ``--format`` string ``form`` for each branch. Return None if it has an unsupported field."""
     parts = _ATOM.split(form)
     lines = []
     for branch in branches:
@@ -184,6 +199,7 @@ def _formatted(form: str, branches: Iterable[ShownBranch]) -> list[str] | None:
 
 
 def _branch_line(branch: ShownBranch, current: str, verbosity: int, width: int) -> str:
+    """Format one line of ``git branch``. ``verbosity`` is the number of ``-v`` options."""
     mark = "*" if branch.name == current else "+" if branch.worktree else " "
     if not verbosity:
         return f"{mark} {branch.name}"
@@ -193,11 +209,14 @@ def _branch_line(branch: ShownBranch, current: str, verbosity: int, width: int) 
 
 
 def _after_switch(listing: str, words: GitWords) -> str:
-    """Move the asterisk of ``git branch`` if ``words`` switch to one of the branches."""
+    """If ``words`` switch to a branch in ``listing``, move the asterisk that marks the current branch to its line."""
     if words.verb not in ("switch", "checkout") or len(words.operands) != 1:
         return listing
-    line = rf"(?m)^[* ] (?={re.escape(words.revision(0)[: len(listing)])}( |$))"
-    return re.sub(line, "* ", re.sub(r"(?m)^\* ", "  ", listing)) if re.search(line, listing) else listing
+    target_marker = rf"(?m)^[* ] (?={re.escape(words.revision(0)[: len(listing)])}( |$))"
+    if not re.search(target_marker, listing):
+        return listing
+    without_asterisk = re.sub(r"(?m)^\* ", "  ", listing)
+    return re.sub(target_marker, "* ", without_asterisk)
 
 
 def _merge_base(words: GitWords, root: str) -> list[str] | None:
@@ -227,7 +246,10 @@ def _rev_parse(words: GitWords, root: str) -> list[str] | None:
 
 
 def _hooks_path(words: GitWords, root: str) -> list[str] | None:
-    """Only the guard's own value is known: it overrides whatever the line sets."""
+    """Predict the output of ``git config core.hooksPath``, if the setting points to the guard's own hooks.
+
+    Only that value is certain, because it overrides any value that the line sets.
+    """
     if [str(word).lower() for word in words.operands] not in ([project_hooks.KEY], ["get", project_hooks.KEY]):
         return None
     entry = git_config.cached(layout.git_dir_of(root)).last(project_hooks.KEY)
@@ -238,41 +260,49 @@ def _hooks_path(words: GitWords, root: str) -> list[str] | None:
 
 
 def _diff(words: GitWords, root: str) -> list[str] | None:
-    """Only between the files, the index and HEAD."""
+    """Predict the output of ``git diff --name-only``. It may compare only the working tree, the index and HEAD."""
     revisions = words.operands[: words.before_separator]
     if not words.has("name-only") or revisions not in ([], ["HEAD"]):
         return None
     files = _selected(words, root, checkout_state.files(root, Untracked.NONE), words.operands[len(revisions) :])
-    wanted = words.value("diff-filter")
-    if files is None or wanted != wanted.upper():
+    diff_filter = words.value("diff-filter")
+    if files is None or diff_filter != diff_filter.upper():
         return None
     paths = []
     for file in files:
         if words.has("cached", "staged"):
-            letter = file.staged
+            status_letter = file.staged
         elif revisions:
-            letter = "D" if file.unstaged == "D" else file.staged.strip() or file.unstaged
+            status_letter = "D" if file.unstaged == "D" else file.staged.strip() or file.unstaged
         else:
-            letter = file.unstaged
-        if letter != " " and letter in (wanted or letter):
+            status_letter = file.unstaged
+        if status_letter != " " and status_letter in (diff_filter or status_letter):
             paths.append(file.path)
     return _from_directory(words, root, paths) if words.has("relative") else _quoted(words, paths)
 
 
 def _ls_files(words: GitWords, root: str) -> list[str] | None:
-    letters = ""
+    """Predict the output of ``git ls-files`` with ``--others``, ``--modified`` or ``--deleted``."""
+    status_letters = ""
     untracked = Untracked.NONE
     if words.has("o", "others"):
-        letters = "?!"
+        status_letters = "?!"
         untracked = Untracked.FILES if words.has("exclude-standard") else Untracked.IGNORED_TOO
-    letters += "MTDAU" if words.has("m", "modified") else "D" if words.has("d", "deleted") else ""
-    if not letters or (files := _selected(words, root, checkout_state.files(root, untracked), words.operands)) is None:
+    if words.has("m", "modified"):
+        status_letters += "MTDAU"
+    elif words.has("d", "deleted"):
+        status_letters += "D"
+    if (
+        not status_letters
+        or (files := _selected(words, root, checkout_state.files(root, untracked), words.operands)) is None
+    ):
         return None
-    return _from_directory(words, root, sorted(file.path for file in files if file.unstaged in letters))
+    return _from_directory(words, root, sorted(file.path for file in files if file.unstaged in status_letters))
 
 
 def _status(words: GitWords, root: str) -> list[str] | None:
-    """The short form differs from the porcelain form only in a subdirectory."""
+    """Predict the output of ``git status --porcelain`` or ``--short``."""
+    # The short format equals the porcelain format in the top directory, but not in a subdirectory.
     is_short = words.has("s", "short") and os.path.samefile(words.directory, root)
     if words.operands or not (is_short or words.has("porcelain")) or words.value("porcelain") not in ("", "v1"):
         return None
@@ -287,6 +317,7 @@ def _status(words: GitWords, root: str) -> list[str] | None:
 
 
 def _selected(words: GitWords, root: str, files: list[FileStatus], specs: Sequence[Word]) -> list[FileStatus] | None:
+    """Return the files that match the pathspecs ``specs``, or None if a pathspec is unknown or begins with ``:``."""
     if not specs:
         return files
     if any(not spec or spec.startswith(":") for spec in specs):
@@ -301,25 +332,31 @@ def _selected(words: GitWords, root: str, files: list[FileStatus], specs: Sequen
 
 
 def _from_directory(words: GitWords, root: str, paths: Iterable[str]) -> list[str]:
-    """Those of ``paths`` below the command's directory, relative to that."""
+    """Return the paths that are below the command's directory, relative to that directory."""
     prefix = f"{os.path.realpath(words.directory)}/".removeprefix(f"{root}/")
     return _quoted(words, (path.removeprefix(prefix) for path in paths if path.startswith(prefix)))
 
 
 def _quoted(words: GitWords, paths: Iterable[str]) -> list[str]:
-    """Git quotes an odd name, which then names no file. Its exact escapes do not matter."""
+    """Quote paths with special characters, as Git does without ``-z``.
+
+    A command that receives a quoted path finds no such file. So the escapes need not be exactly the same as Git's.
+    """
     return [f'"{path!r}"' if re.search(r'[\x00-\x1f"\\]', path) and not words.has("z") else path for path in paths]
 
 
-# By verb: its function, and the options that it understands.
+# For each subcommand: the function that predicts its output, and the options that the function supports.
 _LISTINGS: dict[str, tuple[_Listing, set[str]]] = {
-    "branch": (_branches, {*_BY_HISTORY, "format", "sort", "l", "list", "v", "verbose", "no-color", "show-current"}),
+    "branch": (
+        _branches,
+        {*_HISTORY_FILTERS, "format", "sort", "l", "list", "v", "verbose", "no-color", "show-current"},
+    ),
     "config": (_hooks_path, {"get"}),
     "diff": (_diff, {"name-only", "cached", "staged", "diff-filter", "relative", "z"}),
-    "for-each-ref": (_branches, {*_BY_HISTORY, "format", "sort"}),
+    "for-each-ref": (_branches, {*_HISTORY_FILTERS, "format", "sort"}),
     "ls-files": (_ls_files, {"m", "modified", "o", "others", "d", "deleted", "exclude-standard", "z"}),
     "merge-base": (_merge_base, set()),
     "rev-parse": (_rev_parse, {"git-dir", "git-common-dir", "absolute-git-dir", "path-format", "abbrev-ref", "short"}),
     "status": (_status, {"porcelain", "s", "short", "u", "untracked-files"}),
-    "symbolic-ref": (lambda _words, _root: None, {"short", "q", "quiet"}),  # only for the current branch
+    "symbolic-ref": (lambda _words, _root: None, {"short", "q", "quiet"}),  # only `_current_branch` handles it
 }

@@ -1,4 +1,7 @@
-"""What a few programs print, where later words depend on it: ``$(pwd)``, ``$(mktemp -d)``, ``echo … | sh``."""
+"""Predict the output of a few simple programs, without running them.
+
+The rest of a shell command line may depend on that output, as with ``$(pwd)``, ``$(mktemp -d)`` or ``echo … | sh``.
+"""
 
 from __future__ import annotations
 
@@ -14,36 +17,37 @@ from synapse_hub.shell.model.limits import Limit
 from synapse_hub.shell.model.options import arguments
 from synapse_hub.shell.output import find
 
-# Output is worked out only when something needs it.
+# A function that returns a command's output, so that the output is computed only if it is needed.
 Output = Callable[[], Word]
 
 
 def output_of(words: list[Word], directory: str, disk: Disk, stdin: Output) -> Word:
-    """None if it is unknown."""
+    """Return what the command ``words`` prints, or None if that is unknown."""
     if None in words:
         return None
     program = program_of(words)
-    given = [*map(str, words[1:])]
-    match program, given:
+    args = [*map(str, words[1:])]
+    match program, args:
         case "cat", [] | ["-"]:
             return stdin()
         case "echo", _:
-            return _echo(given)
+            return _echo(args)
         case "printf", [template, *values]:
             return _printf(template, values)
-        case "seq", [_] | [_, _] if all(re.fullmatch("[0-9]{1,2}", word) for word in given):
-            first = int(given[0]) if given[1:] else 1
-            return "".join(f"{number}\n" for number in range(first, int(given[-1]) + 1))
+        case "seq", [_] | [_, _] if all(re.fullmatch("[0-9]{1,2}", word) for word in args):
+            first = int(args[0]) if args[1:] else 1
+            return "".join(f"{number}\n" for number in range(first, int(args[-1]) + 1))
         case "mktemp", _:
-            return _mktemp(given, directory, disk)
+            return _mktemp(args, directory, disk)
         case "find", _:
             return _find(words, directory, disk)
-    path = _path(program, given, directory, disk)
+    path = _path(program, args, directory, disk)
     return f"{path}\n" if path else None
 
 
-def _path(program: str, given: list[str], directory: str, disk: Disk) -> str:
-    match program, given:
+def _path(program: str, args: list[str], directory: str, disk: Disk) -> str:
+    """Return the path that a program such as ``pwd`` or ``dirname`` prints, or '' if it is unknown."""
+    match program, args:
         case "pwd", _:
             return directory
         case "git", ["rev-parse", "--show-toplevel"] if directory and not disk.new_checkouts:
@@ -65,6 +69,7 @@ def _echo(given: list[str]) -> Word:
 
 
 def _printf(template: str, values: list[str]) -> Word:
+    """Return the output of ``printf``, or None if the template has a conversion other than ``%s``."""
     parts = [unescaped(part) for part in template.replace("\\0", "\0").split("%s")]
     if None in parts or "%" in template.replace("%s", "") or template.startswith("-"):
         return None
@@ -73,9 +78,12 @@ def _printf(template: str, values: list[str]) -> Word:
         return parts[0]
     Limit.EXPANDED_CHARACTERS.check(len(template) * len(values) // slots)
     printed = []
+    # printf repeats the template until all values are used. A missing value prints as nothing.
     for start in range(0, len(values) or 1, slots):
-        for at, part in enumerate(parts):
-            printed += [part or "", *(values[start + at : start + at + 1] if at < slots else ())]
+        for index, part in enumerate(parts):
+            printed.append(part or "")
+            if index < slots and start + index < len(values):
+                printed.append(values[start + index])
     return "".join(printed)
 
 
@@ -88,7 +96,10 @@ def _mktemp(words: list[str], directory: str, disk: Disk) -> Word:
 
 
 def found_after_move(words: list[Word], directory: str, disk: Disk) -> Word:
-    """Work out the known part of a ``find``'s output. None unless that has a file which the line has moved."""
+    """Return the known part of the output of a ``find``, if it includes a file that the command line has moved.
+
+    Otherwise return None.
+    """
     if program_of(words) != "find" or not disk.moved:
         return None
     paths, end = _printed_paths(words, directory, disk)
@@ -104,9 +115,9 @@ def _find(words: list[Word], directory: str, disk: Disk) -> Word:
 
 
 def _printed_paths(words: list[Word], directory: str, disk: Disk) -> tuple[list[Word], str]:
-    """List the paths that a ``find`` prints, as `find.found_by` does, with the character that ends each."""
-    asked = find.search(words)
-    if asked.actions not in ([], [["-print"]], [["-print0"]]):
+    """Return the paths that a ``find`` prints (see `find.found_by`), and the character that ends each path."""
+    search = find.search(words)
+    if search.actions not in ([], [["-print"]], [["-print0"]]):
         return [None], ""
-    end = "\0" if asked.actions == [["-print0"]] else "\n"
-    return find.found_by(asked, directory, disk), end
+    end = "\0" if search.actions == [["-print0"]] else "\n"
+    return find.found_by(search, directory, disk), end

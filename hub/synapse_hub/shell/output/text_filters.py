@@ -1,4 +1,8 @@
-"""The output of the simple filters that stand between a listing and ``xargs``. The programs are not run."""
+"""Predict the output of simple text filters such as ``grep``, ``sed`` and ``awk``, without running them.
+
+To check ``git branch | grep old | xargs git branch -D``, the guard must know which lines reach ``xargs``. Start with
+`output_of`. `_FILTERS` lists the supported programs and options.
+"""
 
 from __future__ import annotations
 
@@ -15,37 +19,53 @@ from synapse_hub.shell.model.regex import Regex, Unsupported
 
 _MAX_LINES = 2000
 _MAX_LINE_CHARACTERS = 1000
+# Matches `s/old/new/g` or `s|old|new|p`.
 _SED_SUBSTITUTION = re.compile(r"s([/|#])(?P<old>(?:(?!\1).)+)\1(?P<new>(?:(?!\1)[^&\\]){0,100})\1(?P<flags>g?p?)")
+# Matches `/main/d`, `/main/!d` or `2p`.
 _SED_SELECTION = re.compile(r"(/(?P<pattern>[^/]+)/|(?P<number>[0-9]{1,4}))(?P<negated>!?)(?P<verb>[dp])")
+# Matches `$2`, `$NF` or `substr($0, 4)`.
 _AWK_PRINTED = r"\$(?P<field>[1-9]|NF)|substr\(\$0, *(?P<column>[1-9][0-9]?)\)"
+# Matches `NR > 1 && /old/ {print $1; exit}`. The next three patterns match one condition each.
 _AWK = re.compile(rf" *(?P<conditions>[^{{]*?) *\{{ *print ({_AWK_PRINTED})(?P<exit>; *exit)?;? *\}} *")
+# Matches `NR > 1`.
 _AWK_ROW_NUMBER = re.compile(r"NR *(?P<operator>[<>]=?|[=!]=) *(?P<number>\d{1,8})")
+# Matches `/old/`, `!/old/`, `$1 ~ /old/` or `$1 !~ /old/`.
 _AWK_MATCH = re.compile(r"(\$(?P<field>[1-9]|NF) *(?=!?~))?(?P<negated>!?)(?(field)~ *)/(?P<pattern>(\\/|[^/])++)/")
+# Matches `$1 == "M"`.
 _AWK_EQUALITY = re.compile(r'\$(?P<field>[1-9]|NF) *(?P<operator>[=!]=) *"(?P<text>[^"\\]*)"')
 _COMPARISONS = {"<": lt, "<=": le, ">": gt, ">=": ge, "==": eq, "!=": ne}
 _EXPRESSION_OPTION = re.compile(r"-[A-Za-z]*e")
 _NUMBER = re.compile(r"[0-9]{1,4}")
+# Matches a range for `cut`: `3`, `3-` or `3-5`.
 _RANGE = re.compile(r"(?P<first>[1-9]\d{0,3})(?P<dash>-(?P<last>\d{1,4})?)?")
 
-# Raises: Unsupported, OutOfTime.
+# Takes a program's arguments and input lines, and returns its output lines. Raises: Unsupported, OutOfTime.
 _Filter = Callable[[Arguments, list[str], Disk], list[str]]
 
 
 def output_of(words: Sequence[str], stdin: Callable[[], Word], disk: Disk) -> Word:
-    """None if it is unknown: another program or form, a file as input, or too much text."""
+    """Return what the filter ``words`` prints, or None if that is unknown.
+
+    The output is unknown if the program or its arguments are not supported, if it reads a file, or if the input is
+    unknown or too long.
+    """
     return _filtered(words, stdin, disk, ignored=())
 
 
 def _filtered(words: Sequence[str], stdin: Callable[[], Word], disk: Disk, ignored: Sequence[str]) -> Word:
+    """Implement `output_of`. ``ignored`` are further options to accept, which have no effect."""
     program = program_of([*words[:1]])
     if program not in _FILTERS:
         return None
     apply, flags, valued = _FILTERS[program]
     if apply is _grep:
         words = _with_one_expression(words)
-    given = arguments([_as_count(word) if program in ("head", "tail") else word for word in words[1:]], valued)
+    given = arguments(
+        [_expand_count_option(word) if program in ("head", "tail") else word for word in words[1:]], valued
+    )
     if not given.options <= {*flags.split(), *valued.split(), *ignored}:
         return None
+    # Only one `-e` is supported, since `arguments` keeps only the last value of an option.
     if sum(1 for word in words if _EXPRESSION_OPTION.match(word)) > 1:
         return None
     text = stdin()
@@ -63,13 +83,13 @@ def _filtered(words: Sequence[str], stdin: Callable[[], Word], disk: Disk, ignor
 
 
 def grep_succeeds(words: Sequence[str], text: str, disk: Disk) -> bool | None:
-    """Tell whether a ``grep`` succeeds on ``text``, with or without ``-q``. None if it is unknown."""
+    """Return whether a ``grep`` succeeds on ``text``, with or without ``-q``. Return None if that is unknown."""
     output = _filtered(words, lambda: text, disk, ignored=("q", "quiet", "s"))
     return None if output is None else bool(output)
 
 
 def _with_one_expression(words: Sequence[str]) -> list[str]:
-    """Join the patterns of ``grep -e a -e b``. It takes them as the lines of one pattern too."""
+    """Merge the patterns of ``grep -e a -e b`` into one ``-e``. To grep, each line of that value is a pattern."""
     others, patterns = [], []
     remaining = iter(words)
     for word in remaining:
@@ -82,12 +102,16 @@ def _with_one_expression(words: Sequence[str]) -> list[str]:
     return [*others, "-e", "\n".join(patterns)] if patterns else others
 
 
-def _as_count(word: str) -> str:
+def _expand_count_option(word: str) -> str:
+    """Rewrite the ``-5`` of ``head -5`` as ``-n5``."""
     return f"-n{word[1:]}" if re.fullmatch(r"-\d+", word) else word
 
 
-def _operand(given: Arguments, *more: Word) -> str:
-    """The only one. Another would be a file to read."""
+def _only_operand(given: Arguments, *more: Word) -> str:
+    """Return the single word among the operands and ``more``. Raise Unsupported unless there is exactly one.
+
+    A second operand would be a file to read.
+    """
     match [*more, *given.operands]:
         case [str(operand)]:
             return operand
@@ -95,10 +119,10 @@ def _operand(given: Arguments, *more: Word) -> str:
 
 
 def _expression(given: Arguments) -> str:
-    return _operand(given, given.value("e")) if given.has("e") else _operand(given)
+    return _only_operand(given, given.value("e")) if given.has("e") else _only_operand(given)
 
 
-def _parsed(form: re.Pattern[str], text: Word) -> re.Match[str]:
+def _match_or_raise(form: re.Pattern[str], text: Word) -> re.Match[str]:
     if not (parts := form.fullmatch(text or "")):
         raise Unsupported
     return parts
@@ -115,21 +139,21 @@ def _grep(given: Arguments, lines: list[str], disk: Disk) -> list[str]:
             raise Unsupported
         pattern = pattern.lower()
     if given.has("x", "w"):
-        around = "^({})$" if given.has("x") else r"(^|\W)({})(\W|$)"
-        pattern = (around if extended else re.sub(r"[()|]", r"\\\g<0>", around)).format(pattern)
-    wanted = Regex(pattern, disk.check_time, extended=extended)
-    found = [line for line in lines if wanted.occurs_in(line.lower() if given.has("i") else line) != given.has("v")]
+        template = "^({})$" if given.has("x") else r"(^|\W)({})(\W|$)"
+        pattern = (template if extended else re.sub(r"[()|]", r"\\\g<0>", template)).format(pattern)
+    matcher = Regex(pattern, disk.check_time, extended=extended)
+    selected = [line for line in lines if matcher.occurs_in(line.lower() if given.has("i") else line) != given.has("v")]
     if given.has("m"):
-        found = found[: int(_parsed(_NUMBER, given.value("m"))[0])]
+        selected = selected[: int(_match_or_raise(_NUMBER, given.value("m"))[0])]
     if not given.has("o"):
-        return found
-    if given.has("i", "v", "w") or wanted.occurs_in(""):
+        return selected
+    if given.has("i", "v", "w") or matcher.occurs_in(""):
         raise Unsupported
-    return [line[start:end] for line in found for start, end in wanted.spans(line)]
+    return [line[start:end] for line in selected for start, end in matcher.spans(line)]
 
 
 def _sed(given: Arguments, lines: list[str], disk: Disk) -> list[str]:
-    """One command. It prints either by default, or with ``-n`` and ``p``."""
+    """Apply a sed script of one command. It must either have both ``-n`` and ``p``, or neither."""
     text, extended = _expression(given), given.has("E", "r")
     if given.has("n") != text.endswith("p"):
         raise Unsupported
@@ -137,18 +161,18 @@ def _sed(given: Arguments, lines: list[str], disk: Disk) -> list[str]:
         old = Regex(script["old"], disk.check_time, extended=extended)
         printed = filter(old.occurs_in, lines) if given.has("n") else lines
         return [_substituted(line, old, script["new"], everywhere="g" in script["flags"]) for line in printed]
-    script = _parsed(_SED_SELECTION, text)
+    script = _match_or_raise(_SED_SELECTION, text)
     keeps_matches = (script["verb"] == "p") != bool(script["negated"])
     if script["number"]:
         return [line for number, line in enumerate(lines, 1) if (number == int(script["number"])) == keeps_matches]
-    wanted = Regex(script["pattern"], disk.check_time, extended=extended)
-    return [line for line in lines if wanted.occurs_in(line) == keeps_matches]
+    matcher = Regex(script["pattern"], disk.check_time, extended=extended)
+    return [line for line in lines if matcher.occurs_in(line) == keeps_matches]
 
 
-def _substituted(line: str, wanted: Regex, new: str, *, everywhere: bool) -> str:
+def _substituted(line: str, matcher: Regex, new: str, *, everywhere: bool) -> str:
     kept = []
     position = 0
-    for start, end in wanted.spans(line):
+    for start, end in matcher.spans(line):
         kept.append(line[position:start])
         position = end
         if not everywhere:
@@ -157,7 +181,7 @@ def _substituted(line: str, wanted: Regex, new: str, *, everywhere: bool) -> str
 
 
 def _awk(given: Arguments, lines: list[str], disk: Disk) -> list[str]:
-    script = _parsed(_AWK, _operand(given))
+    script = _match_or_raise(_AWK, _only_operand(given))
     rows = list(enumerate(lines, 1))
     for condition in script["conditions"].split("&&") if script["conditions"] else ():
         holds = _awk_condition(condition.strip(), disk)
@@ -169,18 +193,18 @@ def _awk(given: Arguments, lines: list[str], disk: Disk) -> list[str]:
 
 
 def _awk_condition(text: str, disk: Disk) -> Callable[[int, str], bool]:
-    """A test of a line's number and text."""
+    """Compile one awk condition into a function of a line's number and text."""
     if by_number := _AWK_ROW_NUMBER.fullmatch(text):
         return lambda number, _: _COMPARISONS[by_number["operator"]](number, int(by_number["number"]))
     if by_text := _AWK_EQUALITY.fullmatch(text):
         return lambda _, line: _COMPARISONS[by_text["operator"]](_awk_field(line, by_text["field"]), by_text["text"])
-    search = _parsed(_AWK_MATCH, text)
-    wanted = Regex(search["pattern"].replace("\\/", "/"), disk.check_time, extended=True)
-    return lambda _, line: wanted.occurs_in(_awk_field(line, search["field"])) != bool(search["negated"])
+    search = _match_or_raise(_AWK_MATCH, text)
+    matcher = Regex(search["pattern"].replace("\\/", "/"), disk.check_time, extended=True)
+    return lambda _, line: matcher.occurs_in(_awk_field(line, search["field"])) != bool(search["negated"])
 
 
 def _awk_field(line: str, field: str | None) -> str:
-    """``field``: a number or ``NF``; None for the whole line."""
+    """Return a field of ``line``. ``field`` is a number, ``NF`` for the last field, or None for the whole line."""
     if field is None:
         return line
     fields = re.findall(r"[^ \t]+", line)
@@ -188,7 +212,7 @@ def _awk_field(line: str, field: str | None) -> str:
 
 
 def _cut(given: Arguments, lines: list[str], _: Disk) -> list[str]:
-    bounds = _parsed(_RANGE, given.value("c", "f"))
+    bounds = _match_or_raise(_RANGE, given.value("c", "f"))
     last = bounds["last"] if bounds["dash"] else bounds["first"]
     part = slice(int(bounds["first"]) - 1, int(last) if last else None)
     delimiter = given.value("d") or "\t"
@@ -233,9 +257,10 @@ def _uniq(given: Arguments, lines: list[str], _: Disk) -> list[str]:
 
 
 def _tr(given: Arguments, lines: list[str], _: Disk) -> list[str]:
+    """Apply ``tr -d`` or ``tr -s`` with plain characters, or a ``tr`` that replaces newlines with spaces."""
     if given.operands == ["\\n", " "] and not given.options:
         return ["".join(f"{line} " for line in lines)]
-    characters = _operand(given)
+    characters = _only_operand(given)
     if len(given.options) != 1 or not characters or not {*characters}.isdisjoint("\\-[\n"):
         raise Unsupported
     if given.has("s"):
@@ -246,14 +271,14 @@ def _tr(given: Arguments, lines: list[str], _: Disk) -> list[str]:
 
 
 def _xargs(given: Arguments, lines: list[str], _: Disk) -> list[str]:
-    """Without a command it prints its words on one line, which is the usual way to trim them."""
+    """Apply ``xargs`` without a command. It prints all words on one line, which is a common way to trim whitespace."""
     text = " ".join(lines)
     if given.operands or not {*text}.isdisjoint("'\"\\"):
         raise Unsupported
     return [" ".join(text.split())]
 
 
-# By program: its function, its options without a value, and those with one.
+# For each program: the function that emulates it, its options without a value, and its options with a value.
 _FILTERS: dict[str, tuple[_Filter, str, str]] = {
     **dict.fromkeys(("grep", "egrep"), (_grep, "v E F i o w x", "e m")),
     "awk": (_awk, "", ""),

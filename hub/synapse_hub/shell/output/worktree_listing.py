@@ -1,4 +1,4 @@
-"""The output of ``git worktree list``, as it will be after the earlier commands of the line."""
+"""Predict the output of ``git worktree list``, including the changes that earlier commands of the same line make."""
 
 from __future__ import annotations
 
@@ -16,7 +16,10 @@ _NO_COMMIT = "0" * 40
 
 
 def output_of(command: ShellCommand, earlier: Sequence[ShellCommand]) -> Word:
-    """Foresee the listing in a guarded checkout. None if it is unknown. Raises: CheckoutError."""
+    """Return what ``command`` prints, or None if that is unknown or the checkout is not guarded.
+
+    Raises: CheckoutError.
+    """
     called = invocation(command)
     words = GitWords(called, ())
     if words.operands != ["list"] or words.options - {"porcelain"} or called.elsewhere:
@@ -25,19 +28,19 @@ def output_of(command: ShellCommand, earlier: Sequence[ShellCommand]) -> Word:
     if not root or not layout.guarded_root(root):
         return None
     is_porcelain = words.has("porcelain")
-    entries = _present(root, is_porcelain=is_porcelain)
+    entries = _current_entries(root, is_porcelain=is_porcelain)
     if entries is None:
         return None
-    main = next(iter(entries))
-    for before in earlier:
-        if git_verb(before) == "worktree" and not _apply(before, entries, is_porcelain=is_porcelain):
+    main_worktree = next(iter(entries))
+    for earlier_command in earlier:
+        if git_verb(earlier_command) == "worktree" and not _apply(earlier_command, entries, is_porcelain=is_porcelain):
             return None
-    paths = sorted(entries, key=lambda path: (path != main, os.fsencode(path)))
+    paths = sorted(entries, key=lambda path: (path != main_worktree, os.fsencode(path)))
     return "".join(f"{line}\n" for path in paths for line in entries[path])
 
 
-def _present(root: str, *, is_porcelain: bool) -> dict[str, list[str]] | None:
-    """The lines of each worktree, by its path. None if a path has a line break."""
+def _current_entries(root: str, *, is_porcelain: bool) -> dict[str, list[str]] | None:
+    """Return the lines that Git now prints for each worktree, by path. Return None if a path contains a line break."""
     blocks = git.output(root, "worktree", "list", "--porcelain").rstrip("\n").split("\n\n")
     paths = [block.partition("\n")[0].removeprefix("worktree ") for block in blocks]
     if is_porcelain:
@@ -48,7 +51,7 @@ def _present(root: str, *, is_porcelain: bool) -> dict[str, list[str]] | None:
 
 
 def _apply(command: ShellCommand, entries: dict[str, list[str]], *, is_porcelain: bool) -> bool:
-    """Update ``entries`` for an earlier ``git worktree``. Returns False if its result is unknown."""
+    """Update ``entries`` for an earlier ``git worktree`` command. Return false if its result is unknown."""
     words = GitWords(invocation(command), ())
     if words.subcommand == "add" and (made := made_checkout(command)):
         path = os.path.realpath(made)
@@ -60,6 +63,6 @@ def _apply(command: ShellCommand, entries: dict[str, list[str]], *, is_porcelain
         return True
     if words.subcommand == "remove":
         path = os.path.realpath(joined(words.directory, words.revision(1)))
-        # Without force, Git leaves a worktree that has changes, and so it has to count.
+        # Without --force, Git does not remove a worktree that has changes. So the worktree must stay in the list.
         return not words.has("f", "force") or entries.pop(path, None) is not None
     return words.subcommand in ("list", "prune", "lock", "unlock")
