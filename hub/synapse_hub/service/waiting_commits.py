@@ -1,4 +1,7 @@
-"""Keep the commits that wait for other agents, and let one agent of a circle commit for all.
+"""Track the commits that wait for other agents to commit first.
+
+Ana's commit may need Ben's uncommitted changes, while Ben's needs Ana's. Neither could go first, so one of them commits
+for both. That agent's request lists its partners in `joins`, and each partner gets a `result` afterwards.
 
 Nothing is stored: after a restart, each waiting command sends its request again.
 """
@@ -21,11 +24,11 @@ class WaitingCommits:
 
     def __init__(self) -> None:
         self._lock = threading.RLock()
-        # By root and agent.
+        # Keyed by the checkout's root and the agent.
         self._requests: dict[tuple[str, str], CommitRequest] = {}
 
     def all(self) -> list[CommitRequest]:
-        """List the requests. One whose command has died is gone at once, unless its result is still unread."""
+        """List the requests. First drop each request whose process has died, unless it has an unread result."""
         with self._lock:
             for key, request in list(self._requests.items()):
                 if not request.process or _is_running(request.process):
@@ -41,7 +44,10 @@ class WaitingCommits:
         return {request.agent: request for request in self.all() if repo_paths.from_wire(request.root) == root}
 
     def put(self, request: CommitRequest) -> CommitRequest:
-        """Store a request and return it as stored. It loses its ``joins`` if it may not commit for those agents."""
+        """Store a request, and return it as stored.
+
+        Its ``joins`` are cleared if the agent may not commit for those partners.
+        """
         root = repo_paths.from_wire(request.root)
         with self._lock:
             others = self.in_checkout(root)
@@ -61,29 +67,34 @@ class WaitingCommits:
             for partner, result in results.items():
                 if request := self._requests.get((root, partner)):
                     self._requests[root, partner] = replace(request, result=result)
-                elif own:  # the partner has withdrawn too late to stop the commit, and its next hook must say so
+                # The partner withdrew its request too late to stop the commit. Store the result anyway, so that the
+                # partner's next hook can report it.
+                elif own:
                     self._requests[root, partner] = replace(own, agent=partner, process="", joins=(), result=result)
 
     def note_commit(self, root: str, agent: str) -> None:
-        """Remove ``agent``, which has committed, from the others' waits. It must not be told that they still wait."""
+        """Record that ``agent`` has committed, so that it is not told that others still wait for its commit."""
         with self._lock:
             for name, request in self.in_checkout(root).items():
                 if request.is_waiting:
                     others = tuple(holder for holder in request.waits_for if holder != agent)
                     self._requests[root, name] = replace(request, waits_for=others)
                 elif name == agent and not request.result:
-                    # Its retry has passed. A later wait for the same file must not resume this request.
+                    # The agent has retried its commit, and succeeded. Delete its old request, so that a later wait for
+                    # the same file does not resume it.
                     del self._requests[root, name]
 
     def partners(self, root: str, agent: str) -> list[CommitRequest]:
-        """List the requests that ``agent`` is committing with its own, as far as they still stand."""
+        """List the requests of the partners that ``agent`` is committing for, if they are still waiting."""
         requests = self.in_checkout(root)
         joins = requests[agent].joins if agent in requests else ()
         return [requests[name] for name in joins if _is_joinable(requests.get(name))]
 
 
 def _may_join(request: CommitRequest, others: Mapping[str, CommitRequest]) -> bool:
+    """Return true if the request's agent may commit for all the partners in ``request.joins``."""
     members = {request.agent, *request.joins}
+    # No agent may be part of two joint commits at once.
     for other in others.values():
         if other.joins and not members.isdisjoint((other.agent, *other.joins)):
             return False

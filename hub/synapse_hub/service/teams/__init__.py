@@ -1,5 +1,8 @@
-"""What the hub does as a member or owner of a team: joining and leaving, and claims that another hub grants.
+"""The hub's operations for teams: joining and leaving, and handling claims that another hub grants.
 
-While the owner of a team that locks is away, edits take local claims. Otherwise agents in one checkout would lose their
-protection from each other because a colleague's laptop is closed.
+A team is a set of machines that share a project's claims. One machine's hub, the "owner", grants them.
+
+With the setting `edits = "lock"`, the owner also grants the claims of edits. While the owner is unreachable, edits take
+local claims instead. Otherwise the agents in one checkout would lose their protection from each other just because a
+colleague's laptop is closed.
 """

@@ -1,4 +1,8 @@
-"""What only this machine knows about its claims in a team, and the file that keeps it over a restart."""
+"""Record what only this machine knows about its claims in a team, and save it across restarts.
+
+In a team, one hub (the owner) grants the claims, and a claim can apply to all worktrees. This machine has to remember
+in which worktree each path was claimed, and which releases and handoffs the owner has not confirmed yet.
+"""
 
 from __future__ import annotations
 
@@ -20,10 +24,13 @@ log = logging.getLogger("synapse_hub")
 
 
 class ClaimRecord(msgspec.Struct, frozen=True):
-    """A claim as it was last seen at the hub ``granted_by``.
+    """A claim of this machine in a team, with the local facts about it.
 
-    ``origins``: by worktree, the claim's paths that were taken there. The owner has yet to confirm that the claim has
-    ended on the paths ``finished``, and that it has passed to the agent ``heir``.
+    Attributes:
+        claim: the claim as it was last seen at the hub ``granted_by``.
+        origins: for each worktree, the claim's paths that were taken there.
+        finished: the paths that were released here, and whose release the owner has not confirmed yet.
+        heir: the agent that the claim was handed to, until the owner confirms the handoff.
     """
 
     claim: Claim
@@ -40,14 +47,18 @@ class ClaimRecord(msgspec.Struct, frozen=True):
         return set[str]().union(*map(decoded, self.origins.values()))
 
     def remaining(self) -> Claim | None:
-        """The claim as it will be once the owner has confirmed everything; None if nothing is left."""
+        """Return the claim as it will be once the owner has confirmed everything, or None if nothing is left."""
         claim = replace(self.claim, owner=self.heir) if self.heir else self.claim
         if not self.finished:
             return claim
         return narrowed(claim, paths_of(claim) - decoded(self.finished))
 
     def updated(self, claim: Claim) -> ClaimRecord:
-        """Follow a change of the claim. A directory that has replaced its files inherits their worktrees."""
+        """Return the record for a newer version of the claim.
+
+        If the claim now has `src` in place of `src/a.py`, then `src` counts as taken in the worktrees in which that
+        file was taken.
+        """
         heir = self.heir if claim.owner == self.claim.owner else ""
         if claim.paths == self.claim.paths:
             return replace(self, claim=claim, heir=heir)
@@ -59,7 +70,7 @@ class ClaimRecord(msgspec.Struct, frozen=True):
         return ClaimRecord(claim, self.granted_by, origins, finished, heir)
 
     def taken(self, worktree: str, paths: Collection[str]) -> ClaimRecord:
-        """Note that ``paths`` were claimed or edited in ``worktree``, which is '' if it is not known."""
+        """Return a copy in which ``paths`` were claimed or edited in ``worktree`` ('' if it is unknown)."""
         held = covering(self.claim, paths)
         origins = dict(self.origins)
         if worktree and held:
@@ -67,25 +78,28 @@ class ClaimRecord(msgspec.Struct, frozen=True):
         return replace(self, origins=origins, finished=_encoded(decoded(self.finished) - held))
 
     def ended(self, worktree: str, paths: set[str]) -> ClaimRecord:
-        """End ``paths`` in ``worktree``, or everywhere for ''. A path stays claimed while another worktree has it."""
+        """Return a copy in which ``paths`` are released in ``worktree``, or in all worktrees if that is ''.
+
+        A path stays claimed as long as another worktree has it.
+        """
         origins, finished = {}, decoded(self.finished) | paths
         for origin in self.origins:
-            left = self.paths_in(origin)
+            still_held = self.paths_in(origin)
             if worktree in ("", origin):
-                left -= paths
-            if left:
-                origins[origin] = _encoded(left)
-            finished -= left
+                still_held -= paths
+            if still_held:
+                origins[origin] = _encoded(still_held)
+            finished -= still_held
         return replace(self, origins=origins, finished=_encoded(finished))
 
 
 def paths_of(claim: Claim) -> set[str]:
-    """The paths as the holder spelled them. A claim on everything has the root."""
+    """Return the claim's paths as its holder spelled them, or the root for a claim on everything."""
     return decoded(claim.paths) or {ROOT}
 
 
 def covering(claim: Claim, paths: Iterable[str]) -> set[str]:
-    """The paths of ``claim`` that are, or contain, one of ``paths``."""
+    """Return the paths of ``claim`` that equal or contain one of ``paths``."""
     return paths_of(claim).intersection(above for path in paths for above in upwards(path))
 
 
@@ -110,7 +124,10 @@ class _Stored(msgspec.Struct):
 
 
 def read(directory: str) -> Sequence[ClaimRecord]:
-    """Read the records. Without them claims only last longer, so a damaged file is logged and ignored."""
+    """Read the saved records.
+
+    A damaged file is logged and ignored. That is safe, since without the records, claims only last longer.
+    """
     try:
         stored = msgspec.json.decode(files.read(f"{directory}/{FILE}", _MAX_BYTES), type=_Stored)
     except FileNotFoundError:

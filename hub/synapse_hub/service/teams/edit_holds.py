@@ -1,6 +1,10 @@
-"""Keep the claims of edits where the team's ``edits`` wants them: on this machine, or at the owner.
+"""Move the automatic claims of edits to the hub at which the team's `edits` setting wants them.
 
-They are in the wrong place after that setting has changed, and in a team that locks after the owner was away.
+With `warn`, an edit takes a "hold": a claim that exists only on this machine. With `lock`, the team's owner (the hub
+that grants its claims) locks the file for all machines.
+
+Claims are in the wrong place after the setting has changed. They also are with `lock`, if edits took holds while the
+owner was unreachable.
 """
 
 from __future__ import annotations
@@ -26,7 +30,7 @@ from synapse_hub.team.forwarding import ForwardedRequest
 
 
 async def move_all(services: Services) -> None:
-    """Move what can be moved now. Each path is claimed in its new place before it ends in the old one."""
+    """Move the claims that can be moved now. Each path is claimed in its new place before it is released."""
     claims = services.claims
     await _end_late_grants(services)
     for worktree in claims.worktrees():
@@ -44,15 +48,15 @@ async def move_all(services: Services) -> None:
 
 
 async def _lock(services: Services, hold: Claim, namespace: str) -> None:
-    """Lock the paths of a local hold for the whole team, except those that somebody else has."""
-    granting, now = services.team.resolve(namespace), services.hub.now()
-    if granting.refusal:
+    """Turn a hold into a claim for the whole team, except on the paths that somebody else has claimed."""
+    ownership, now = services.team.resolve(namespace), services.hub.now()
+    if ownership.refusal:
         return
     tree = "" if services.team.exclusion(namespace) == "repository" else hold.worktree
-    holding = claims_at(services.claims.state(), namespace, tree, now)
-    free = {path for path in paths_of(hold) if all(claim.owner == hold.owner for claim in holding(path))}
-    if granting.kind == "remote":
-        follower, cache = services.peer_feeds.get(granting.owner), services.leases.of(granting.owner)
+    claims_on = claims_at(services.claims.state(), namespace, tree, now)
+    free = {path for path in paths_of(hold) if all(claim.owner == hold.owner for claim in claims_on(path))}
+    if ownership.kind == "remote":
+        follower, cache = services.peer_feeds.get(ownership.owner), services.leases.of(ownership.owner)
         if follower is None or not follower.following:
             return
         free = {path for path in free if not cache.others_may_hold(namespace, tree, path, now)}
@@ -61,8 +65,9 @@ async def _lock(services: Services, hold: Claim, namespace: str) -> None:
 
 
 async def _move(services: Services, claim: Claim, namespace: str, tree: str) -> None:
-    granting, paths, principal = services.team.resolve(namespace), paths_of(claim), of_user(os.geteuid())
-    is_remote = granting.kind == "remote"
+    """Claim the paths of ``claim`` in ``tree`` of ``namespace``. If that succeeds, release ``claim``."""
+    ownership, paths, principal = services.team.resolve(namespace), paths_of(claim), of_user(os.geteuid())
+    is_remote = ownership.kind == "remote"
     take = TakeClaim(
         agent=claim.owner,
         namespace=namespace,
@@ -74,14 +79,15 @@ async def _move(services: Services, claim: Claim, namespace: str, tree: str) -> 
     )
     if is_remote:
         body = msgspec.json.encode(replace(take, paths=paths_to_wire(sorted(paths))))
-        reply = await services.forwarder.forward(granting.owner, ForwardedRequest("claim", body, take, principal))
+        reply = await services.forwarder.forward(ownership.owner, ForwardedRequest("claim", body, take, principal))
         if reply.reason:
             services.claims.note_unanswered(claim.owner, namespace, paths)
             return
     elif not isinstance((await services.transact(replace(take, principal=principal))).outcome, Decided):
         return
     await services.claims.note_taken((namespace, take.task_id), claim.worktree, paths)
-    held = {one.key: one for one in services.claims.in_worktree(claim.worktree)}
+    # Some paths may have been released while the request was under way. Release those in the new claim too.
+    held = {current.key: current for current in services.claims.in_worktree(claim.worktree)}
     ended_meanwhile = paths - paths_of(held[claim.key]) if claim.key in held else paths
     await services.claims.end(claim)
     if ended_meanwhile and (copy := held.get((namespace, take.task_id))):
@@ -89,7 +95,10 @@ async def _move(services: Services, claim: Claim, namespace: str, tree: str) -> 
 
 
 async def _end_late_grants(services: Services) -> None:
-    """End what the owner granted after the request had timed out. A local hold stands for those edits."""
+    """Release the claims that the owner granted after this hub's request had timed out.
+
+    Those edits are protected by local holds instead.
+    """
     unanswered = services.claims.unanswered
     for namespace in {key[0] for key in unanswered}:
         for claim in services.claims.without_worktree(namespace):

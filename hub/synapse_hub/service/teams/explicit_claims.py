@@ -1,4 +1,11 @@
-"""Check a claim against the others in its checkout, although a team keeps them in different trees or hubs.
+"""Keep two agents in one checkout from claiming the same path, when a team stores their claims apart.
+
+A hub compares a new claim only with the claims in the same "tree": either one checkout, or the whole project. In a
+team, Ana's edit of a.py may have a claim in her checkout (a "hold"), while Ben asks for a.py in the whole project,
+perhaps at another hub. That grant would not see Ana's claim. The functions here make the missing checks.
+
+A "probe" checks a claim for conflicts without granting it. ``typed_in`` is the id of the worktree in which the claim
+command was run.
 
 Spec: INV-ME-2
 """
@@ -21,18 +28,22 @@ from synapse_hub.writer import Answered
 
 
 def probe_for(services: Services, command: TakeClaim, typed_in: str) -> ProbeClaim | None:
-    """Make the probe that checks a team's claim against its checkout's holds; None if the grant sees them all."""
+    """Return a probe that checks a team's claim against the holds in its checkout, or None if not needed."""
     if command.paths is None or not services.claims.is_in_team(command.namespace):
         return None
     worktree = command.worktree or typed_in
-    is_granted_there = bool(command.worktree) and services.team.resolve(command.namespace).kind == "local"
-    if is_granted_there or not worktree.startswith("wt:"):
+    # If this hub grants the claim in the checkout's own tree, the grant already sees the holds.
+    is_granted_in_checkout = bool(command.worktree) and services.team.resolve(command.namespace).kind == "local"
+    if is_granted_in_checkout or not worktree.startswith("wt:"):
         return None
     return made_from(command, ProbeClaim, worktree=worktree)
 
 
 def refusal_by_team_claims(services: Services, command: TakeClaim) -> Refusal | None:
-    """Check a claim that stays on this machine, as a landing's does, against the team's claims from its checkout."""
+    """Return a refusal if a local claim conflicts with a team's claim that was taken in the same checkout.
+
+    A local claim is one that stays on this machine, such as the claim of `synapse-git land`.
+    """
     claims, entry = services.claims, services.hub.state.worktrees.get(command.worktree or "")
     if entry is None or command.paths is None or command.namespace == entry.namespace:
         return None
@@ -44,20 +55,22 @@ def refusal_by_team_claims(services: Services, command: TakeClaim) -> Refusal | 
 
 
 def refusal_by_other_tree(services: Services, command: TakeClaim, typed_in: str) -> Refusal | None:
-    """Check a team's claim against those from its checkout that predate a change of the team's `exclusion`.
+    """Return a refusal if a team's claim conflicts with an older one from its checkout, in another tree.
 
-    They are in another tree, so the grant does not see them.
+    The team's `exclusion` setting chooses the tree for new claims. Claims from before a change of that setting are
+    still in the other tree, where the grant does not see them.
     """
     worktree = command.worktree or typed_in
     if command.paths is None or command.worktree is None or not worktree.startswith("wt:"):
         return None
-    granted, unseen = services.claims.state().claims, []
+    granted, overlooked = services.claims.state().claims, []
     for part in services.claims.in_worktree(worktree):
         claim = granted.get(part.key, part)
+        # The probe from `probe_for` already checks the claims that this hub has granted in the checkout's own tree.
         is_probed = claim.worktree == worktree and claim.key in services.hub.state.claims
         if claim.namespace == command.namespace and claim.worktree != command.worktree and not is_probed:
-            unseen.append(part)
-    outcome = decide_probe(_state_of(unseen), replace(command, worktree=worktree), services.hub.now())
+            overlooked.append(part)
+    outcome = decide_probe(_state_of(overlooked), replace(command, worktree=worktree), services.hub.now())
     return outcome if isinstance(outcome, Refusal) else None
 
 
@@ -80,9 +93,10 @@ def _state_of(claims: list[Claim]) -> State:
 
 
 async def confirm(services: Services, probe: ProbeClaim, before: Claim | None) -> Answered | None:
-    """Note the checkout of a granted claim. If an edit there was quicker, give the new paths back and refuse.
+    """Record the checkout of a claim that was just granted, and probe that checkout again.
 
-    ``before``: what the task held until the grant.
+    An edit there may have claimed one of the paths meanwhile. In that case, release the newly granted paths and return
+    the refusal. Otherwise return None. ``before`` is the task's claim before the grant, if it had one.
     """
     claims, key, worktree = services.claims, (probe.namespace, probe.task_id), probe.worktree or ""
     paths = set(probe.paths or (ROOT,))

@@ -1,7 +1,13 @@
-"""The claims of this machine's agents, wherever they were granted: find them, and end them.
+"""Find and release the claims of this machine's agents, whichever hub has granted them.
 
-A team's claim counts in all worktrees, and may be in another hub's journal. This module remembers in which worktree it
-was taken, so that the guard can treat it like a claim on a lone machine. Nothing is granted here. Spec: INV-MH-2
+In a team, one hub (the "owner") grants the claims. A team's claim counts in all worktrees, and may be stored only at
+the owner. This module remembers in which worktree each claim was taken, so that the hooks can treat it like a claim on
+a machine without a team. It also sends releases and handoffs to the owner until the owner confirms them.
+
+A "tree" is where a claim counts: in one checkout, in a whole project (namespace), or among a project's named locks.
+Note that `Claim.owner` is not a hub, but the agent that holds the claim.
+
+Nothing is granted here. Spec: INV-MH-2
 """
 
 from __future__ import annotations
@@ -30,15 +36,15 @@ from synapse_hub.team.lease_cache import LeaseCache
 from synapse_hub.team.membership import Membership
 from synapse_hub.writer import Hub
 
-# How long a hook waits for the owner to confirm an end. The request goes on in the background.
+# How long a hook waits for the owner to confirm a release. After that, the request continues in the background.
 _CONFIRM_S = 1.0
 _MAX_UNANSWERED = 1000
 # Refusals of a handoff that a retry would not change.
-_FINAL = ("SCOPE_CONFLICT", "QUOTA_EXCEEDED", "INVALID_REQUEST")
+_PERMANENT_REFUSALS = ("SCOPE_CONFLICT", "QUOTA_EXCEEDED", "INVALID_REQUEST")
 
 
 class MachineClaims:
-    """Finds and ends this machine's claims. Queries are thread-safe, and changes belong to the event loop."""
+    """Finds and releases this machine's claims. Queries are thread-safe. Make changes only on the event loop."""
 
     def __init__(self, hub: Hub, team: Membership, leases: LeaseCache, forwarder: Forwarder) -> None:
         self._hub = hub
@@ -46,23 +52,24 @@ class MachineClaims:
         self._leases = leases
         self._forwarder = forwarder
         stored = claim_records.read(team.directory) if team.directory else ()
-        # Replaced and never changed in place, since other threads read it.
+        # Other threads read this dict, so it is replaced and never changed in place.
         self._records = {record.claim.key: record for record in stored}
         self._saved = self._records
         self._saving = asyncio.Lock()
-        # Held while claims move to another namespace.
+        # This lock is held while claims move to another namespace.
         self.moving = asyncio.Lock()
-        # Requests that are under way, each with the monotonic time until which hooks wait for it.
+        # Each request that is under way, with the monotonic time until which hooks wait for it.
         self._sending: dict[TaskKey, tuple[asyncio.Task[None], float]] = {}
         self._subscribers: list[Callable[[Claim], None]] = []
+        # The cache of `state`: its two inputs, and its result.
         self._combined: tuple[State, list[Claim], State] | None = None
-        # Edits whose claim the owner has not answered, and may still grant: by namespace, agent and path.
+        # The (namespace, agent, path) of each edit whose claim request got no answer. The owner may still grant it.
         self.unanswered: dict[tuple[str, str, str], None] = {}
 
     # ---- queries ----
 
     def warns(self, namespace: str) -> bool:
-        """Is it a team in which the claims of edits stay on their machine?"""
+        """Return true if the namespace is a team with `edits = "warn"`, where the claims of edits stay local."""
         return self._team.edits(namespace) == "warn"
 
     def is_in_team(self, namespace: str) -> bool:
@@ -70,20 +77,26 @@ class MachineClaims:
         return namespace in self._team.settings.namespaces
 
     def forwarded(self) -> list[Claim]:
-        """List the claims that other hubs have granted, without the paths that have ended here."""
-        found: dict[TaskKey, Claim | None] = {claim.key: claim for _, claim in self._leases.own(self._hub.now())}
+        """List the claims that other hubs have granted to this machine, minus the paths already released here."""
+        claims: dict[TaskKey, Claim | None] = {claim.key: claim for _, claim in self._leases.own(self._hub.now())}
         for record in self._current_records():
             if record.claim.key not in self._hub.state.claims:
-                found[record.claim.key] = record.remaining()
-        return [claim for claim in found.values() if claim]
+                claims[record.claim.key] = record.remaining()
+        return [claim for claim in claims.values() if claim]
 
     def state(self) -> State:
-        """The hub's state with the `forwarded` claims added. It may refuse a change, but proves no permission."""
-        state, forwarded, known = self._hub.state, self.forwarded(), self._combined
+        """Return the hub's state with the `forwarded` claims added.
+
+        Those claims may be out of date. So the result may be used to refuse a change, but not to permit one.
+        """
+        state, forwarded = self._hub.state, self.forwarded()
+        cached = self._combined
         if not forwarded:
             return state
-        if known and known[0] is state and known[1] == forwarded:
-            return known[2]
+        if cached:
+            cached_state, cached_forwarded, cached_result = cached
+            if cached_state is state and cached_forwarded == forwarded:
+                return cached_result
         combined = state
         for claim in forwarded:
             combined = with_claim(combined, claim.key, claim)
@@ -95,7 +108,10 @@ class MachineClaims:
         return [*self.state().owned(agent, self._hub.now())]
 
     def in_worktree(self, worktree: str) -> list[Claim]:
-        """List the claims that were taken in a checkout, each in that tree and with the paths taken there."""
+        """List the claims that were taken in a checkout.
+
+        A claim on the whole project is returned as a claim on that checkout, with only the paths that were taken there.
+        """
         found = {claim.key: claim for claim in self.state().live_in(("", worktree), self._hub.now())}
         for record in self._current_records():
             if part := _part_in(record, worktree):
@@ -103,7 +119,7 @@ class MachineClaims:
         return [*found.values()]
 
     def without_worktree(self, namespace: str) -> list[Claim]:
-        """The parts of claims on the whole project that belong to no checkout, such as those of ``claim --shared``."""
+        """List the parts of project-wide claims that belong to no checkout, as with ``claim --shared``."""
         found = []
         for claim in self._own_in(tree_key(namespace, "")):
             if part := narrowed(claim, paths_of(claim) - self._record_of(claim).with_origin()):
@@ -111,36 +127,36 @@ class MachineClaims:
         return found
 
     def around(self, namespace: str, worktree: str) -> list[Claim]:
-        """List the claims that may cover work in a checkout: its own, and those that belong to no checkout."""
+        """List the claims that may apply in a checkout: those taken there, and those that belong to no checkout."""
         return [*(self.in_worktree(worktree) if worktree else ()), *self.without_worktree(namespace)]
 
     def names(self) -> list[Claim]:
-        """The claims on names, such as those of ``with``."""
+        """List this machine's claims on names instead of files, such as the locks of `synapse-git with`."""
         state, now = self.state(), self._hub.now()
         trees = [tree for tree in state.trees if tree[1] == NAMES_TREE]
         return [claim for tree in trees for claim in state.live_in(tree, now) if self._is_own(claim)]
 
     def project_wide(self) -> list[Claim]:
-        """The claims that count in a whole namespace: shared ones, names and locks."""
+        """List this machine's claims that count in a whole namespace: shared claims, names and locks."""
         trees = sorted(tree for tree in self.state().trees if tree[0])
         return [claim for tree in trees for claim in self._own_in(tree) if not claim.revoked]
 
     def taken_in(self, claim: Claim) -> list[str]:
-        """The worktrees whose work a team's claim is about. There are none for ``claim --shared``."""
+        """List the worktrees in which a team's claim was taken. There are none for ``claim --shared``."""
         return [*self._record_of(claim).origins]
 
     def worktrees(self) -> set[str]:
-        """The checkouts in which anything is claimed."""
+        """Return the ids of the checkouts in which anything is claimed."""
         found = {worktree for namespace, worktree in self.state().trees if not namespace}
         return found.union(*(record.origins for record in self._current_records()))
 
     def origins(self, claim: Claim, path: str) -> list[str]:
-        """The worktrees in which a claim on the whole project has taken ``path``."""
+        """List the worktrees in which a project-wide claim has taken ``path``."""
         record, held = self._record_of(claim), covering(claim, [path])
         return [worktree for worktree in record.origins if held & record.paths_in(worktree)]
 
     def unconfirmed(self, owner: str) -> list[Claim]:
-        """List the claims from before this process started that ``owner`` has not confirmed since."""
+        """List the claims from before this hub's restart that the hub ``owner`` has not confirmed since."""
         cache, found = self._leases.of(owner), []
         for key, record in self._records.items():
             if record.granted_by == owner and not cache.knows(key) and (claim := record.remaining()):
@@ -148,27 +164,29 @@ class MachineClaims:
         return found
 
     def silent_owner(self, key: TaskKey) -> str:
-        """Name the team's owner if it has said nothing about this task since this process started; else ''.
+        """Return the team's owner if it has not reported on this task since this hub started, and otherwise ''.
 
-        Until then, a record lacks the task's checkpoint, and a task without a record may be held too.
+        Until the owner reports, the local record lacks the task's checkpoint. A task that has no record may also be
+        held.
         """
-        granting = self._team.resolve(key[0])
-        is_known = granting.kind != "remote" or self._leases.of(granting.owner).knows(key)
-        return "" if is_known else granting.owner
+        ownership = self._team.resolve(key[0])
+        is_known = ownership.kind != "remote" or self._leases.of(ownership.owner).knows(key)
+        return "" if is_known else ownership.owner
 
     def document(self, claim: Claim) -> dict[str, Any]:
-        """Write a claim for a client, with its `silent_owner` if it has one."""
+        """Format a claim as JSON for a client. Add its `silent_owner`, if any, as ``unconfirmed_by``."""
         document = claim.document()
         if silent := self.silent_owner(claim.key):
             return document | {"unconfirmed_by": silent}
         return document
 
     def _own_in(self, tree: TreeKey) -> list[Claim]:
-        """List this machine's live claims in a tree. It goes by agent, since members may hold thousands there."""
+        """List this machine's live claims in a tree."""
         state, now, names = self.state(), self._hub.now(), self._team.names
         if tree not in state.trees:
             return []
         found = []
+        # Search by agent instead of by tree, since the other machines may hold thousands of claims in this tree.
         for agent in state.by_owner:
             if names.host(agent) == names.me:
                 found += [claim for claim in state.owned(agent, now) if claim.tree == tree]
@@ -178,12 +196,15 @@ class MachineClaims:
         return self._team.names.host(claim.owner) == self._team.id and not claim.revoked
 
     def _granted(self, key: TaskKey) -> Claim | None:
-        """The claim as its hub has it. After a restart, the record stands in until the owner has answered."""
-        now, granting = self._hub.now(), self._team.resolve(key[0])
-        if granting.kind != "remote":
+        """Return this machine's live claim on a task, as the granting hub has it.
+
+        After a restart, use the saved record until the owner has answered.
+        """
+        now, ownership = self._hub.now(), self._team.resolve(key[0])
+        if ownership.kind != "remote":
             claim = self._hub.state.live(key, now)
             return claim if claim and self._is_own(claim) else None
-        cache, record = self._leases.of(granting.owner), self._records.get(key)
+        cache, record = self._leases.of(ownership.owner), self._records.get(key)
         if cache.knows(key):
             return cache.own_claim(key, now)
         return record.claim if record and record.claim.live(now) else None
@@ -201,7 +222,7 @@ class MachineClaims:
     # ---- changes ----
 
     def subscribe(self, on_end: Callable[[Claim], None]) -> None:
-        """Call ``on_end`` with each part of a team's claim that ends in a worktree."""
+        """Register ``on_end``, to be called with each part of a team's claim that ends in a worktree."""
         self._subscribers.append(on_end)
 
     async def note_taken(self, key: TaskKey, worktree: str, paths: Collection[str]) -> None:
@@ -222,15 +243,15 @@ class MachineClaims:
                 await self.note_taken(claim.key, worktree, paths)
 
     def note_unanswered(self, agent: str, namespace: str, paths: Collection[str]) -> None:
-        """Remember the paths whose claim the team's owner has not answered."""
+        """Remember that the team's owner has not answered the request to claim ``paths``."""
         for path in paths:
             self.unanswered[namespace, agent, path] = None
         trim(self.unanswered, _MAX_UNANSWERED)
 
     def end(self, claim: Claim, paths: Collection[str] | None = None) -> Awaitable[object]:
-        """End a claim that a query has returned, or only ``paths`` of its scope.
+        """Release a claim that one of the queries above has returned, or only ``paths`` of its scope.
 
-        The end is queued before this returns. If the owner is away, `send_pending` tells it later.
+        The release is queued before this returns. If the owner is unreachable, `send_pending` sends it later.
         """
         scope = set(claim.scope() if paths is None else paths)
         if not self.is_in_team(claim.namespace):
@@ -245,11 +266,14 @@ class MachineClaims:
         return self._publish(before, after)
 
     async def end_all(self, claims: Collection[Claim]) -> None:
-        """End these claims concurrently."""
+        """Release these claims concurrently."""
         await asyncio.gather(*map(self.end, claims))
 
     async def end_holds_within(self, task: Claim) -> None:
-        """End the giver's automatic claims in the paths of a handed ``task``. A team's owner cannot see them."""
+        """Release the automatic claims that the holder of ``task`` has within its paths, after a handoff.
+
+        The team's owner cannot do that, since it does not see claims that exist only on this machine.
+        """
         for claim in self.owned(task.owner):
             if paths := paths_within(claim, task):
                 await self.end(claim, paths)
@@ -265,25 +289,27 @@ class MachineClaims:
             await self._publish(before, before)
 
     async def _publish(self, before: ClaimRecord, after: ClaimRecord) -> None:
+        """Send the pending requests, save the records, and tell the subscribers which paths were released."""
         self.send_pending()
         await asyncio.gather(self._save(), self.confirmed())
         self._announce_ends(before, after)
 
     async def confirmed(self) -> None:
-        """Wait briefly for the ends that are on their way, so that the next request does not overtake them."""
+        """Wait briefly for the releases that are being sent, so that the next request does not overtake them."""
         if self._sending:
             tasks, deadlines = zip(*self._sending.values(), strict=True)
             await asyncio.wait(tasks, timeout=max(0.0, max(deadlines) - time.monotonic()))
 
     async def refresh(self) -> None:
-        """Drop from the records what was released, has expired or was taken away."""
+        """Update the records, and drop the claims that were released, have expired or were taken away."""
         before, records = self._records, {}
         for key, record in before.items():
             owner = self._team.resolve(key[0]).owner
             if claim := self._granted(key):
                 records[key] = replace(record.updated(claim), granted_by=owner)
             elif owner != record.granted_by and record.claim.live(self._hub.now()):
-                records[key] = record  # after a transfer, the next owner's feed may not have brought it yet
+                # The team has a new owner, which may not have reported this claim yet. Keep the record.
+                records[key] = record
         self._records = records
         for key, record in before.items():
             if record != records.get(key):
@@ -291,22 +317,26 @@ class MachineClaims:
         await self._save()
 
     def send_pending(self) -> None:
-        """Start a request for each end or handoff that is not confirmed yet."""
+        """Start a request for each release or handoff that is not confirmed yet."""
         for key, record in self._records.items():
             if (record.finished or record.heir) and key not in self._sending:
                 wait_s = 0.0 if self._forwarder.contact.is_away(record.granted_by) else _CONFIRM_S
                 self._sending[key] = asyncio.create_task(self._send(key)), time.monotonic() + wait_s
 
     async def _send(self, key: TaskKey) -> None:
+        """Send the pending releases and handoff of one claim, until nothing is left or a request has no effect."""
         try:
             sent = None
-            # More may end during a request. If one changes nothing, the next `send_pending` retries it.
+            # More paths may be released during a request, so loop. If a request leaves the record unchanged, stop. The
+            # next `send_pending` retries it.
             while (claim := self._granted(key)) and (record := self._record_of(claim)) != sent:
                 self._put(record)
                 if not record.finished and not record.heir:
                     break
                 sent = record
-                if await self._request(record) in _FINAL and not record.finished:
+                refusal = await self._request(record)
+                if refusal in _PERMANENT_REFUSALS and not record.finished:
+                    # The handoff cannot succeed, so give it up.
                     self._put(replace(self._record_of(claim), heir=""))
         finally:
             del self._sending[key]
@@ -314,17 +344,17 @@ class MachineClaims:
     async def _request(self, record: ClaimRecord) -> str:
         """Ask the granting hub for the next pending step. Returns the reason of a refusal, or ''."""
         claim = record.claim
-        granting = self._team.resolve(claim.namespace)
-        if granting.refusal:
-            return granting.refusal.reason
+        ownership = self._team.resolve(claim.namespace)
+        if ownership.refusal:
+            return ownership.refusal.reason
         is_known = not self.silent_owner(claim.key)
         verb, command = _next_step(record, keeps_checkpoint=claim.checkpoint is not None or not is_known)
-        if granting.kind == "remote":
+        if ownership.kind == "remote":
             request = ForwardedRequest(verb, msgspec.json.encode(command), command, f"uid:{os.geteuid()}")
-            return (await self._forwarder.forward(granting.owner, request)).reason
+            return (await self._forwarder.forward(ownership.owner, request)).reason
         finished = comparable(claim.worktree, [*claim_records.decoded(record.finished)])
-        local = EndFinished(task=claim.key, paths=tuple(finished)) if finished else command
-        return getattr((await transact(self._hub, local)).outcome, "reason", "")
+        local_command = EndFinished(task=claim.key, paths=tuple(finished)) if finished else command
+        return getattr((await transact(self._hub, local_command)).outcome, "reason", "")
 
     def _announce_ends(self, before: ClaimRecord, after: ClaimRecord | None) -> None:
         for worktree in before.origins:
@@ -344,6 +374,7 @@ class MachineClaims:
 
 
 def _part_in(record: ClaimRecord, worktree: str) -> Claim | None:
+    """Return the part of a project-wide claim that was taken in ``worktree``, as a claim on that worktree."""
     claim = record.remaining()
     if claim is None or claim.worktree:
         return None
@@ -351,19 +382,22 @@ def _part_in(record: ClaimRecord, worktree: str) -> Claim | None:
 
 
 def _next_step(record: ClaimRecord, *, keeps_checkpoint: bool) -> tuple[str, TaskCommand]:
-    """The route and body for an owner of any release. The epoch keeps a late copy from ending a newer claim."""
-    claim, left = record.claim, record.remaining()
+    """Return the route and body of the next request for a record. An owner of any release accepts them."""
+    claim, remaining = record.claim, record.remaining()
+    # The epoch identifies this grant of the task. It keeps a delayed request from releasing a newer claim.
     task: dict[str, Any] = {
         "agent": claim.owner,
         "namespace": claim.namespace,
         "task_id": claim.task_id,
         "epoch": claim.epoch,
     }
-    if left is None:
-        if keeps_checkpoint:  # Spec: INV-CR-3
+    if remaining is None:
+        # A normal release by the holder drops the task's checkpoint, but a forced release keeps it. Spec: INV-CR-3
+        if keeps_checkpoint:
             task |= {"force": True, "reason_text": "ended"}
         return "release", ReleaseClaim(**task)
+    # To release only some paths, claim the task again with the remaining paths.
     if record.finished:
-        task["paths"] = left.paths
+        task["paths"] = remaining.paths
         return "claim", TakeClaim(**task)
     return "handoff", HandOff(**task, to=record.heir)

@@ -1,7 +1,12 @@
-"""Move a checkout's claims along when it changes project.
+"""Move a checkout's claims when the checkout changes project (namespace), as after joining a team.
 
-A claim on one worktree excludes others whatever its namespace. Shared claims, names and locks exclude only within
-their namespace. So those either move, or end with a notice to their holder. Spec: INV-MH-2
+A claim on one worktree keeps others out whatever its namespace is. A project-wide claim (a shared claim, a name or a
+lock) does so only within its namespace, and would protect nothing if it were left behind. So such a claim either moves,
+or ends with a notice to its holder.
+
+A "tree" is where a claim counts: in one worktree, in a whole project, or among a project's named locks.
+
+Spec: INV-MH-2
 """
 
 from __future__ import annotations
@@ -27,19 +32,22 @@ from synapse_hub.threads import in_own_thread
 async def relocate(services: Services, entry: RegisterWorktree) -> dict[str, Any]:
     """Move the claims of a checkout to the project that it is about to be registered in.
 
-    Returns `{moved, stayed, ended, why}`: three lists of tasks, and why the first that did not move could not.
+    Returns `{moved, stayed, ended, why}`. The first three are lists of tasks. `why` explains the first failure to move.
     """
     report: dict[str, Any] = {"moved": [], "stayed": [], "ended": [], "why": ""}
     if not entry.namespace:
         return report
-    known = services.hub.state.worktrees.get(entry.worktree)
-    changes_project = known is not None and known.namespace != entry.namespace  # it must wait out a `team leave`
-    if not (changes_project or _project_wide(services, entry) or _in_worktree(services, entry)):
+    registered = services.hub.state.worktrees.get(entry.worktree)
+    # If the project changes, take the lock below even when there is nothing to move. A `team leave` may be holding it,
+    # and the registration must wait for that to finish.
+    changes_project = registered is not None and registered.namespace != entry.namespace
+    if not (changes_project or _misplaced_project_wide(services, entry) or _misplaced_in_worktree(services, entry)):
         return report
     async with services.claims.moving:
-        # These go first, since a claim on one worktree still excludes if it finds its paths taken.
+        # Move the project-wide claims first. If a claim on one worktree then finds its paths taken, it can stay, and
+        # still keeps others out.
         claims = await _left_behind(services, entry)
-        for claim in (*claims, *_in_worktree(services, entry)):
+        for claim in (*claims, *_misplaced_in_worktree(services, entry)):
             await _move_claim(services, claim, entry, report)
     return report
 
@@ -58,7 +66,8 @@ async def _move_claim(services: Services, claim: Claim, entry: RegisterWorktree,
             await _tell_of_leaving(services, claim)
         return
     report["why"] = report["why"] or f"{claim.task_id} of {claim.owner}: {refusal.detail}. {refusal.fix}"
-    # Where nobody grants, as after a typo in the setting, no second holder can appear.
+    # A claim on this worktree still protects its paths, so it can stay. Any claim can stay if no hub grants claims in
+    # the new namespace, as after a typo in the setting, since no second holder can appear there.
     if claim.worktree == entry.worktree or services.team.resolve(namespace).refusal:
         report["stayed"].append(claim.task_id)
     else:
@@ -83,48 +92,53 @@ def _new_tree(services: Services, claim: Claim, namespace: str) -> str:
 
 
 def local_tree(services: Services, claim: Claim) -> str:
-    """The tree that the claim would have without a team."""
+    """Return the tree that the claim would have without a team."""
     worktrees = services.claims.taken_in(claim)
     return worktrees[0] if len(worktrees) == 1 else claim.worktree
 
 
 def _is_in_place(services: Services, claim: Claim, namespace: str) -> bool:
-    """Has the present owner of ``namespace`` granted it? A setting can name a team before the machine joins that."""
+    """Return true if the claim is in ``namespace``, and at the hub that now grants that namespace's claims."""
+    # A checkout's setting can name a team before the machine joins it. The claims that this hub granted then have the
+    # right namespace, but must still move to the hub that owns the team.
     if claim.key in services.hub.state.claims and services.team.resolve(namespace).kind == "remote":
         return False
     return claim.namespace == namespace
 
 
-def _in_worktree(services: Services, entry: RegisterWorktree) -> list[Claim]:
-    """The claims on this one worktree that are not yet where they belong."""
-    found = []
+def _misplaced_in_worktree(services: Services, entry: RegisterWorktree) -> list[Claim]:
+    """List the claims on this one worktree that must move to another tree, namespace or hub."""
+    misplaced = []
     for claim in services.claims.state().live_in(("", entry.worktree), services.hub.now()):
         if claim.revoked:
             continue
         is_granted_here = claim.key in services.hub.state.claims
         changes_tree = is_granted_here and claim.worktree != _new_tree(services, claim, entry.namespace)
         if changes_tree or not _is_in_place(services, claim, entry.namespace):
-            found.append(claim)
-    return sorted(found, key=lambda claim: claim.key)
+            misplaced.append(claim)
+    return sorted(misplaced, key=lambda claim: claim.key)
 
 
-def _project_wide(services: Services, entry: RegisterWorktree) -> list[tuple[Claim, list[WorktreeRegistered]]]:
-    """The repository's shared claims, names and locks outside its project, each with the checkouts that it is for."""
-    known = services.hub.state.worktrees.get(entry.worktree)
-    repositories = {entry.repository, known.repository if known else ""} - {""}  # it may have been moved
-    found = []
+def _misplaced_project_wide(
+    services: Services, entry: RegisterWorktree
+) -> list[tuple[Claim, list[WorktreeRegistered]]]:
+    """List the repository's project-wide claims that are not in its project yet, each with its `homes_of`."""
+    registered = services.hub.state.worktrees.get(entry.worktree)
+    # Include the path that was registered before, since the repository may have been moved.
+    repositories = {entry.repository, registered.repository if registered else ""} - {""}
+    misplaced = []
     for claim in services.claims.project_wide():
         is_landing_queue = (claim.worktree, claim.paths) == (NAMES_TREE, (LANDING_QUEUE,))
         if is_landing_queue or _is_in_place(services, claim, entry.namespace):
             continue
         homes = homes_of(services, claim)
-        if any(home is known or home.repository in repositories for home in homes):
-            found.append((claim, homes))
-    return found
+        if any(home is registered or home.repository in repositories for home in homes):
+            misplaced.append((claim, homes))
+    return misplaced
 
 
 def homes_of(services: Services, claim: Claim) -> list[WorktreeRegistered]:
-    """List the checkouts in which the claim was taken. If that is unknown, list all of its project."""
+    """List the checkouts in which the claim was taken. If they are unknown, list all checkouts of its project."""
     registered = services.hub.state.worktrees
     origins = {claim.origin, claim.worktree, *services.claims.taken_in(claim)}
     if homes := [registered[origin] for origin in origins if origin in registered]:
@@ -133,21 +147,24 @@ def homes_of(services: Services, claim: Claim) -> list[WorktreeRegistered]:
 
 
 async def _left_behind(services: Services, entry: RegisterWorktree) -> list[Claim]:
-    """Those of `_project_wide` whose checkouts have all changed project. Another clone may have stayed."""
-    candidates = _project_wide(services, entry)
+    """List the project-wide claims whose checkouts have all changed to the new project.
+
+    A claim stays if it also belongs to another clone that has not changed.
+    """
+    candidates = _misplaced_project_wide(services, entry)
     others = {home.worktree: home for _, homes in candidates for home in homes if home.worktree != entry.worktree}
-    elsewhere = await in_own_thread(_outside, entry.namespace, others.values())
+    elsewhere = await in_own_thread(_in_other_projects, entry.namespace, others.values())
     return [claim for claim, homes in candidates if elsewhere.isdisjoint(home.worktree for home in homes)]
 
 
-def _outside(namespace: str, homes: Iterable[WorktreeRegistered]) -> set[str]:
-    """The ids of those checkouts that exist and, by their present settings, belong to another project."""
-    found = set()
+def _in_other_projects(namespace: str, homes: Iterable[WorktreeRegistered]) -> set[str]:
+    """Return the ids of the checkouts that still exist, and whose settings do not name ``namespace``."""
+    worktree_ids = set()
     for home in homes:
         try:
-            there = checkout.find(from_wire(home.root), os.environ)
-            if there.tree() == home.worktree and there.namespace() != namespace:
-                found.add(home.worktree)
-        except CheckoutError:  # it was deleted
+            on_disk = checkout.find(from_wire(home.root), os.environ)
+            if on_disk.tree() == home.worktree and on_disk.namespace() != namespace:
+                worktree_ids.add(home.worktree)
+        except CheckoutError:  # the checkout was deleted
             continue
-    return found
+    return worktree_ids

@@ -1,7 +1,9 @@
-"""Keep others from what a `run` or a `with` still uses when its machine leaves the team.
+"""Keep protecting a running `synapse-git run` or `synapse-git with` when its machine leaves the team.
 
-Its claim ends at once, but a run takes seconds to stop, and the command of a lock goes on. So the hub holds the same
-paths in the checkout's next project, until that process has ended. Spec: INV-ME-2
+Leaving ends the command's claim at once. But a `run` takes seconds to stop, and the command of a `with` keeps running.
+So the hub itself claims the same paths in the checkout's next project, until the process has ended.
+
+Spec: INV-ME-2
 """
 
 from __future__ import annotations
@@ -29,7 +31,7 @@ from synapse_hub.threads import in_own_thread
 
 @asynccontextmanager
 async def kept_exclusive(services: Services, namespace: str) -> AsyncIterator[None]:
-    """Keep the paths of running commands claimed when the block leaves ``namespace``.
+    """Wrap the code that leaves the team ``namespace``. Afterwards, claim the paths of running commands.
 
     No checkout can register in its next project until the hub holds those paths there.
     """
@@ -46,11 +48,15 @@ async def kept_exclusive(services: Services, namespace: str) -> AsyncIterator[No
 
 
 def _process(claim: Claim) -> str:
+    """Return the process (``PID:START``) that the claim ends with, or '' if there is none."""
     return claim.task_id.removeprefix(COMMAND) if claim.kind is ClaimKind.COMMAND else claim.process
 
 
 def _hold_for(services: Services, claim: Claim) -> TakeClaim:
-    """Make the hub's claim on the same paths. Its holder and task differ, so the command still notices its loss."""
+    """Build the hub's own claim on the paths of ``claim``.
+
+    It has another holder and task, so that the running command still notices that it has lost its claim.
+    """
     return TakeClaim(
         agent=HUB_AGENT,
         namespace=claim.namespace,
@@ -66,9 +72,9 @@ def _hold_for(services: Services, claim: Claim) -> TakeClaim:
 
 
 def _projects(homes: list[WorktreeRegistered]) -> set[str]:
-    """The namespaces that those checkouts have now."""
+    """Return the namespaces that these checkouts now belong to."""
     namespaces = set()
     for home in homes:
-        with suppress(CheckoutError):  # it was deleted
+        with suppress(CheckoutError):  # the checkout was deleted
             namespaces.add(checkout.find(from_wire(home.root), os.environ).namespace(create=True))
     return namespaces

@@ -1,7 +1,9 @@
-"""Takes a namespace over from an owner that the user declares dead. Spec: INV-MH-1
+"""Take a team over from its owner (the hub that grants its claims), which the user has declared dead.
 
-A hub cannot tell a dead owner from an unreachable one. It waits until no cached lease can count any more, and goes on
-with the claims that it last heard of.
+A hub cannot tell a dead owner from an unreachable one. So the takeover is refused until no machine can still rely on a
+cached lease from that owner. This hub then continues with the claims that the owner last reported.
+
+Spec: INV-MH-1
 """
 
 from __future__ import annotations
@@ -15,14 +17,15 @@ from synapse_hub.core.handover import Holdings, InheritNamespace, holdings_of
 from synapse_hub.core.refusals import Refusal, Rejected
 from synapse_hub.service.services import Services
 
-# Epochs continue this far above the highest that is known, since the dead owner may have issued more.
+# Each grant gets a higher number, its epoch. The dead owner may have issued epochs that this hub never saw, so continue
+# this far above the highest known one.
 _EPOCH_MARGIN = 1_000_000
-# The feed does not tell whose quota a claim is charged to.
+# A placeholder. The owner's reports do not say whose quota a claim is charged to.
 _PRINCIPAL = "inherited"
 
 
 async def take_over(services: Services, namespace: str) -> int:
-    """Own the namespace from now on. Returns the number of claims that continue here. Raises: Rejected."""
+    """Make this hub the namespace's owner. Return the number of claims taken over. Raises: Rejected."""
     team, entry = services.team, services.transfers.entry(namespace)
     if entry.owner == team.id:
         return 0
@@ -42,35 +45,39 @@ async def take_over(services: Services, namespace: str) -> int:
     command = InheritNamespace(
         namespace=namespace, owner=team.id, giver=entry.owner, term=entry.term + 1, holdings=holdings
     )
-    # The dead owner stays a member, so that the two notice each other if it comes back.
+    # The dead owner stays in the list of members, so that the two hubs notice each other if it comes back.
     members = {name: team.peers[name] for name in entry.members if name != entry.owner}
     await services.transfers.accept(command, members)
     return len(holdings.claims)
 
 
 def _safe_at(services: Services, owner: str) -> float:
-    """When the owner has been silent for long enough, by the lease clock."""
+    """Return the time, by the lease clock, at which the owner will have been silent for long enough."""
     follower = services.peer_feeds.get(owner)
     silent_since = (follower.heard_at or follower.began_at) if follower else services.hub.now()
-    # If nothing is known of its claims, wait until those of the default length have expired.
+    # If nothing is known about the owner's claims, wait until a lease of the default length would have expired.
     return silent_since + (REVOCATION_SECONDS if services.leases.of(owner).hub_id else DEFAULT_TTL_SECONDS)
 
 
 def _last_known(services: Services, namespace: str, owner: str) -> Holdings:
+    """Return the namespace's claims and other state, as far as this hub knows them."""
     now = services.hub.now()
-    # Not empty only if this hub was still handing the namespace over to the dead one.
-    frozen = holdings_of(services.hub.state, namespace, now)
-    heard = tuple(
+    # This hub has claims of its own here only if it was still transferring the namespace to the owner that died.
+    own_holdings = holdings_of(services.hub.state, namespace, now)
+    reported = tuple(
         _inherited(cached.claim, "" if cached.host == services.team.id else cached.host)
         for cached in services.leases.of(owner).all(now)
         if cached.claim and cached.claim.namespace == namespace
     )
-    claims = heard or frozen.claims
-    epoch = max([frozen.epoch, *(claim.epoch for claim in claims)]) + _EPOCH_MARGIN
-    return replace(frozen, claims=claims, epoch=epoch, answers=())
+    claims = reported or own_holdings.claims
+    epoch = max([own_holdings.epoch, *(claim.epoch for claim in claims)]) + _EPOCH_MARGIN
+    return replace(own_holdings, claims=claims, epoch=epoch, answers=())
 
 
 def _inherited(claim: Claim, host: str) -> Claim:
-    """Convert a cached claim to a granted one. A cached lease ends early for safety, so it is extended."""
+    """Convert a cached claim to a granted one.
+
+    For safety, a cached lease expires earlier than the real lease. So the lease is extended here.
+    """
     principal = f"{host}/{_PRINCIPAL}" if host else _PRINCIPAL
     return replace(claim, principal=principal, lease_expires_at=claim.lease_expires_at + REVOCATION_SECONDS)
