@@ -1,1 +1,1 @@
-"""The script that Git and coding agents start, and how it is installed there."""
+"""The hook script that Git and coding agents run, and the code that installs it for them."""

@@ -1,7 +1,11 @@
-"""Run a command that was typed as an agent's prompt, and block that prompt before the agent's timeout.
+"""Run ``undo``, ``redo`` or ``turns`` when the user has entered that word as a prompt to a coding agent.
 
-The command runs in a forked child. So a large undo can outlast the hook, and neither a crash nor a stalled hub lets the
-prompt through to the model, which would undo a second turn.
+A "turn" is the agent's work on one prompt. The hook runs the synapse-git command, and blocks the prompt. If ``undo``
+also reached the model, the model would undo a second turn. So the hook must answer before the agent's timeout, whatever
+happens.
+
+The command therefore runs in a forked child. A large undo can continue after the hook has exited, and neither a crash
+nor a stalled hub lets the prompt through.
 """
 
 from __future__ import annotations
@@ -24,28 +28,35 @@ _IN_TERMINAL = "Run this in a terminal instead: synapse-git turns"
 
 
 def run(order: KeyOrder, env: Mapping[str, str], deadline: float) -> str:
-    """Return the JSON that blocks the prompt and shows the command's output. ``deadline``: of `time.monotonic`."""
+    """Run the command, and return the JSON that blocks the prompt and shows the command's output.
+
+    ``deadline`` is a value of `time.monotonic`.
+    """
     word = order.arguments[0]
     try:
         with key_output.open_for(order.session, env) as output:
-            text = _run_alone(order, env, output, deadline)
+            text = _run_exclusively(order, env, output, deadline)
     except OSError as error:
         advice = _IN_TERMINAL if word == "turns" else _CHECK
         text = f"synapse-git: `{word}` has failed: {error}\n{advice}"
     return order.block.answer(text)
 
 
-def _run_alone(order: KeyOrder, env: Mapping[str, str], output: BinaryIO, deadline: float) -> str:
+def _run_exclusively(order: KeyOrder, env: Mapping[str, str], output: BinaryIO, deadline: float) -> str:
+    """Run the command unless an earlier undo or redo of the session is still running. Return the text to show."""
     word = order.arguments[0]
-    # A word that is repeated out of impatience, or reported by two installed hooks, must not take a second turn.
+    # An impatient user may enter `undo` again, or two installed hooks may report the same prompt. Neither must undo a
+    # second turn.
     if not files.lock(output.fileno()):
         return (
             f"synapse-git: your last undo or redo is still running, so `{word}` was not started. "
             "Once it has ended, your next prompt shows its result."
         )
+    # An earlier command may have finished in the background. Show its output too.
     unseen = key_output.take_unseen(output)
     if word == "turns":
-        output.close()  # a slow listing must not hold the lock against the next word
+        # Release the lock, so that a slow listing does not block the next undo or redo.
+        output.close()
         text = _list_turns(order, env, deadline)
     else:
         text = _change_files(order, env, output, deadline)
@@ -71,21 +82,25 @@ def _change_files(order: KeyOrder, env: Mapping[str, str], output: BinaryIO, dea
 
 
 def _output_in_time(order: KeyOrder, env: Mapping[str, str], output: BinaryIO, deadline: float) -> str | None:
-    """Run the command, and return its output. '' if it broke off, and None if it is still running at the deadline."""
-    has_exited, held_by_child = os.pipe()
+    """Run the command in a child process, and return its output.
+
+    Return '' if the child was killed or printed nothing, and None if it is still running at the deadline.
+    """
+    # The read end becomes readable when the child exits, so `select` can wait for the exit with a timeout.
+    read_end, write_end = os.pipe()
     child = os.fork()
     if child == 0:
         _run_in_child(order, env, output)
-    os.close(held_by_child)
-    is_done, _, _ = select.select([has_exited], [], [], max(deadline - time.monotonic(), 0.0))
-    os.close(has_exited)
+    os.close(write_end)
+    is_done, _, _ = select.select([read_end], [], [], max(deadline - time.monotonic(), 0.0))
+    os.close(read_end)
     if not is_done:
         return None
     _, status = os.waitpid(child, 0)
     text = key_output.take(output)
     if os.WIFSIGNALED(status) or not text:
         return ""
-    # Agents put a label before the first line, which would shift a table.
+    # Agents print a label before the first line, which would misalign a table. So begin with a heading.
     return f"synapse-git {order.arguments[0]}\n{text}"
 
 

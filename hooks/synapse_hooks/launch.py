@@ -1,7 +1,9 @@
-"""Answer the hooks that the first release left in repositories, until the hub has replaced them.
+"""Serve the hooks that synapse-git's first release installed, until the hub has replaced them.
 
-They run ``python -I -S launch.py HOOK PID DIRECTORY ARGUMENT…``. Exit status 10 stops Git, 0 lets it go on. Its hook
-for coding agents runs ``python -I -S launch.py tool AGENT EVENT``, and is replaced at once.
+That release's Git hooks run ``python -I -S launch.py HOOK PID DIRECTORY ARGUMENT…``. Exit status 10 stops Git, and 0
+lets Git continue.
+
+Its hook for coding agents runs ``python -I -S launch.py tool AGENT EVENT``. That hook is replaced on its first call.
 """
 
 from __future__ import annotations
@@ -11,40 +13,45 @@ import subprocess
 import sys
 
 _REFUSED = 10
-# That release asked in more hooks. Git runs one of these for the same change, so the others have nothing to add.
-_ASKING = ("prepare-commit-msg", "pre-applypatch", "pre-push", "update", "reference-transaction")
+# The hooks that are forwarded to the hub. The first release installed more hooks. But Git also runs one of these for
+# the same change, so the others need no check.
+_FORWARDED_HOOKS = ("prepare-commit-msg", "pre-applypatch", "pre-push", "update", "reference-transaction")
 
 
 def main(arguments: list[str]) -> int:
-    """The exit status, unless another hook takes over."""
+    """Handle one call of a hook, and return the exit status. For an agent's hook, this normally does not return."""
     name, pid, _, *rest = arguments
     if name == "tool":
         return _answer_agent(arguments[1:])
-    lines, following = b"", ""
+    hook_input, next_hook = b"", ""
     if name == "update":
         old, new, ref = rest[0].split(" ", 2)
         rest = [ref, old, new]
     elif name == "reference-transaction":
-        # The first line that matters was read already, and came as an argument.
-        first, following, *rest = rest
-        lines = os.fsencode(first + "\n" * bool(first)) + sys.stdin.buffer.read()
+        # The hook script has already read the first relevant line of its input, and passes it as an argument.
+        first_line, next_hook, *rest = rest
+        hook_input = os.fsencode(f"{first_line}\n" if first_line else "") + sys.stdin.buffer.read()
         rest = rest or ["prepared"]
     elif name in ("pre-push", "post-rewrite"):
-        following, *rest = rest
-        lines = sys.stdin.buffer.read()
-    if name in _ASKING:
-        answer = _ask(name, pid, rest, lines)
+        next_hook, *rest = rest
+        hook_input = sys.stdin.buffer.read()
+    if name in _FORWARDED_HOOKS:
+        answer = _ask_hub(name, pid, rest, hook_input)
         os.write(2, answer.partition(b"\n")[2])
         if not answer.startswith(b"ok"):
             return _REFUSED
-    if following:  # by a shell, which knows what to do without an interpreter line
-        run = ["/bin/sh", "-c", 'exec "$0" "$@"', following, *rest]
-        return subprocess.run(run, input=lines, check=False).returncode
+    # Run the next hook through a shell, which can also run a script that has no `#!` line.
+    if next_hook:
+        command = ["/bin/sh", "-c", 'exec "$0" "$@"', next_hook, *rest]
+        return subprocess.run(command, input=hook_input, check=False).returncode
     return 0
 
 
 def _answer_agent(arguments: list[str]) -> int:
-    """Install the current hook and run it. Any status but 0 would keep some agents from their tools."""
+    """Install the current hook for agents, and replace this process with it.
+
+    If that fails, ask the hub directly and return 0. Some agents block the tool call on any other exit status.
+    """
     from synapse_hooks import start_hub
     from synapse_hooks.agents import configuration
 
@@ -52,26 +59,28 @@ def _answer_agent(arguments: list[str]) -> int:
         configuration.install_launcher(os.environ)
         launcher = configuration.launcher(os.environ)
         os.execv(launcher, [launcher, *arguments])  # noqa: S606
-    except Exception:  # noqa: BLE001 - for example a read-only home; the call is checked all the same
+    except Exception:  # noqa: BLE001 - for example, the home directory is read-only; still check the call
         request = _request("agent-hook", str(os.getppid()), arguments, sys.stdin.buffer.read())
         sys.stdout.buffer.write(start_hub.answer(request, os.environ))
     return 0
 
 
-def _ask(name: str, pid: str, arguments: list[str], lines: bytes) -> bytes:
+def _ask_hub(name: str, pid: str, arguments: list[str], lines: bytes) -> bytes:
     from synapse_hooks import start_hub
 
     return start_hub.answer(_request(name, pid, arguments, lines), os.environ)
 
 
-def _request(name: str, pid: str, arguments: list[str], given: bytes) -> bytes:
+def _request(name: str, pid: str, arguments: list[str], hook_input: bytes) -> bytes:
     from synapse_git.client import hook_protocol
 
-    return hook_protocol.request(name, pid, os.getcwd(), arguments, os.environ, given)
+    return hook_protocol.request(name, pid, os.getcwd(), arguments, os.environ, hook_input)
 
 
 if __name__ == "__main__":
     import site
 
-    site.main()  # -S has left the installed packages off the path, so they are imported only after this
+    # With -S, the installed packages are not on the path. This adds them, which is why the imports above are in
+    # functions.
+    site.main()
     sys.exit(main(sys.argv[1:]))

@@ -1,4 +1,7 @@
-"""``python -m synapse_hooks.pin_guard ROOT``: the hub runs this before an agent changes ``core.hooksPath``."""
+"""Keep synapse-git's Git hooks active in a repository whose ``core.hooksPath`` is about to change.
+
+The hub runs ``python -m synapse_hooks.pin_guard ROOT`` before an agent changes that setting.
+"""
 
 from __future__ import annotations
 

@@ -1,9 +1,11 @@
-"""``python -I -m synapse_hooks.refresh [DIRECTORY…]``: bring what an earlier release installed up to date.
+"""Update the files that an earlier release installed: ``python -I -m synapse_hooks.refresh [DIRECTORY…]``.
 
-The hub runs this once after an upgrade, and when an old hook asks it. It covers the agents' hook and settings, the
-manual page, the user's shared Git hooks, and the repositories around the directories. It installs nothing new, and
-leaves alone files that Git tracks and files of a newer release. Its output, for the hub's log, has a line for each
-changed hook and each failure.
+The hub runs this once after an upgrade, and whenever it first gets a request from an outdated hook in a directory. It
+updates the coding agents' hook and settings, the manual page, the user's shared Git hooks, and the hooks of the
+repositories that contain the given directories.
+
+It installs nothing new. It does not change files that Git tracks, or files from a newer release. The output goes to the
+hub's log, and has one line for each changed hook and each failure.
 """
 
 from __future__ import annotations
@@ -28,33 +30,34 @@ from synapse_hooks.git import hook_config, hook_files, install, stand_ins
 
 
 def refresh(directories: Sequence[str], env: Mapping[str, str]) -> None:
-    """One failure does not stop the rest."""
+    """Update each kind of installed file. If one update fails, report the failure and continue with the others."""
     if install_advice():
-        return  # hooks must not point into a cache
-    with _reported("the agents' hooks"):
+        # The program runs from the temporary cache of `uvx` or `pipx run`. Hooks must not point into a cache.
+        return
+    with _reporting_errors("the agents' hooks"):
         _refresh_agents(env)
-    with _reported("the manual page and completion"):
+    with _reporting_errors("the manual page and completion"):
         if help_files.existing(env):
             help_files.install(app.program, env)
-    with _reported("the shared Git hooks"):
+    with _reporting_errors("the shared Git hooks"):
         _refresh_shared_hooks(env)
     roots = [root for root in map(checkout.root_around, directories) if root]
-    with _reported("submodules"):
+    with _reporting_errors("submodules"):
         roots += worktree_setup.submodules(roots, env)
     for common_dir, root in {checkout.shared(checkout.at(root)): root for root in roots}.items():
-        with _reported(root):
+        with _reporting_errors(root):
             _refresh_repository(root, common_dir, env)
 
 
 @contextmanager
-def _reported(what: str) -> Iterator[None]:
+def _reporting_errors(what: str) -> Iterator[None]:
     try:
         yield
     except (SynapseError, OSError, ValueError) as error:
-        _say(f"cannot update {what}: {error}")
+        _print_line(f"cannot update {what}: {error}")
 
 
-def _say(line: str) -> None:
+def _print_line(line: str) -> None:
     sys.stdout.buffer.write(os.fsencode(line) + b"\n")
     sys.stdout.flush()
 
@@ -68,7 +71,7 @@ def _is_old(path: str) -> bool:
 
 
 def _refresh_shared_hooks(env: Mapping[str, str]) -> None:
-    """Update the hooks in the data directory that belong to no one repository."""
+    """Update the hooks in the user's data directory that are not specific to one repository."""
     if any(_is_old(f"{hook_config.configured_directory(env)}/{name}") for name in hook_files.DECISIVE):
         hook_config.write_configured(env)
     stand_ins.refresh_shared(env)
@@ -76,14 +79,16 @@ def _refresh_shared_hooks(env: Mapping[str, str]) -> None:
 
 def _refresh_repository(root: str, common_dir: str, env: Mapping[str, str]) -> None:
     paths = [f"{common_dir}/hooks/{name}" for name in hook_files.OURS]
-    included = stand_ins.of(common_dir, env)
-    if included:
-        paths += [hook.path for hook in included.hooks()]
+    # If `core.hooksPath` is set, the repository's hooks are in a separate directory. See `stand_ins`.
+    stand_in_hooks = stand_ins.of(common_dir, env)
+    if stand_in_hooks:
+        paths += [hook.path for hook in stand_in_hooks.hooks()]
     if any(map(_is_old, paths)):
-        # The first release refused plumbing everywhere. An update that nobody asked for must not refuse less.
+        # The first release always installed the strict hook, which also checks Git's plumbing commands. An automatic
+        # update must not weaken the protection, so keep strict mode if that hook is there.
         strict = hook_files.read(f"{common_dir}/hooks/{hook_files.STRICT}") is not None
         if install.install(root, env, strict=strict, keep_unused=True)["changed"]:
-            _say(f"updated the hooks of {root}")
+            _print_line(f"updated the hooks of {root}")
 
 
 # ---- coding agents ----
@@ -91,44 +96,49 @@ def _refresh_repository(root: str, common_dir: str, env: Mapping[str, str]) -> N
 
 def _refresh_agents(env: Mapping[str, str]) -> None:
     launcher = configuration.launcher(env)
-    found = hook_files.read(launcher)
-    if found is None or hub_process.is_newer(found.release):
+    installed_launcher = hook_files.read(launcher)
+    if installed_launcher is None or hub_process.is_newer(installed_launcher.release):
         return
     if _is_old(launcher):
         configuration.install_launcher(env)
-        _say(f"updated {launcher}")
+        _print_line(f"updated {launcher}")
     if os.path.isdir(f"{configuration.folder(env)}/claude-plugin"):
         agents_install.plugin_path(env)
     for path in configuration.records(env):
-        with _reported(path):
+        with _reporting_errors(path):
             if record := configuration.RECORD.read(path):
                 _refresh_settings(record, env)
 
 
 def _refresh_settings(record: Mapping[str, Any], env: Mapping[str, str]) -> None:
-    """``record``: what `agents install` noted of one settings file."""
+    """Update one agent's settings file. ``record`` is what `agents install` has stored about that file."""
     path = record.get("file", "")
     for harness, program in PROGRAMS.items():
         settings = configuration.Configuration(harness, path, env)
         state, _ = settings.state()
-        is_due = state == "outdated" or (state == "installed" and not settings.fits_version())
-        if not is_due:
+        needs_update = state == "outdated" or (state == "installed" and not settings.fits_version())
+        if not needs_update:
             continue
         if "after" in record and settings.wanted.state(record["after"]) == "installed":
-            continue  # we wrote what we would write today, so the difference is the user's own edit
+            # The file as it was installed is still up to date. So the difference is the user's own edit, which must
+            # stay.
+            continue
         if _is_tracked(path, env):
-            _say(f"{path} is tracked by Git and stays as it is. To update it: synapse-git agents install {harness}")
+            _print_line(
+                f"{path} is tracked by Git and stays as it is. To update it: synapse-git agents install {harness}"
+            )
         elif agent_settings.may_be_trusted(program, path, env) and not settings.only_lacks():
+            # An agent such as Codex skips a hook that has changed since the user trusted it. Only adding hooks is safe.
             update = f"synapse-git agents install {harness}"
-            _say(f"{path} stays as it is, or {program.title} would skip it. To update it: {update}")
+            _print_line(f"{path} stays as it is, or {program.title} would skip it. To update it: {update}")
         elif settings.install():
-            _say(f"updated {path}")
+            _print_line(f"updated {path}")
 
 
 def _is_tracked(path: str, env: Mapping[str, str]) -> bool:
     directory, name = os.path.split(path)
-    asked = ["-C", directory, "ls-files", "--", f":(literal){name}"]
-    return bool(checkout.root_around(directory) and git.run(asked, git.scrubbed(env)))
+    git_arguments = ["-C", directory, "ls-files", "--", f":(literal){name}"]
+    return bool(checkout.root_around(directory) and git.run(git_arguments, git.scrubbed(env)))
 
 
 if __name__ == "__main__":

@@ -1,1 +1,1 @@
-"""The hub: the one process on a machine that grants claims. Started by whoever needs it first."""
+"""The hub: the single process on a machine that grants claims. The first client that needs the hub starts it."""

@@ -1,4 +1,9 @@
-"""Track which tool call the current request comes from. Checks deep within a request look up that call's approval."""
+"""Track which of an agent's tool calls has sent the request that the hub is handling.
+
+The user approves individual tool calls. A check deep inside a request handler needs the call in order to look up its
+approval. So a context variable holds a "finder", a function that finds the call. `using_finder` sets the finder, and
+`of` calls it.
+"""
 
 from __future__ import annotations
 
@@ -16,23 +21,23 @@ P = ParamSpec("P")
 T = TypeVar("T")
 
 Finder = Callable[[Mapping[str, str], str], RunningCall | None]
-"""Finds the call of an agent, given the environment that leads to the hub's state directory."""
+"""Finds an agent's tool call. Its arguments are the environment that locates the state directory, and the agent."""
 
 _finder = ContextVar[Finder]("asking call", default=running_calls.latest)
 
 
 def of(env: Mapping[str, str], agent: str) -> RunningCall | None:
-    """Find the call of ``agent`` that sent the request. The default is its latest call in the foreground."""
+    """Return the tool call of ``agent`` that sent the request. By default, that is its latest foreground call."""
     return _finder.get()(env, agent)
 
 
 def by_process(pid: int) -> Finder:
-    """Make a finder for the call that runs the process ``pid``, as for a Git hook."""
+    """Return a finder for the tool call that runs the process ``pid``, such as a Git hook."""
     return partial(process_calls.find, pid=pid)
 
 
 def by_id(call_id: str | None) -> Finder:
-    """Make a finder for the call with this id, which a command has sent. None stands for the latest call."""
+    """Return a finder for the tool call whose id a command has sent. If the id is None, it finds the latest call."""
     if call_id is None:
         return running_calls.latest
 
@@ -57,7 +62,7 @@ def using_finder(finder: Finder) -> Iterator[None]:
 
 
 def with_current_call(function: Callable[P, T]) -> Callable[P, T]:
-    """Wrap ``function`` so that it has the same asking call in another thread."""
+    """Wrap ``function`` so that it uses the current finder, even if it runs in another thread."""
     finder = _finder.get()
 
     def run(*arguments: P.args, **options: P.kwargs) -> T:

@@ -1,4 +1,4 @@
-"""Await the writer's decisions on an event loop."""
+"""Submit commands to the hub's writer thread from asyncio code, and await their outcomes."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from synapse_hub.writer import Answered, Hub
 
 
 def transact(hub: Hub, command: Command, deadline: Deadline | None = None) -> asyncio.Future[Answered]:
-    """Submit ``command``, and return a future of its durable outcome.
+    """Submit ``command``, and return a future that completes once the outcome is safely stored.
 
     Cancelling the future does not withdraw the command.
     """

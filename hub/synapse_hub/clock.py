@@ -1,6 +1,8 @@
-"""The clock that leases run on: Unix seconds, anchored once per boot and advanced by a clock that counts sleep.
+"""The clock that decides when the lease on a claim expires.
 
-Setting the system's time neither ends nor extends a lease; a machine that sleeps lets leases run out.
+It shows Unix seconds, but reads the system time only once per boot. From that "anchor" on, it advances with the time
+since boot, which includes sleep. So setting the system time neither ends nor extends a lease, and leases do expire
+while the machine sleeps.
 """
 
 from __future__ import annotations
@@ -15,7 +17,7 @@ import msgspec
 
 from synapse_git.base import files
 
-# A recorded past further ahead of the wall clock than this is an error of that past, not of the wall clock.
+# If the last recorded event is further ahead of the system time than this, the event's time is assumed to be wrong.
 ABSURDLY_AHEAD_S = 365 * 86_400.0
 
 
@@ -26,7 +28,7 @@ class Clock(Protocol):
 
 
 class Anchor(msgspec.Struct, frozen=True):
-    """A fixed point of the lease clock: ``boot_s`` seconds into the boot ``boot_id``, it showed ``unix_s``."""
+    """A reference point: ``boot_s`` seconds after the boot ``boot_id``, the lease clock showed ``unix_s``."""
 
     boot_id: str
     boot_s: float
@@ -44,27 +46,28 @@ class LeaseClock:
         return self._offset + boot_seconds()
 
     def set_offset(self, offset: float) -> None:
-        """Set the clock so that it showed ``offset`` at boot, and store that. Raises: OSError."""
+        """Set the clock to ``offset`` plus the time since boot, and save the new anchor. Raises: OSError."""
         self._offset = offset
         files.write(self._path, msgspec.json.encode(Anchor(boot_id(), 0.0, offset)), 0o600)
 
 
 def open_clock(directory: str, last_event_at: float) -> LeaseClock:
-    """Open the clock that is anchored in ``directory``. A new boot gets a new anchor, not before the last event.
+    """Return the clock whose anchor is stored in ``directory``. After a reboot, create a new anchor first.
 
     Raises:
         OSError: the anchor cannot be written.
     """
     path = os.path.join(directory, "clock.json")
-    identity = boot_id()
+    current_boot_id = boot_id()
     anchor = _read(path)
-    if anchor is None or anchor.boot_id != identity:
-        anchor = Anchor(identity, boot_seconds(), _start(time.time(), last_event_at))
+    if anchor is None or anchor.boot_id != current_boot_id:
+        anchor = Anchor(current_boot_id, boot_seconds(), _start(time.time(), last_event_at))
         files.write(path, msgspec.json.encode(anchor), 0o600)
     return LeaseClock(anchor, path)
 
 
 def _start(wall: float, last_event_at: float) -> float:
+    """Return the time for a new anchor. It is never before the last event, unless that event is absurdly far ahead."""
     return wall if last_event_at - wall > ABSURDLY_AHEAD_S else max(wall, last_event_at)
 
 
@@ -77,9 +80,9 @@ def _read(path: str) -> Anchor | None:
 
 
 def boot_seconds() -> float:
-    """Seconds since boot, sleep included."""
+    """Return the seconds since boot, including time asleep."""
     if sys.platform == "darwin":
-        # On macOS this clock counts sleep. `time.monotonic` is another one, which does not.
+        # On macOS this clock includes time asleep. `time.monotonic` uses a different clock, which does not.
         clock = time.CLOCK_MONOTONIC
     else:
         clock = time.CLOCK_BOOTTIME
@@ -87,11 +90,11 @@ def boot_seconds() -> float:
 
 
 def boot_id() -> str:
-    """Read the id that changes with every boot, and only then. Raises: OSError."""
+    """Return an id that changes with every boot, and at no other time. Raises: OSError."""
     if sys.platform == "darwin":
-        asked = ["/usr/sbin/sysctl", "-n", "kern.bootsessionuuid"]
+        command = ["/usr/sbin/sysctl", "-n", "kern.bootsessionuuid"]
         try:
-            return subprocess.run(asked, capture_output=True, text=True, check=True, timeout=5).stdout.strip()
+            return subprocess.run(command, capture_output=True, text=True, check=True, timeout=5).stdout.strip()
         except subprocess.SubprocessError as error:
             raise OSError(
                 "kern.bootsessionuuid cannot be read, as in a sandbox. Start the hub outside: synapse-git hub start"

@@ -1,6 +1,10 @@
-"""Read and write ``hub.toml``: this hub's name, its listeners, its peers, and who owns which namespace.
+"""Read and write ``hub.toml``, which configures how this machine's hub works with other hubs (its "peers").
 
-The file is in the state directory. Without it the hub listens only on its socket, and grants everything itself.
+The file has this hub's name, the addresses it listens on, its peers, and the namespaces. A namespace holds the claims
+of one team, and is "owned" by the single hub that grants those claims.
+
+The file is in the state directory. Without the file, the hub listens only on its Unix socket, and grants all claims
+itself.
 """
 
 from __future__ import annotations
@@ -23,7 +27,8 @@ from synapse_git.base import files
 from synapse_git.base.constants import MAX_NAME_BYTES
 
 NAME = "hub.toml"
-# A file without a `format` line has format 1. That line is not written, since earlier releases would reject it.
+# The newest format that this release reads. A file without a `format` line has format 1. `render` does not write that
+# line, since earlier releases would reject it.
 FORMAT = 1
 _ID = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,62}")
 ID_FORM = "up to 63 letters, digits, dots and dashes"
@@ -31,7 +36,7 @@ DATABASES = ("postgresql://", "postgres://")
 ANYWHERE = ("0.0.0.0", "::")  # noqa: S104 - compared, not bound
 _LOOPBACK = ("127.0.0.1", "::1", "localhost")
 _KEY_BYTES = 32
-# What each entry must be, where that is more than a string.
+# For error messages: the expected form of each entry that is not simply any string.
 _FORMS = {
     "peers": "a table for each peer, such as [peers.laptop]",
     "namespaces": 'a table for each team, such as [namespaces."acme/api"]',
@@ -47,11 +52,11 @@ Edits = Literal["", "warn", "lock"]
 
 
 class HubFileBroken(Exception):
-    """The file cannot be used. The text names file, line and way out."""
+    """The file cannot be used. The message names the file, the faulty line, and how to fix it."""
 
 
 class NewerConfig(ValueError):
-    """A newer release wrote the file, so this one must neither use nor replace it."""
+    """A newer release wrote the file, so this release must neither use nor replace it."""
 
 
 class ListenAddress(msgspec.Struct, frozen=True):
@@ -65,10 +70,13 @@ class ListenAddress(msgspec.Struct, frozen=True):
 
 
 class Peer(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The entry of another hub.
+    """The settings for another hub.
 
-    ``key``: its Ed25519 public key; ``certificate``: the only one it is believed under; both base64.
-    ``url`` is '' for a peer that takes no requests; ``also``: where else it may be found.
+    Attributes:
+        key: the peer's Ed25519 public key, in base64.
+        url: the peer's address, or '' if it accepts no requests.
+        certificate: the only TLS certificate that is accepted from the peer, in base64.
+        also: further addresses at which the peer may be reachable.
     """
 
     key: str
@@ -82,11 +90,16 @@ class Peer(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Namespace(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The entry of one team's namespace.
+    """The settings for one team's namespace.
 
-    ``owner``: the id of the one hub that grants in it. ``remotes``: the URLs of its repositories. ``members``: the
-    peers that may ask for claims, if this hub owns it. ``term``: how often it has changed owners. ``edits``: whether an
-    agent's edit warns the other machines or locks its file. A team that has not chosen locks, and shares no outlines.
+    Attributes:
+        owner: the id of the single hub that grants claims in the namespace.
+        remotes: the URLs of the team's repositories.
+        exclusion: whether a claim applies on all machines (``repository``), or only in its own worktree.
+        members: the peers that may ask for claims, if this hub is the owner.
+        term: how often the namespace has changed owners.
+        edits: whether an agent's edit warns the other machines, or locks the file. '' means that the team has not
+            chosen. Edits then lock, and machines do not share summaries of their unmerged changes.
     """
 
     owner: str
@@ -100,8 +113,11 @@ class Namespace(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 class HubFile(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """The contents of ``hub.toml``.
 
-    ``id``: this hub's name among its peers. ``loopback``: the listener for this machine's clients; ``listen``: for
-    peers. ``journal``: the address of its database, '' for a local file.
+    Attributes:
+        id: this hub's name among its peers.
+        loopback: the address to listen on for clients on this machine.
+        listen: the address to listen on for peers.
+        journal: the URL of the database that stores the hub's events, or '' for a local file.
     """
 
     id: str = ""
@@ -116,12 +132,15 @@ _TABLES: dict[str, type[msgspec.Struct]] = {"peers": Peer, "namespaces": Namespa
 
 
 def is_hub_name(text: str) -> bool:
-    """Is ``text`` a valid name for a hub?"""
+    """Return true if ``text`` is a valid name for a hub."""
     return _ID.fullmatch(text) is not None
 
 
 def edits_from_peer(value: str) -> Edits:
-    """Read another hub's value of ``edits``. One that a later release added counts as not chosen, which locks."""
+    """Convert another hub's value of ``edits``.
+
+    An unknown value from a later release becomes '', which means that edits lock.
+    """
     try:
         edits: Edits = msgspec.convert(value, Edits)
     except msgspec.ValidationError:
@@ -130,7 +149,7 @@ def edits_from_peer(value: str) -> Edits:
 
 
 def read(directory: str) -> HubFile | None:
-    """Read the file in ``directory``; None if there is none. Raises: HubFileBroken."""
+    """Read hub.toml in ``directory``. Return None if there is no such file. Raises: HubFileBroken."""
     path = os.path.join(directory, NAME)
     try:
         return parse(_text(path))
@@ -147,7 +166,7 @@ def read(directory: str) -> HubFile | None:
 
 
 def _text(path: str) -> str:
-    """The file's text, without a byte order mark and with LF line ends. Raises: OSError, UnicodeDecodeError."""
+    """Return the file's text, without a byte order mark and with LF line ends. Raises: OSError, UnicodeDecodeError."""
     with open(path, encoding="utf-8-sig") as file:
         return file.read()
 
@@ -155,8 +174,12 @@ def _text(path: str) -> str:
 def parse(text: str, *, strict: bool = True) -> HubFile:
     """Parse and validate the text of the file.
 
-    ``strict``: reject unknown keys. They are typos if people edit the file, but may be newer if another hub wrote it.
-    Raises: ValueError, which names the entry that cannot be.
+    Args:
+        strict: reject unknown keys. In a file that a user has edited, they are typos. In text from another hub, they
+            may be settings of a newer release.
+
+    Raises:
+        ValueError: the message names the invalid entry.
     """
     document = tomllib.loads(text)
     _check_format(document.pop("format", 1))
@@ -167,7 +190,7 @@ def parse(text: str, *, strict: bool = True) -> HubFile:
     for name in ("loopback", "listen"):
         if name in document:
             document[name] = msgspec.structs.asdict(parse_address(document[name]))
-    # Each peer and team comes first, since msgspec's error for the whole file would not name it.
+    # Check each peer and namespace separately first. msgspec's error for the whole file would not name the faulty one.
     for table, kind in _TABLES.items():
         entries = document.get(table)
         for name, entry in entries.items() if isinstance(entries, dict) else ():
@@ -179,7 +202,7 @@ def parse(text: str, *, strict: bool = True) -> HubFile:
 
 
 def _heading(table: str, name: str) -> str:
-    return f"[{table}.{_value(name)}]"
+    return f"[{table}.{_toml_value(name)}]"
 
 
 def _check_types(table: object, kind: type[msgspec.Struct], where: str) -> None:
@@ -202,9 +225,9 @@ def _check_types(table: object, kind: type[msgspec.Struct], where: str) -> None:
 
 
 def peer_faults(file: HubFile) -> list[str]:
-    """Describe each peer's key, certificate or address that is malformed, with the fix.
+    """Return a message, with the fix, for each malformed key, certificate or address of a peer.
 
-    They do not make the file invalid: the hub has always worked with its other peers.
+    Such faults do not make the file invalid, because the hub can still work with its other peers.
     """
     faults = []
     for name, peer in file.peers.items():
@@ -225,7 +248,7 @@ def _is_url(text: str) -> bool:
     try:
         parts = urlsplit(text)
         return bool(parts.hostname) and parts.port != 0
-    except ValueError:  # such as a port that is no number
+    except ValueError:  # for example, the port is not a number
         return False
 
 
@@ -236,7 +259,7 @@ def _is_key(text: str) -> bool:
         return False
 
 
-@cache  # each status asks for each peer
+@cache  # every status request checks the certificate of every peer
 def _is_certificate(text: str) -> bool:
     try:
         ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_verify_locations(cadata=base64.b64decode(text, validate=True))
@@ -277,7 +300,7 @@ def _check(file: HubFile) -> None:
         raise ValueError(
             f"loopback is for this machine only, at one of {', '.join(_LOOPBACK)}; peers come in by listen"
         )
-    # Where the journal is shared, the id is in its database, too.
+    # A hub with a shared journal needs no id here, because the id is also stored in the database.
     if not (file.id or file.journal) and (file.listen or file.peers or file.namespaces):
         raise ValueError('a hub with peers or namespaces needs an id. Name this machine on the first line: id = "NAME"')
     for name in filter(None, (file.id, *file.peers)):
@@ -315,27 +338,29 @@ def _check_namespace(name: str, namespace: Namespace, file: HubFile) -> None:
 def render(file: HubFile) -> str:
     """Format the settings as TOML."""
     top = {"id": file.id, "journal": file.journal, "loopback": file.loopback, "listen": file.listen}
-    lines = [f"{name} = {_value(str(value))}" for name, value in top.items() if value]
+    lines = [f"{name} = {_toml_value(str(value))}" for name, value in top.items() if value]
     tables: dict[str, dict[str, Peer] | dict[str, Namespace]] = {"peers": file.peers, "namespaces": file.namespaces}
     for table, entries in tables.items():
         for name, entry in entries.items():
             given = msgspec.structs.asdict(entry)
             lines += ["", _heading(table, name)]
-            lines += [f"{field} = {_value(value)}" for field, value in given.items() if value]
+            lines += [f"{field} = {_toml_value(value)}" for field, value in given.items() if value]
     return "\n".join([*lines, ""])
 
 
-def _value(value: object) -> str:
+def _toml_value(value: object) -> str:
     """Format a value as JSON, whose strings, numbers and lists are valid TOML."""
     return msgspec.json.encode(value).decode()
 
 
 def write(directory: str, file: HubFile, *, keeps_old: bool = False) -> None:
-    """Replace the file atomically. The old one is kept as ``hub.toml.before`` if it has comments, or ``keeps_old``.
+    """Replace the file atomically.
+
+    The old file is saved as ``hub.toml.before`` if it has comments, or if ``keeps_old`` is true.
 
     Raises:
         OSError: the directory cannot be written.
-        ValueError: the file that is there has a newer format.
+        ValueError: the existing file has a newer format.
     """
     path = os.path.join(directory, NAME)
     with suppress(FileNotFoundError, UnicodeDecodeError, tomllib.TOMLDecodeError):

@@ -1,4 +1,8 @@
-"""What the hub does about upgrades: it restarts when its program is replaced, and then has the hooks updated."""
+"""Handle an upgrade of synapse-git while a hub is running.
+
+`Program` notices that the installed files were replaced, and the hub then calls `restart`. In the new hub,
+`HookRefresh` updates the hooks that the old release installed.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +21,7 @@ from synapse_git.base import files, homebrew, hub_process
 from synapse_git.base.errors import SynapseError
 from synapse_git.client import hub_client
 
-# Hubs of this version do not notice that their program was replaced.
+# A hub of this version does not restart by itself after an upgrade.
 _WITHOUT_RESTART = "0.1.0"
 _IMPORT_TIMEOUT_S = 30.0
 _IMPORT_RETRY_S = 10.0
@@ -29,13 +33,15 @@ log = logging.getLogger("synapse_hub")
 
 
 def _fingerprint() -> str:
-    """Changes with every installation, also of the same version; '' while there is none."""
+    """Return a string that changes with every installation, even of the same version, or '' if nothing is installed."""
     try:
-        found = os.stat(homebrew.stable_path(synapse_git.__file__))
+        file_stat = os.stat(homebrew.stable_path(synapse_git.__file__))
     except OSError:
         return ""
-    stamp = f"{found.st_ino} {found.st_size} {found.st_mtime_ns}"
-    if not os.path.exists(_LIBRARY_FILE):  # Python was upgraded, so late imports would fail
+    stamp = f"{file_stat.st_ino} {file_stat.st_size} {file_stat.st_mtime_ns}"
+    # If Python was upgraded, its old standard library may be gone, and any further import would fail. Count that as a
+    # new installation too.
+    if not os.path.exists(_LIBRARY_FILE):
         return f"{stamp} without its library"
     return stamp
 
@@ -49,53 +55,72 @@ class Program:
         self._retry_at = 0.0
 
     def is_unchanged(self) -> bool:
-        """Would a restart run the same installation?"""
+        """Return true if a restart would run the same installation."""
         return _fingerprint() == self.fingerprint
 
     def is_replaced(self) -> bool:
-        """Is another installation in its place, complete and able to start? Meant to be polled."""
-        found = _fingerprint()
-        settled = found == self._last_seen
-        self._last_seen = found
-        if found in ("", self.fingerprint) or not settled or time.monotonic() < self._retry_at:
+        """Return true if a different installation is in place, and is complete and able to start.
+
+        Call this repeatedly. A new installation counts only once two consecutive calls have seen the same fingerprint.
+        """
+        current = _fingerprint()
+        is_stable = current == self._last_seen
+        self._last_seen = current
+        if current in ("", self.fingerprint) or not is_stable or time.monotonic() < self._retry_at:
             return False
         self._retry_at = time.monotonic() + _IMPORT_RETRY_S
-        trial = [_PYTHON, "-I", "-c", "import synapse_hub.__main__"]
+        trial_import = [_PYTHON, "-I", "-c", "import synapse_hub.__main__"]
         try:
-            return not subprocess.run(trial, capture_output=True, timeout=_IMPORT_TIMEOUT_S, check=False).returncode
+            return not subprocess.run(
+                trial_import, capture_output=True, timeout=_IMPORT_TIMEOUT_S, check=False
+            ).returncode
         except (OSError, subprocess.TimeoutExpired):
             return False
 
 
 def restart(*options: str) -> None:
-    """Become a new hub of the present installation. The PID stays, so systemd and launchd go on supervising it."""
+    """Replace this process with a hub of the current installation.
+
+    The PID stays the same, so systemd and launchd keep supervising the process.
+    """
     os.execv(_PYTHON, [_PYTHON, "-I", "-m", "synapse_hub", "run", *options])  # noqa: S606 - argv of our own
 
 
 def replace_older_parent(env: Mapping[str, str]) -> bool:
-    """For the watcher: has an older hub started it from upgraded files? Then that hub is on its way out."""
+    """Return true if the parent process is a hub of an older release, and make sure that such a hub is replaced.
+
+    `synapse_hub.watch` calls this. Old hubs start that module by name, so after an upgrade they run the new release's
+    code. Most of them restart by themselves. For a hub that does not, start a new hub and terminate the old one.
+    """
     with suppress(SynapseError, OSError):
         answer = hub_client.ask_running(env, "/v2/health")
         health = answer.document if answer else {}
         if health.get("pid") == os.getppid() and hub_process.is_older(health["version"]):
             if health["version"] == _WITHOUT_RESTART:
-                hub_process.spawn(hub_process.state_dir(env), env)  # it waits for the old hub's lock
+                hub_process.spawn(hub_process.state_dir(env), env)  # the new hub waits for the old hub's lock
                 os.kill(health["pid"], signal.SIGTERM)
             return True
     return False
 
 
 class HookRefresh:
-    """Runs `synapse_hooks.refresh` in a process of its own. Create it before the hub announces its address."""
+    """Updates the hooks of earlier releases, by running `synapse_hooks.refresh` in a separate process.
+
+    Create the instance before the hub writes its address file. A missing address file is taken to mean that no hub has
+    run before.
+    """
 
     def __init__(self, state: str, program: Program) -> None:
         self._marker = f"{state}/refreshed"
         self._fingerprint = f"{synapse_git.__version__} {program.fingerprint}\n".encode()
         self._first_hub = not hub_process.recorded(state)
-        self._asked = set[str]()
+        self._refreshed_directories = set[str]()
 
     def after_upgrade(self, roots: Iterable[str], patience_s: float) -> None:
-        """Update the user's hooks and those of ``roots``, once for each installation. Waits for ``patience_s``."""
+        """Update the user's hooks, and the hooks of the checkouts at ``roots``, once for each installation.
+
+        Wait up to ``patience_s`` for the update. After that, it continues in the background.
+        """
         if self._first_hub:
             self._mark()
         elif not files.holds(self._marker, self._fingerprint, 0o600) or _shared_hooks_are_gone():
@@ -104,9 +129,9 @@ class HookRefresh:
             thread.join(patience_s)
 
     def old_hook_asked(self, directory: str) -> None:
-        """Update the repository around ``directory`` in the background, once."""
-        if directory not in self._asked:
-            self._asked.add(directory)
+        """Handle a request from an outdated hook: update the repository at ``directory`` once, in the background."""
+        if directory not in self._refreshed_directories:
+            self._refreshed_directories.add(directory)
             threading.Thread(target=_refresh, args=([directory],), daemon=True).start()
 
     def _run_and_mark(self, roots: list[str]) -> None:
@@ -114,6 +139,7 @@ class HookRefresh:
             self._mark()
 
     def _mark(self) -> None:
+        """Record that the hooks are up to date for this installation."""
         with suppress(OSError):
             files.write(self._marker, self._fingerprint, 0o600)
 
@@ -124,15 +150,15 @@ def _shared_hooks_are_gone() -> bool:
 
 
 def _refresh(directories: list[str]) -> bool:
-    """Did it run to its end?"""
+    """Run `synapse_hooks.refresh`, and log its output. Return true if it has exited successfully."""
     command = [_PYTHON, "-I", "-m", "synapse_hooks.refresh", *directories]
     try:
-        ended = subprocess.run(
+        result = subprocess.run(
             command, stdin=subprocess.DEVNULL, capture_output=True, timeout=_REFRESH_TIMEOUT_S, check=False
         )
     except (OSError, subprocess.TimeoutExpired) as error:
         log.warning("the hooks were not updated: %s", error)
         return False
-    for line in (ended.stdout + ended.stderr).decode(errors="replace").splitlines():
+    for line in (result.stdout + result.stderr).decode(errors="replace").splitlines():
         log.info("%s", line)
-    return not ended.returncode
+    return not result.returncode

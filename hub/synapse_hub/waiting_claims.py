@@ -1,7 +1,10 @@
-"""The writer's two queues: claims that wait for others to end, and leases in the order of their expiry.
+"""The two queues of the hub's writer thread: claim requests that are waiting, and leases in order of expiry.
 
-A waiting claim holds nothing, and ends with its connection. Nothing here is durable: after a restart, clients ask
-again.
+If Ben asks for a file that Ana has claimed, his request can wait in `WaitQueue` until her claim ends. `DueLeases` tells
+the writer which claims have expired. Each claim belongs to one task, so a `TaskKey` identifies a claim.
+
+A waiting request reserves nothing, and ends when its client disconnects. Nothing here is stored on disk: after a
+restart, clients ask again.
 """
 
 from __future__ import annotations
@@ -22,21 +25,26 @@ from synapse_hub.core.events import ClaimGranted, ClaimRevoked, Event, TaskHande
 from synapse_hub.core.refusals import Refusal
 from synapse_hub.core.state import State
 
-# Refusals that time may heal.
-_PASSING = ("LEASE_LIVE", "SCOPE_CONFLICT")
+# The refusals for which waiting can help, because the blocking claim may end.
+_TEMPORARY_REFUSALS = ("LEASE_LIVE", "SCOPE_CONFLICT")
 
 
 class Deadline(msgspec.Struct, frozen=True):
-    """When a waiting claim gives up: at ``until`` on the lease clock, or once its client is not ``alive``."""
+    """When a waiting request gives up: at ``until`` on the lease clock, or as soon as ``alive`` returns false."""
 
     until: float
     alive: Callable[[], bool]
 
 
 class Waiter(msgspec.Struct, frozen=True):
-    """A refused claim that waits. ``owners``: whom it waits for; ``tasks``: what has to end.
+    """A claim request that was refused, and waits to be retried.
 
-    ``stalled``: the holders that release nothing meanwhile. A holder is an agent's name, or the process of a run.
+    A "holder" is an agent's name or, for a claim of ``synapse-git run``, the id of that process.
+
+    Attributes:
+        stalled: the holders that cannot release their own claims while this request waits.
+        owners: the holders that this request waits for.
+        tasks: the tasks whose claims must end first.
     """
 
     stalled: frozenset[str]
@@ -50,7 +58,7 @@ T = TypeVar("T", bound=Hashable)
 
 
 class WaitQueue(Generic[T]):
-    """The queue of waiting claims, in order of arrival. Each is identified by a ``T``."""
+    """The waiting claim requests, in order of arrival. The caller identifies each request by a key of type ``T``."""
 
     def __init__(self) -> None:
         self._waiters: dict[T, Waiter] = {}
@@ -62,15 +70,19 @@ class WaitQueue(Generic[T]):
         return one in self._waiters
 
     def next_at(self) -> float | None:
-        """When the first wait times out."""
+        """Return the time at which the first request times out, or None if the queue is empty."""
         return min((waiter.deadline.until for waiter in self._waiters.values()), default=None)
 
     def admit(self, one: T, command: TakeClaim, deadline: Deadline, refusal: Refusal, now: float) -> Refusal | None:
-        """Queue a refused claim, or keep it queued. Returns a refusal if waiting is useless or would deadlock."""
-        if refusal.reason not in _PASSING or deadline.until <= now or not deadline.alive():
+        """Queue the refused request ``one``, or keep it queued, and return None.
+
+        Return a refusal instead if waiting is useless or would deadlock, or if the queue is full.
+        """
+        if refusal.reason not in _TEMPORARY_REFUSALS or deadline.until <= now or not deadline.alive():
             return refusal
         stalled = _stalled_by(command)
-        # What was taken away ends by itself, and so does a `with`, whatever its holder waits for.
+        # Two kinds of claims end even if their holder is waiting, and so cannot cause a deadlock: a revoked claim, and
+        # the claim that `synapse-git with` holds while its command runs.
         owners = frozenset(
             conflict.claim.process or conflict.claim.owner
             for conflict in refusal.conflicts
@@ -86,7 +98,7 @@ class WaitQueue(Generic[T]):
         return None
 
     def _waits_for(self, owners: Iterable[str], stalled: frozenset[str]) -> bool:
-        """Does anyone of ``owners`` wait, directly or through others, for one of ``stalled``?"""
+        """Return true if any of ``owners`` is in ``stalled``, or waits for one of them, even indirectly."""
         seen: set[str] = set()
         pending = set(owners)
         while pending and stalled.isdisjoint(pending):
@@ -96,19 +108,19 @@ class WaitQueue(Generic[T]):
         return bool(pending)
 
     def leave(self, one: T) -> None:
-        """End a wait, if there is one."""
+        """Remove the request ``one``, if it is queued."""
         self._waiters.pop(one, None)
 
     def waiting_for(self, tasks: Collection[TaskKey]) -> list[T]:
-        """The requests that wait for any of ``tasks``, in order of arrival."""
+        """Return the requests that wait for any of ``tasks``, in order of arrival."""
         return [one for one, waiter in self._waiters.items() if not waiter.tasks.isdisjoint(tasks)]
 
     def tasks(self) -> set[TaskKey]:
-        """All tasks that somebody waits for."""
+        """Return all tasks that some request waits for."""
         return {task for waiter in self._waiters.values() for task in waiter.tasks}
 
     def ended(self, now: float) -> list[tuple[T, Refusal]]:
-        """List the waits that have timed out or lost their client, each with its last refusal."""
+        """Return the requests that have timed out or lost their client, each with its last refusal."""
         return [
             (one, waiter.refusal)
             for one, waiter in self._waiters.items()
@@ -117,22 +129,28 @@ class WaitQueue(Generic[T]):
 
 
 def _stalled_by(command: TakeClaim) -> frozenset[str]:
+    """Return the holders that cannot release their claims while ``command`` waits."""
     stalled = {command.agent, *command.within}
     if command.process and agent_names.is_session(command.agent):
-        # A session waits for its subagent, whose run has no time limit.
+        # If a subagent's `synapse-git run` waits, its parent session is stalled too. The session waits for the
+        # subagent, and the run has no time limit.
         stalled.add(agent_names.session_of(command.agent))
     return frozenset(stalled)
 
 
 class DueLeases:
-    """A queue of leases by expiry, with one entry for each epoch. An extension is found when its entry comes up."""
+    """A priority queue of leases by expiry time.
+
+    A lease has one entry for each epoch (the number that rises with every grant). Extending a lease does not update its
+    entry. When the old expiry time comes, `pop_expired` sees the extension and queues the lease again.
+    """
 
     def __init__(self, state: State) -> None:
         self._heap = [(claim.lease_expires_at, claim.epoch, key) for key, claim in state.claims.items()]
         heapq.heapify(self._heap)
 
     def next_at(self) -> float | None:
-        """When the first lease may expire."""
+        """Return the earliest time at which a lease may expire, or None if the queue is empty."""
         return self._heap[0][0] if self._heap else None
 
     def add_leases(self, events: Iterable[Event]) -> None:
@@ -150,6 +168,7 @@ class DueLeases:
             _, epoch, key = heapq.heappop(self._heap)
             claim = state.claims.get(key)
             if claim is None or claim.epoch != epoch:
+                # The entry is stale: its claim has ended, or was granted anew.
                 continue
             if claim.live(now):
                 heapq.heappush(self._heap, (claim.lease_expires_at, epoch, key))

@@ -1,10 +1,14 @@
-"""The hub's single writer thread, and the state that it publishes to readers.
+"""The hub's single writer thread, which makes all changes to the hub's state.
 
-The writer takes all queued commands, and decides them in order on a candidate state. It journals their events in one
-transaction, and only then publishes that state and answers. Readers take the published state and never wait.
+The writer takes a batch of queued commands, and decides them in order against a candidate copy of the state. It appends
+the resulting events to the journal (the durable log) in one transaction. Only then does it publish the new state and
+answer the commands. Readers use the published state, and never wait. Start reading at `Hub._run_once`.
 
-Messages are synced like claims. All events share one hash chain, so an unsynced message would either stay hidden until
-the next claim, or be shown and then lost in a power cut.
+Several hubs may share one journal in a database. Only one of them "leads", which means that it may write. The others
+stand by.
+
+Messages between agents are synced to disk just as claims are, because all events form one hash chain. An unsynced
+message would either have to stay hidden until the next claim, or be shown and then lost in a power cut.
 """
 
 from __future__ import annotations
@@ -38,14 +42,17 @@ from synapse_hub.waiting_claims import Deadline, DueLeases, WaitQueue
 MAX_BATCH = 256
 # Upper bounds of the histogram of batch durations in the metrics.
 BATCH_BOUNDS_S = (0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 1.0)
-# How often a writer that lost its journal tries to recover it.
+# How often the writer tries to recover a journal that it cannot write to.
 _RECOVER_S = 0.5
-# The writer's sleep, which does not count a suspended machine's, is never longer than this while leases live.
+# The longest that the writer sleeps while there are leases. Its timer does not count time during which the machine is
+# suspended, but leases do.
 _LONGEST_SLEEP_S = 30.0
-# While somebody waits, connections are looked at this often.
+# While requests are waiting, the writer checks this often whether their clients are still connected.
 _WAITING_SLEEP_S = 1.0
+# The most leases to expire in one batch.
 _SWEEP_CHUNK = 500
-# Compaction deletes old rows a chunk at a time: after a moment without requests, or after so many batches.
+# Compaction deletes old journal rows one chunk at a time. It runs after this long without requests or, under constant
+# load, after this many batches.
 _COMPACT_PAUSE_S = 0.05
 _COMPACT_AFTER_BATCHES = 32
 
@@ -53,7 +60,7 @@ log = logging.getLogger("synapse_hub")
 
 
 class Answered(msgspec.Struct, frozen=True):
-    """An outcome with the ``seq`` and ``now`` it was decided at."""
+    """The outcome of a command, with the latest event number (``seq``) and the time at which it was decided."""
 
     outcome: Outcome
     seq: int
@@ -62,7 +69,7 @@ class Answered(msgspec.Struct, frozen=True):
 
 Reply = Callable[[Answered], None]
 Subscriber = Callable[[Sequence[Event]], None]
-# As callers on the event loop see the writer.
+# The writer's interface for callers on the event loop.
 Transact = Callable[[Command], Awaitable[Answered]]
 
 
@@ -76,10 +83,11 @@ class Ticket:
 
 
 class Hub:
-    """The one thread that decides commands, journals them and publishes the state.
+    """The writer thread, which decides commands, journals their events, and publishes the state.
 
-    ``on_bug`` is called when the writer is about to end by an unforeseen error, ``on_lead`` before it grants
-    from a journal that another hub may have written to.
+    Args:
+        on_bug: called when an unexpected exception is about to end the writer.
+        on_lead: called before this hub starts to grant claims from a journal that another hub may have written to.
     """
 
     def __init__(
@@ -97,32 +105,34 @@ class Hub:
         self._on_bug = on_bug
         self._on_lead = on_lead
         self._state = state
-        # How often something happened, by kind and name, and how long batches took: for `GET /v2/metrics`.
+        # Metrics for `GET /v2/metrics`: counts by kind and name, and the total and a histogram of batch durations.
         self.counts = Counter[tuple[str, str]]()
         self.batch_seconds = 0.0
         self.batches = [0] * (len(BATCH_BOUNDS_S) + 1)
         self._last_now = 0.0
-        # Up to which event the journal told everything when this hub began to grant.
+        # The number of the journal's last event at the time when this hub began to grant claims.
         self.began_at = state.seq
         self._inbox: queue.SimpleQueue[Ticket | Snapshot | None] = queue.SimpleQueue()
         self._due = DueLeases(state)
         self._wait_queue = WaitQueue[Ticket]()
-        # Tasks that ended, or hold less than before, for those who wait for them.
-        self._freed: set[TaskKey] = set()
+        # Tasks whose claims have ended or now cover less. Requests that wait for these tasks are retried.
+        self._task_freed_by: set[TaskKey] = set()
         self._capturing = False
         self._needs_compaction = True
         self._batches_since_compaction = 0
+        # The id of a batch whose write has failed, and which may or may not be in the journal. '' if there is none.
         self._suspect_batch = ""
-        # A shared journal has another leader when the hub starts, or none.
+        # A hub never leads a shared journal when it starts: the leader is another hub, or there is none.
         self._shared = self._behind = not journal.leads
+        # The journal's term changes each time this hub becomes the leader.
         self._term = journal.term
-        # Why nothing can be granted now.
-        self._trouble = ""
-        # When the writer began to decide on what is not published yet.
+        # Why the hub cannot grant claims at the moment, or '' if no reason is known.
+        self._unavailable_reason = ""
+        # When the writer began to decide the batch that is not published yet. None if there is no such batch.
         self._deciding_since: float | None = None
         self._writer = threading.Thread(target=self._run, name="writer", daemon=True)
 
-    # ---- for everybody ----
+    # ---- for any thread ----
 
     @property
     def state(self) -> State:
@@ -131,18 +141,24 @@ class Hub:
 
     @property
     def granting(self) -> bool:
-        """Can this hub grant claims now?"""
+        """True if this hub can grant claims now."""
         return not (self._suspect_batch or self.behind)
 
     @property
     def behind(self) -> bool:
-        """May another hub lead, so that `state` is out of date? Check this after you have built an answer from it."""
+        """True if another hub may be the leader, so that `state` may be out of date.
+
+        Check this after you have built an answer from `state`.
+        """
         return self._behind or not self._journal.leads
 
     @property
     def unavailable(self) -> Refusal:
         """The refusal for every command while the hub cannot grant."""
-        detail, fix = self._trouble or "this hub has just started", "See which hub leads: synapse-git team status"
+        detail, fix = (
+            self._unavailable_reason or "this hub has just started",
+            "See which hub leads: synapse-git team status",
+        )
         if not self._shared:
             detail = "the journal cannot be written, so nothing can be granted or released now"
             fix = "Free the disk and look at the hub's log: synapse-git hub status"
@@ -160,24 +176,27 @@ class Hub:
 
     @property
     def mark(self) -> Mark:
-        """How far the journal is covered by a full sync."""
+        """The journal's high-water mark: the last event that is fully synced to disk."""
         return self._journal.mark
 
     def now(self) -> float:
-        """The lease clock, never behind the last decision."""
+        """Return the time on the lease clock, but never a time before the last decision."""
         return max(self._clock.now(), self._last_now)
 
     def known_until(self) -> float:
-        """Return the time up to which `state` has every decision. Ask before you read `state`."""
+        """Return the time up to which `state` includes every decision. Call this before you read `state`."""
         now, deciding_since = self.now(), self._deciding_since
         return now if deciding_since is None else min(now, deciding_since)
 
     def subscribe(self, subscriber: Subscriber) -> None:
-        """Call ``subscriber`` in the writer's thread with the events of each batch; with none after a reload."""
+        """Have ``subscriber`` called in the writer's thread with the events of each batch.
+
+        After the state is reloaded from the journal, ``subscriber`` is called with no events.
+        """
         self._subscribers = (*self._subscribers, subscriber)
 
     def unsubscribe(self, subscriber: Subscriber) -> None:
-        """End a subscription of `subscribe`."""
+        """Stop calling ``subscriber``."""
         self._subscribers = tuple(one for one in self._subscribers if one is not subscriber)
 
     def _notify(self, events: Sequence[Event]) -> None:
@@ -191,7 +210,7 @@ class Hub:
         self._writer.start()
 
     def _prepare_to_grant(self) -> None:
-        """Prepare to grant: correct the leases of a clock that was far ahead, and end the previous hub's sessions."""
+        """Correct leases that were granted by a clock that was far ahead, and end the previous hub's sessions."""
         ahead_s = self._state.last_at - self._clock.now()
         if ahead_s > ABSURDLY_AHEAD_S:
             log.warning(
@@ -209,10 +228,10 @@ class Hub:
         self._writer.join()
 
     def submit(self, command: Command, reply: Reply = lambda _: None, deadline: Deadline | None = None) -> None:
-        """Queue ``command``; ``reply`` is called once, from the writer's thread, when its outcome is durable.
+        """Queue ``command``. The writer's thread calls ``reply`` once, when the outcome is durable.
 
-        A caller that goes away changes nothing: what was committed stays (Spec: INV-JA-3). A blocked claim waits
-        until ``deadline`` for the others to end.
+        If the caller goes away, whatever was committed stays committed (Spec: INV-JA-3). With a ``deadline``, a claim
+        request that other claims block waits until then for those claims to end.
         """
         self._inbox.put(Ticket(command, reply, deadline))
 
@@ -225,7 +244,7 @@ class Hub:
     # ---- the writer's thread ----
 
     def _run(self) -> None:
-        """Run the writer's loop. After a bug, ``on_bug`` ends the hub, since nobody would get an answer."""
+        """Run the writer's loop. After a bug, ``on_bug`` ends the hub, since nothing would be answered any more."""
         try:
             if not self.granting:
                 self._recover()
@@ -238,23 +257,23 @@ class Hub:
         self._journal.close()
 
     def _run_once(self) -> bool:
-        """Decide one batch, and then expire leases, retry waiters and compact. False once `stop` was called."""
-        tickets, more = self._next_batch()
+        """Decide one batch, then expire leases, retry waiting requests and compact. Return false after `stop`."""
+        tickets, keep_running = self._next_batch()
         if self.granting:
             self._transact_batch(tickets)
         else:
             self._refuse(tickets)
             self._recover()
-        if self.granting and (due := self._due.pop_expired(self._state, self.now(), _SWEEP_CHUNK)):
-            self._transact_batch([Ticket(ExpireDue(tasks=tuple(due)))])
-        self._retry_waiters(final=not more)
+        if self.granting and (expired := self._due.pop_expired(self._state, self.now(), _SWEEP_CHUNK)):
+            self._transact_batch([Ticket(ExpireDue(tasks=tuple(expired)))])
+        self._retry_waiters(final=not keep_running)
         if self.granting:
             self._snapshot_if_due()
             self._compact(busy=bool(tickets))
-        return more
+        return keep_running
 
     def _next_batch(self) -> tuple[list[Ticket], bool]:
-        """Wait for commands until a timer is due. Returns at most one batch, and False once `stop` was called."""
+        """Wait for commands until a timer is due. Return at most one batch, and a flag that is false after `stop`."""
         tickets: list[Ticket] = []
         try:
             item = self._inbox.get(timeout=self._idle_timeout_s())
@@ -271,19 +290,21 @@ class Hub:
         return tickets, False
 
     def _idle_timeout_s(self) -> float | None:
+        """Return how long the writer may wait for a command, or None for no limit."""
         if not self.granting:
             return _RECOVER_S
         if self._needs_compaction:
             return _COMPACT_PAUSE_S
-        due = [at for at in (self._due.next_at(), self._wait_queue.next_at()) if at is not None]
+        wake_times = [at for at in (self._due.next_at(), self._wait_queue.next_at()) if at is not None]
         if self._shared:
-            due.append(self.now() + _RECOVER_S)  # another hub may have taken over
-        if not due:
+            wake_times.append(self.now() + _RECOVER_S)  # another hub may have taken over
+        if not wake_times:
             return None
         longest = _WAITING_SLEEP_S if len(self._wait_queue) else _LONGEST_SLEEP_S
-        return min(max(min(due) - self.now(), 0.0), longest)
+        return min(max(min(wake_times) - self.now(), 0.0), longest)
 
     def _transact_batch(self, tickets: Sequence[Ticket]) -> None:
+        """Decide the commands, journal their events in one transaction, publish the new state, and answer."""
         if not tickets:
             return
         began = time.monotonic()
@@ -294,11 +315,15 @@ class Hub:
             self._last_now = now = self.now()
             outcome = decide(candidate, ticket.command, now)
             if ticket in self._wait_queue and isinstance(outcome, Refusal):
-                outcome = replace(outcome, events=())  # its denial is on record since it came
+                # This is a retry of a waiting request. Its refusal was journaled when it first arrived.
+                outcome = replace(outcome, events=())
             if anybody_waits:
-                self._freed.update(task for event in outcome.events if (task := _freed(candidate, event)))
+                self._task_freed_by.update(
+                    task for event in outcome.events if (task := _task_freed_by(candidate, event))
+                )
                 if any(isinstance(event, NamespaceGoverned) for event in outcome.events):
-                    self._freed |= self._wait_queue.tasks()  # they may have to wait at another hub now
+                    # The namespace has a new owner, so the waiting requests may now have to wait at another hub.
+                    self._task_freed_by |= self._wait_queue.tasks()
             candidate = apply_all(candidate, outcome.events)
             events += outcome.events
             answers.append(Answered(outcome, candidate.seq, now))
@@ -327,10 +352,10 @@ class Hub:
             self._notify(events)
 
     def _answer(self, ticket: Ticket, answer: Answered) -> None:
-        """Reply, or let a refused claim wait until its deadline."""
+        """Send the answer, unless it is a refusal and the request can wait until its deadline."""
         outcome = answer.outcome
         if ticket.deadline and isinstance(outcome, Refusal):
-            refused = self._wait_queue.admit(ticket, _inner(ticket), ticket.deadline, outcome, answer.now)
+            refused = self._wait_queue.admit(ticket, _unwrapped_command(ticket), ticket.deadline, outcome, answer.now)
             if refused is None:
                 return
             answer = replace(answer, outcome=refused)
@@ -344,33 +369,41 @@ class Hub:
             answer = replace(answer, outcome=replace(outcome, waiting=len(waiting)))
             self.counts["refusals", outcome.reason] += 1
         else:
-            self.counts["commands", type(_inner(ticket)).__name__] += 1
+            self.counts["commands", type(_unwrapped_command(ticket)).__name__] += 1
         ticket.reply(answer)
 
     def _retry_waiters(self, *, final: bool) -> None:
-        """End the waits that have timed out, and retry those whose claims may be free, in order of arrival."""
+        """Refuse the waiting requests that have timed out, and retry those that may succeed now, in order of arrival.
+
+        If ``final`` is true, the hub is stopping, and all waiting requests are refused.
+        """
         for ticket, refusal in self._wait_queue.ended(float("inf") if final else self.now()):
             self._reply(ticket, Answered(refusal, self._state.seq, self.now()))
-        while self._freed and self.granting:
-            freed, self._freed = self._freed, set()
+        while self._task_freed_by and self.granting:
+            freed, self._task_freed_by = self._task_freed_by, set()
             self._transact_batch(self._wait_queue.waiting_for(freed))
 
     # ---- the journal ----
 
     def _refuse(self, tickets: Iterable[Ticket]) -> None:
-        """Answer JOURNAL_UNAVAILABLE. The outcome is unknown until a retry with the same key. Spec: INV-JA-2."""
+        """Answer each ticket with JOURNAL_UNAVAILABLE.
+
+        The client cannot know whether its command took effect until it retries with the same idempotency key. Spec:
+        INV-JA-2.
+        """
         for ticket in tickets:
             self._reply(ticket, Answered(self.unavailable, self._state.seq, self.now()))
 
     def _recover(self) -> None:
-        """Grant again, if the journal can be written and is this hub's to write."""
+        """Reload the state from the journal and resume granting, if the journal is writable and this hub leads."""
         self._behind = self.behind
         try:
             state, committed = self._journal.recover(self._suspect_batch)
         except (JournalBroken, StoreError, OSError) as error:
             why = "this hub stands by" if isinstance(error, LedByAnother) else "nothing can be granted now"
-            if self._trouble != (trouble := f"{why}: {error}"):  # it is tried again and again
-                self._trouble = trouble
+            # Recovery is retried constantly, so log only when the reason changes.
+            if self._unavailable_reason != (trouble := f"{why}: {error}"):
+                self._unavailable_reason = trouble
                 log.warning("%s", trouble)
             return
         if self._suspect_batch:
@@ -380,9 +413,10 @@ class Hub:
             self.began_at = state.seq
         self._due = DueLeases(state)
         self._last_now = max(self._last_now, state.last_at)
-        self._freed = self._wait_queue.tasks()  # the batch in doubt may have ended any of it
+        # The failed batch may have been committed, and may have ended any claim. So retry all waiting requests.
+        self._task_freed_by = self._wait_queue.tasks()
         self._state = state
-        self._suspect_batch, self._deciding_since, self._trouble, self._behind = "", None, "", False
+        self._suspect_batch, self._deciding_since, self._unavailable_reason, self._behind = "", None, "", False
         self._notify([])
         if self._term != self._journal.term:
             self._term = self._journal.term
@@ -396,7 +430,7 @@ class Hub:
             threading.Thread(target=lambda: self._inbox.put(capture(state, head)), name="snapshot", daemon=True).start()
 
     def _compact(self, *, busy: bool) -> None:
-        """Delete a chunk of old rows while nobody waits for an answer, and now and then under constant load."""
+        """Delete a chunk of old journal rows if the writer is idle, and occasionally under constant load."""
         if busy:
             self._batches_since_compaction += 1
         if self._needs_compaction and (not busy or self._batches_since_compaction >= _COMPACT_AFTER_BATCHES):
@@ -408,7 +442,7 @@ class Hub:
                 log.warning("the journal could not be compacted: %s", error)
 
     def _save_snapshot(self, snapshot: Snapshot) -> None:
-        """Store a finished snapshot. A failure costs nothing but a longer replay."""
+        """Store a finished snapshot. If that fails, the only cost is a longer replay at the next start."""
         self._capturing = False
         try:
             self._journal.keep(snapshot)
@@ -417,22 +451,23 @@ class Hub:
             log.warning("a snapshot could not be kept: %s", error)
 
 
-def _inner(ticket: Ticket) -> Any:
+def _unwrapped_command(ticket: Ticket) -> Any:
+    """Return the ticket's command without its idempotency key."""
     return ticket.command.command if isinstance(ticket.command, Keyed) else ticket.command
 
 
-def _freed(state: State, event: Event) -> TaskKey | None:
+def _task_freed_by(state: State, event: Event) -> TaskKey | None:
     """Return the task that ``event`` ends, narrows or hands over, if there is one."""
     if isinstance(event, ClaimReleased | LeaseExpired):
         return event.key
     if not isinstance(event, ClaimGranted | TaskHandedOff):
         return None
     before, claim = state.claims.get(event.claim.key), event.claim
-    return claim.key if before and not _keeps(before, claim) else None
+    return claim.key if before and not _blocks_as_much(before, claim) else None
 
 
-def _keeps(before: Claim, claim: Claim) -> bool:
-    """Does ``claim`` still keep others from all that it did ``before``?"""
+def _blocks_as_much(before: Claim, claim: Claim) -> bool:
+    """Return true if ``claim`` still blocks others from everything that its previous version ``before`` did."""
     if (before.owner, before.worktree) != (claim.owner, claim.worktree):
         return False
     return not claim.paths or set(before.scope()) <= set(claim.scope())

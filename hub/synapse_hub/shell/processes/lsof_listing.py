@@ -1,4 +1,7 @@
-"""The output of ``lsof`` for ports and files. The program is not run."""
+"""Predict the output of ``lsof`` for ports and files, without running it.
+
+To check ``kill $(lsof -ti :3000)``, the guard must know which processes ``lsof`` would list. Start with `rows`.
+"""
 
 from __future__ import annotations
 
@@ -19,8 +22,10 @@ from synapse_hub.shell.model.regex import Unsupported
 from synapse_hub.shell.processes import process_search
 
 _HEADER = "COMMAND PID USER FD TYPE DEVICE SIZE/OFF NODE NAME"
+# One word of options, such as `-nP`, `-ti:3000` or `-sTCP:LISTEN`.
 _OPTION = re.compile(r"-(?P<flags>[tnPw]*)((?P<letter>[is])(?P<value>.*))?")
 _PORTS = r"\d{1,5}(-\d{1,5})?"
+# The value of `-i` in lower case, such as `:3000` or `4tcp@localhost:80,8000-8100`.
 _ADDRESS = re.compile(
     rf"(?P<version>[46]?)(?P<protocol>tcp|udp)?(@(?P<host>localhost|[\d.]+))?(:(?P<ports>{_PORTS}(,{_PORTS})*))?"
 )
@@ -29,7 +34,12 @@ _LOOPBACK = ("127.0.0.1", "::1")
 
 
 class _Sockets(NamedTuple):
-    """What one ``-i`` selects. ``kind``: as psutil names it, such as ``tcp4``; ``host``: '' for any."""
+    """The sockets that one ``-i`` option selects.
+
+    Attributes:
+        kind: psutil's name for the kind of connection, such as ``tcp4``.
+        host: '' for any host.
+    """
 
     kind: str
     host: str
@@ -41,9 +51,11 @@ class _Sockets(NamedTuple):
 
 
 class _Request(NamedTuple):
-    """Selections add up. ``flags``: the letters of the options without a value.
+    """The parsed arguments of ``lsof``. A file is listed if it matches any of ``sockets`` or ``paths``.
 
-    ``states``: limit the sockets to those that are listed, or exclude one if it begins with ``^``.
+    Attributes:
+        states: the TCP states from ``-s``. ``LISTEN`` selects sockets in that state, and ``^LISTEN`` excludes them.
+        flags: the letters of the options that take no value.
     """
 
     sockets: list[_Sockets]
@@ -57,19 +69,23 @@ class _Request(NamedTuple):
 
 
 def rows(words: Sequence[Word], directory: str) -> list[str]:
-    """Raises: Unsupported, for any other option, since it may narrow the search."""
+    """Return the lines that ``lsof`` prints with the arguments ``words``.
+
+    Raises:
+        Unsupported: for an unsupported option. Ignoring the option could list too many processes.
+    """
     request = _parse(words, directory)
-    found = []
+    lines = []
     for process in process_table.entries():
         with suppress(psutil.Error, OSError):
             for columns in _selected_files(process, request):
                 if "t" in request.flags:
-                    found.append(str(process.pid))
+                    lines.append(str(process.pid))
                 else:
-                    found.append(f"{process.name()} {process.pid} {process.username()} {columns}")
-    if found and "t" not in request.flags:
-        found.insert(0, _HEADER)
-    return list(dict.fromkeys(found))
+                    lines.append(f"{process.name()} {process.pid} {process.username()} {columns}")
+    if lines and "t" not in request.flags:
+        lines.insert(0, _HEADER)
+    return list(dict.fromkeys(lines))
 
 
 def _parse(words: Sequence[Word], directory: str) -> _Request:
@@ -85,11 +101,11 @@ def _parse(words: Sequence[Word], directory: str) -> _Request:
             raise Unsupported
         flags += option["flags"]
         value: Word = option["value"]
-        # The value of both options may be left out.
+        # The value of -i or -s is optional, and may be in the next word.
         if value == "" and rest and not (rest[0] or "").startswith("-"):
             value = rest.pop(0)
         if option["letter"] == "i":
-            sockets.append(_sockets(value))
+            sockets.append(_parse_sockets(value))
         elif option["letter"] == "s" and value != "":
             states.update(str(value).upper().removeprefix("TCP:").split(","))
     if not sockets and not paths:
@@ -97,7 +113,7 @@ def _parse(words: Sequence[Word], directory: str) -> _Request:
     return _Request(sockets, paths, states, flags)
 
 
-def _sockets(value: Word) -> _Sockets:
+def _parse_sockets(value: Word) -> _Sockets:
     if value is None or not (address := _ADDRESS.fullmatch(value.lower())):
         raise Unsupported
     ports = []
@@ -109,7 +125,10 @@ def _sockets(value: Word) -> _Sockets:
 
 
 def _selected_files(process: SafeProcess, request: _Request) -> Iterator[str]:
-    """The columns of each from FD on. A connection is selected by either of its ends."""
+    """Yield the columns from FD onwards for each socket or file of ``process`` that the request selects.
+
+    A connection is selected if its local or its remote address matches.
+    """
     for sockets in request.sockets:
         for connection in process.net_connections(sockets.kind):
             ends = [end for end in (connection.laddr, connection.raddr) if end]
@@ -126,7 +145,7 @@ def _selected_files(process: SafeProcess, request: _Request) -> Iterator[str]:
 
 
 def _host(address: str, request: _Request) -> str:
-    """As ``lsof`` prints it, except that no name is looked up: that may take seconds."""
+    """Format an address as ``lsof`` does, but without looking up a host name, which may take seconds."""
     if ipaddress.ip_address(address).is_unspecified:
         return "*"
     if address in _LOOPBACK and "n" not in request.flags:
@@ -135,7 +154,7 @@ def _host(address: str, request: _Request) -> str:
 
 
 def _port(port: int, protocol: str, request: _Request) -> str:
-    """Without ``-P``, ``lsof`` prints the name of a well-known port."""
+    """Format a port as ``lsof`` does. Without ``-P``, a well-known port is shown by name."""
     if "P" not in request.flags:
         with suppress(OSError):
             return socket.getservbyport(port, protocol.lower())

@@ -1,6 +1,8 @@
-"""The output of the programs that give ``kill`` its PIDs: ``pgrep``, ``pidof``, ``lsof``, ``fuser``, ``ps``, ``cat``.
+"""Predict the output of programs that supply PIDs to ``kill``, without running them.
 
-The programs are not run. In a table, only the columns by which people pick a process are real.
+To check ``kill $(pgrep node)``, the guard must know the PIDs. The supported programs are ``pgrep``, ``pidof``,
+``lsof``, ``fuser``, ``ps``, and ``cat`` of a PID file. In a table, only the columns that are commonly used to pick a
+process have real values.
 """
 
 from __future__ import annotations
@@ -22,6 +24,7 @@ from synapse_hub.shell.processes.process_search import known_arguments
 
 _MAX_ROW_CHARACTERS = 1000
 _MAX_PID_FILE_BYTES = 256
+# The columns for each form of `ps`, such as `ps aux`. A `-` is a column that is filled with a placeholder.
 _PS_COLUMNS = {
     "aux": "user,pid,-,-,-,-,-,-,-,-,args",
     "ef": "user,pid,ppid,-,-,-,-,args",
@@ -33,9 +36,9 @@ _PS_COLUMNS = {
 
 
 def output_of(command: ShellCommand, earlier: Sequence[ShellCommand]) -> Word:
-    """What ``command`` prints after the ``earlier`` ones of its line; None if that is unknown.
+    """Return what ``command`` prints after the ``earlier`` commands of its command line, or None if that is unknown.
 
-    An empty listing is unknown too, since the line may start the process first.
+    An empty listing counts as unknown too, since an earlier command may start a process that does not exist yet.
     """
     try:
         rows = _rows(command, earlier)
@@ -94,7 +97,7 @@ def _cell(process: SafeProcess, column: str) -> str:
 
 def _pgrep(words: Sequence[Word]) -> list[str]:
     given = process_search.pgrep_arguments(words, "a list-full l list-name")
-    if sys.platform == "darwin":  # there -a only includes the caller's ancestors
+    if sys.platform == "darwin":  # on macOS, -a only adds the caller's ancestors to the search
         lists_arguments = given.has("l") and given.has("f")
     else:
         lists_arguments = given.has("a", "list-full")
@@ -108,6 +111,7 @@ def _pgrep(words: Sequence[Word]) -> list[str]:
 
 
 def _pid_file(path: str) -> list[str]:
+    """Return the lines of a small file that contains only numbers, or [] for any other path."""
     if not os.path.isabs(path) or not os.path.isfile(path) or not 0 < os.path.getsize(path) < _MAX_PID_FILE_BYTES:
         return []
     lines = os.fsdecode(files.read(path, _MAX_PID_FILE_BYTES)).splitlines()

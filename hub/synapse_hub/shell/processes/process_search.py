@@ -25,9 +25,12 @@ _HARMLESS_SIGNALS = ("0", "CONT", "WINCH")
 
 
 def targets(effect: Signals, directory: str) -> list[SafeProcess]:
-    """The processes that would get a harmful signal. Empty if the command cannot be read with certainty."""
-    name, words = _split_signal(effect)
-    if name is None or name.upper().removeprefix("SIG") in _HARMLESS_SIGNALS:
+    """Return the processes that the command would send a harmful signal to.
+
+    Return [] if the command cannot be interpreted with certainty.
+    """
+    signal_name, words = _split_signal(effect)
+    if signal_name is None or signal_name.upper().removeprefix("SIG") in _HARMLESS_SIGNALS:
         return []
     with suppress(Unsupported):
         match effect.program:
@@ -44,10 +47,10 @@ def targets(effect: Signals, directory: str) -> list[SafeProcess]:
 
 
 def _split_signal(effect: Signals) -> tuple[Word, list[Word]]:
-    """The signal's name or number, and the other arguments."""
+    """Return the signal's name or number, and the remaining arguments."""
     words = list(effect.arguments)
     options = _SIGNAL_OPTIONS.get(effect.program, ())
-    # For `kill`, a later negative number is a process group.
+    # For `kill`, only the first argument can be the signal. A later negative number is a process group.
     for index, word in enumerate(words[:1] if effect.program == "kill" else words):
         if not word or not word.startswith("-"):
             continue
@@ -60,7 +63,12 @@ def _split_signal(effect: Signals) -> tuple[Word, list[Word]]:
 
 
 def known_arguments(words: Sequence[Word], flags: str, valued: str = "") -> Arguments:
-    """Parse ``words``. Raises: Unsupported, for any other option, since it may narrow the search."""
+    """Parse ``words``, accepting only the options in ``flags`` (without a value) and ``valued`` (with a value).
+
+    Raises:
+        Unsupported: for an unknown operand, or for any other option. Ignoring the option could select too many
+            processes.
+    """
     given = arguments(words, valued)
     if None in given.operands or not given.options <= {*flags.split(), *valued.split()}:
         raise Unsupported
@@ -74,7 +82,10 @@ def pgrep_arguments(words: Sequence[Word], more_flags: str) -> Arguments:
 
 
 def select(is_wanted: Callable[[SafeProcess], object]) -> list[SafeProcess]:
-    """The wanted processes, by PID. One that exits meanwhile, or that we may not inspect, is left out."""
+    """Return the processes for which ``is_wanted`` is true, in order of PID.
+
+    A process is left out if it exits during the search, or if inspecting it is not permitted.
+    """
     selected = []
     for process in process_table.entries():
         with suppress(psutil.Error, OSError):
@@ -84,13 +95,15 @@ def select(is_wanted: Callable[[SafeProcess], object]) -> list[SafeProcess]:
 
 
 def _by_number(words: Sequence[Word]) -> list[SafeProcess]:
+    """Return the processes that ``kill`` selects. A negative number is a process group, and -1 is every process."""
     numbers = set()
     for word in filter(None, words):
         if re.fullmatch(r"-?\d{1,9}", word):
             numbers.add(int(word))
         elif word.startswith("-") and word != "--":  # such as -l
             raise Unsupported
-    numbers.discard(0)  # the group of a shell that does not run yet
+    # 0 means the process group of the shell that runs the command, and that shell has not started yet.
+    numbers.discard(0)
     if any(number < 0 for number in numbers):
         return select(lambda process: not numbers.isdisjoint((process.pid, -os.getpgid(process.pid), -1)))
     selected = []
@@ -101,7 +114,7 @@ def _by_number(words: Sequence[Word]) -> list[SafeProcess]:
 
 
 def by_pattern(given: Arguments) -> list[SafeProcess]:
-    """Select as ``pgrep`` does. Raises: Unsupported."""
+    """Return the processes that ``pgrep`` selects with these arguments. Raises: Unsupported."""
     parents, groups = given.value("P", "parent"), given.value("g", "pgroup")
     users = given.value("u", "U", "euid", "uid")
     if parents is None or groups is None or len(given.operands) > 1:
@@ -122,7 +135,8 @@ def by_pattern(given: Arguments) -> list[SafeProcess]:
             return False
         if given.has("f", "full"):
             return matches(" ".join(process.cmdline()))
-        known = processes.look_up(process.pid)  # psutil would complete a name that Linux has cut short
+        # Linux truncates a process name, and pgrep matches the truncated name. psutil would restore the full name.
+        known = processes.look_up(process.pid)
         return known is not None and matches(known.program)
 
     selected = select(is_wanted)
@@ -134,7 +148,7 @@ def by_pattern(given: Arguments) -> list[SafeProcess]:
 
 
 def by_name(given: Arguments) -> list[SafeProcess]:
-    """Select as ``killall`` and ``pidof`` do. Raises: Unsupported."""
+    """Return the processes that ``killall`` or ``pidof`` selects with these arguments. Raises: Unsupported."""
     names, users = list(map(str, given.operands)), given.value("u", "user")
     if not names and not users:
         raise Unsupported
@@ -145,11 +159,11 @@ def by_name(given: Arguments) -> list[SafeProcess]:
 
 
 def by_use(given: Arguments, directory: str) -> list[SafeProcess]:
-    """Select as ``fuser`` does: by local port, or by file."""
-    space = given.value("n", "namespace")
+    """Return the processes that ``fuser`` selects: those that use one of the given local ports or files."""
+    namespace = given.value("n", "namespace")
     ports, paths = [], set()
     for operand in map(str, given.operands):
-        if port := re.fullmatch(r"(\d{1,5})/(tcp|udp)", f"{operand}/{space}" if space else operand):
+        if port := re.fullmatch(r"(\d{1,5})/(tcp|udp)", f"{operand}/{namespace}" if namespace else operand):
             ports.append((int(port[1]), port[2]))
         elif os.path.isabs(path := joined(directory, operand)):
             paths.add(os.path.realpath(path))
@@ -163,7 +177,7 @@ def by_use(given: Arguments, directory: str) -> list[SafeProcess]:
 
 
 def used_files(process: SafeProcess) -> list[str]:
-    """Its directory, its program, and the files that it has open."""
+    """Return the process's working directory, its executable, and its open files."""
     return [process.cwd(), process.exe(), *(file.path for file in process.open_files())]
 
 
@@ -172,7 +186,10 @@ def _has_port(process: SafeProcess, protocol: str, port: int) -> bool:
 
 
 def _belongs_to(process: SafeProcess, users: Word) -> bool:
-    """Is it of one of ``users``? A name that only the shell knows is nearly always ``$USER``, and so counts as ours."""
+    """Return true if the process belongs to one of ``users``, a comma-separated list of names or ids.
+
+    Also return true if ``users`` is empty, or None (unknown). An unknown name is nearly always ``$USER``.
+    """
     return not users or not {process.username(), str(process.uids().real)}.isdisjoint(users.split(","))
 
 
@@ -184,6 +201,7 @@ def _started_at(process: SafeProcess) -> float:
 
 
 def _matcher(pattern: str, *, ignore_case: bool) -> Callable[[str], bool]:
+    """Return a function that searches a text for ``pattern``. Once its CPU time is used up, it raises Unsupported."""
     deadline = time.thread_time() + _MAX_CPU_S
 
     def check_time() -> None:
