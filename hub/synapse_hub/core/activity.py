@@ -1,7 +1,10 @@
-"""Track who works in a checkout, and which edits their tools have announced. Times are wall-clock seconds.
+"""Track which agents work in a checkout, and which files they are editing. Pure.
 
-This is pure. It serves the views, and keeps a claim from ending during an edit. Only the edit history says who made a
-change.
+Before an agent's tool edits a file, a hook "announces" the edit (`editing`). After the edit, a hook reports it as
+finished (`wrote`). These records feed the status views, and keep a claim from ending in the middle of an edit. They do
+not establish who made a change: only the edit history does that.
+
+All times are wall-clock seconds.
 """
 
 from __future__ import annotations
@@ -15,22 +18,27 @@ from synapse_git.base.bounded import trim
 from synapse_git.base.constants import EDIT_INTENT_SECONDS, MAX_REMEMBERED_EDITS, PRESENCE_SECONDS
 
 _MAX_AGENTS = 1000
-# File systems stamp files with a clock that is a little behind.
+# Allowance for comparing a file's modification time with our clock. File systems use a clock that lags slightly.
 _CLOCK_STEP_S = 0.1
 
 
 class _Edit(NamedTuple):
+    """One edit of a file. ``end`` is infinite until the edit is reported as finished."""
+
     start: float
     end: float = math.inf
 
     def is_pending(self, at: float) -> bool:
+        """Return true if the edit had neither finished nor timed out at the time ``at``."""
         return at < min(self.end, self.start + EDIT_INTENT_SECONDS)
 
 
 class CheckoutActivity:
     """The agents and announced edits of one checkout.
 
-    ``active``: when each agent last worked here. ``foreign``: the paths whose last change violated a claim.
+    Attributes:
+        active: for each agent, when it last worked here.
+        foreign: the paths whose last change violated a claim, as an ordered set.
     """
 
     def __init__(self) -> None:
@@ -74,36 +82,37 @@ class CheckoutActivity:
             trim(self.foreign, MAX_REMEMBERED_EDITS)
 
     def announcers(self, path: str, at: float) -> tuple[str, ...]:
-        """The agents that had announced an edit of ``path`` at that time, and not yet made it."""
+        """Return the agents that were about to edit ``path`` at the time ``at``, and have not reported finishing."""
         edits = ((agent, self._edits.get((path, agent))) for agent in self.active)
-        unmade = ((agent, one) for agent, one in edits if one and one.end == math.inf)
-        return tuple(agent for agent, one in unmade if one.start - _CLOCK_STEP_S <= at and one.is_pending(at))
+        unfinished = ((agent, edit) for agent, edit in edits if edit and edit.end == math.inf)
+        return tuple(agent for agent, edit in unfinished if edit.start - _CLOCK_STEP_S <= at and edit.is_pending(at))
 
     def edited_since(self, agent: str, since: float, *, made_until: float = 0.0) -> list[str]:
-        """List the paths whose edit by ``agent`` began after ``since``, or was still pending then.
+        """List the paths that ``agent`` began to edit after ``since``, or was still editing at that time.
 
-        ``made_until``: the edits that it has announced before that time are known to be over.
+        An edit that was announced before ``made_until`` counts as finished, even if no hook has reported its end. For
+        example, an agent that has started a commit has finished its earlier edits.
         """
         return [
             path
-            for (path, editor), one in self._edits.items()
-            if editor == agent and (one.start >= since or (one.start >= made_until and one.is_pending(since)))
+            for (path, editor), edit in self._edits.items()
+            if editor == agent and (edit.start >= since or (edit.start >= made_until and edit.is_pending(since)))
         ]
 
     def present(self, now: float) -> set[str]:
-        """The agents that were at work here within the last hour."""
+        """Return the agents that have worked here within the last hour."""
         return {agent for agent, at in self.active.items() if at > now - PRESENCE_SECONDS}
 
     def is_occupied(self, now: float) -> bool:
-        """Is anybody present? A session counts until it ends, however long it is idle."""
+        """Return true if any agent is present. A session counts until it ends, however long it is idle."""
         return bool(self.present(now)) or any(map(agent_names.is_session, self.active))
 
     def latest(self, most: int) -> dict[str, list[str]]:
         """Group the paths of the last ``most`` edits by agent, newest first."""
-        found: dict[str, list[str]] = {}
+        paths_by_agent: dict[str, list[str]] = {}
         for path, agent in islice(reversed(self._edits), most):
-            found.setdefault(agent, []).append(path)
-        return found
+            paths_by_agent.setdefault(agent, []).append(path)
+        return paths_by_agent
 
     def _put(self, path: str, agent: str, edit: _Edit) -> None:
         self._edits.pop((path, agent), None)

@@ -1,6 +1,9 @@
-"""The events that the journal stores. Each says what happened, and when.
+"""Define the events that the journal stores. The hub rebuilds its state by replaying them.
 
-Every later release must read these kinds and fields, so a new field needs a default.
+Every later release must be able to read these kinds and fields, so a new field needs a default.
+
+The "owner" of a claim is the agent that holds it. The "owner" of a namespace (a project) is the one hub in a team that
+grants its claims. The "guard" is the part of the hub that checks edits, commits and other changes before they happen.
 """
 
 from __future__ import annotations
@@ -20,7 +23,7 @@ S = TypeVar("S", bound=msgspec.Struct)
 
 
 class Event(msgspec.Struct, frozen=True, kw_only=True, gc=False, tag_field="kind"):
-    """The base of all events. ``at``: when it was decided, by the lease clock."""
+    """The base of all events. ``at`` is the time of the decision, by the hub's lease clock."""
 
     at: float
 
@@ -31,9 +34,9 @@ def kind_of(event: Event | type[Event]) -> str:
 
 
 def made_from(source: msgspec.Struct, kind: type[S], **fields: Any) -> S:
-    """Build a ``kind`` from the fields of ``source`` that have the same names, and from ``fields``."""
-    said = {name: value for name, value in asdict(source).items() if name in kind.__struct_fields__}
-    return kind(**said | fields)
+    """Build a ``kind`` from ``fields``, and from the fields of ``source`` that have the same names as in ``kind``."""
+    copied = {name: value for name, value in asdict(source).items() if name in kind.__struct_fields__}
+    return kind(**copied | fields)
 
 
 def event_from(kind: type[E], command: msgspec.Struct, at: float, **fields: Any) -> E:
@@ -42,7 +45,7 @@ def event_from(kind: type[E], command: msgspec.Struct, at: float, **fields: Any)
 
 
 class Holder(msgspec.Struct, frozen=True, gc=False):
-    """A claim that blocked a change, as `AuditEvent` names it."""
+    """A claim that blocked a change, as an `AuditEvent` refers to it."""
 
     namespace: str
     task_id: str
@@ -50,7 +53,7 @@ class Holder(msgspec.Struct, frozen=True, gc=False):
 
     @property
     def kind(self) -> ClaimKind:
-        """The kind of claim, such as typed or automatic."""
+        """The kind of claim, such as explicit or automatic."""
         return ClaimKind.of(self.task_id)
 
     @property
@@ -72,9 +75,11 @@ class TaskEvent(Event, frozen=True):
 
 
 class AuditEvent(Event, frozen=True):
-    """The base of audit events, which change no lease. Spec: INV-RR-3.
+    """The base of audit events, which record what an agent did or tried but change no lease. Spec: INV-RR-3.
 
-    ``paths``: the first paths that ``agent`` changed or tried to change. ``holders``: the claims on them.
+    Attributes:
+        paths: the first few of the paths that ``agent`` changed or tried to change.
+        holders: the claims on those paths.
     """
 
     agent: str
@@ -92,13 +97,13 @@ class ClaimGranted(Event, frozen=True, tag="claim_granted"):
 
 
 class LeaseExtended(TaskEvent, frozen=True, tag="lease_extended"):
-    """A lease has a new expiry. Its epoch and version stay."""
+    """A lease has a new expiry. Its epoch and version are unchanged."""
 
     lease_expires_at: float
 
 
 class ClaimReleased(TaskEvent, frozen=True, tag="claim_released"):
-    """A claim was released, or taken away (``forced``) by ``by`` for the reason in ``reason_text``."""
+    """A claim was released. If ``forced``, the agent ``by`` took it away, and ``reason_text`` says why."""
 
     owner: str
     by: str
@@ -135,7 +140,7 @@ class LeaseExpired(TaskEvent, frozen=True, tag="lease_expired"):
 
 
 class ClaimDenied(AuditEvent, frozen=True, tag="claim_denial"):
-    """A claim was refused. ``waits``: its agent has asked to wait for the holders."""
+    """A claim was refused. ``waits`` is true if the agent has asked to wait until the paths are free."""
 
     task_id: str
     reason: str
@@ -143,26 +148,34 @@ class ClaimDenied(AuditEvent, frozen=True, tag="claim_denial"):
 
 
 def extensions(claims: Iterable[Claim], at: float) -> list[LeaseExtended]:
-    """Make the events that extend those of ``claims`` that are due for it."""
-    moved = (claim for claim in claims if claim.wants_extension(at))
-    return [event_from(LeaseExtended, claim, at, lease_expires_at=at + claim.ttl_s) for claim in moved]
+    """Return an event that extends the lease for each of ``claims`` that is due for an extension."""
+    due = (claim for claim in claims if claim.wants_extension(at))
+    return [event_from(LeaseExtended, claim, at, lease_expires_at=at + claim.ttl_s) for claim in due]
 
 
 def released(claim: Claim, now: float) -> ClaimReleased:
-    """End a claim that goes on elsewhere, with its checkpoint."""
+    """Return the event that ends a claim which continues in another namespace, tree or hub.
+
+    The event drops the checkpoint here, because the checkpoint moves with the claim.
+    """
     return event_from(ClaimReleased, claim, now, by=claim.owner)
 
 
 def ended(claim: Claim, now: float) -> ClaimReleased:
-    """End a claim that its holder has not released. A forced release keeps the checkpoint. Spec: INV-CR-3."""
+    """Return the event that ends a claim although its holder has not released it. Spec: INV-CR-3.
+
+    If the claim has a checkpoint, the release is marked as forced, because only a forced release keeps the checkpoint.
+    """
     return event_from(ClaimReleased, claim, now, by=claim.owner, forced=claim.checkpoint is not None)
 
 
 class GuardDenied(AuditEvent, frozen=True, tag="guard_denial"):
-    """A change was refused. ``moved``: nothing was refused, the files had changed already.
+    """The guard has refused a change, or has objected to one that it did not stop.
 
-    ``reason_text``: what its author was told, if no claim was in the way.
-    ``warned``: it was a push that went on after a warning.
+    Attributes:
+        moved: nothing was refused, because the files had already changed.
+        reason_text: the reason that the agent was given, if the cause was not a claim.
+        warned: the change was a push that continued after a warning.
     """
 
     action: str
@@ -173,11 +186,17 @@ class GuardDenied(AuditEvent, frozen=True, tag="guard_denial"):
 
 
 class GuardOverridden(AuditEvent, frozen=True, tag="guard_override"):
-    """A change was let through against the guard, for the reason its author gave; ``spooled_at`` when no hub was there.
+    """A change was let through although the guard would have refused it or could not check it.
 
-    ``paths`` are the first of the ``paths_total`` that the ``holders`` hold, of ``changed_total``; where none does, of
-    all. Whether the change was then made is Git's to know.
-    ``call_s``: an approval is recorded when its call ends, so many seconds after that began.
+    Only Git knows whether the change was then really made.
+
+    Attributes:
+        paths: the first few of the changed paths that ``holders`` hold, or of all changed paths if none is held.
+        paths_total: the length of that list before it was cut.
+        reason_text: the reason that the author of the change gave.
+        spooled_at: when the change was let through, if no hub was reachable and the record was sent later.
+        changed_total: the number of all changed paths.
+        call_s: how long the tool call took, if the user approved it. An approval is recorded when its call ends.
     """
 
     action: str
@@ -189,9 +208,11 @@ class GuardOverridden(AuditEvent, frozen=True, tag="guard_override"):
 
 
 class ForeignEditSeen(AuditEvent, frozen=True, tag="foreign_edit"):
-    """An edit of what another agent has claimed, which nothing stopped; ``agent`` '' is whoever it was.
+    """Somebody has edited a file that another agent has claimed, and nothing stopped the edit.
 
-    ``may_be_own``: the holder has no hooks that announce its edits, so this one raises no alarm.
+    Attributes:
+        agent: who made the edit, or '' if that is unknown.
+        may_be_own: the holder has no hooks that announce its edits, so it may be the author. No alarm is raised.
     """
 
     paths_total: int
@@ -199,11 +220,14 @@ class ForeignEditSeen(AuditEvent, frozen=True, tag="foreign_edit"):
 
 
 class WorkLost(AuditEvent, frozen=True, tag="work_lost"):
-    """An agent has discarded uncommitted work of ``owners``, which survives nowhere else.
+    """An agent has discarded uncommitted changes of others, and the changes survive nowhere else.
 
-    An empty name is the person's.
-    ``reason_text``: by which command; ``fix``: how it comes back, '' if the hub has put it back; ``entry``: its number
-    in the edit history. ``approved``: the person had approved it.
+    Attributes:
+        owners: whose changes were lost. An empty name stands for the user.
+        reason_text: the command that discarded the changes.
+        fix: how to get the changes back, or '' if the hub has already restored them.
+        entry: the number of the loss in the edit history.
+        approved: the user had approved the command.
     """
 
     paths_total: int
@@ -217,7 +241,8 @@ class WorkLost(AuditEvent, frozen=True, tag="work_lost"):
 class WorktreeRegistered(Event, frozen=True, tag="worktree_registered"):
     """A client has registered a checkout. This is for display, and no grant depends on it.
 
-    ``gone``: it leaves the register. This is a field, since a standby on an earlier release cannot read a new event.
+    If ``gone`` is true, the checkout is unregistered instead. That is a field rather than an event of its own, because
+    a standby hub that runs an earlier release cannot read a new kind of event.
     """
 
     worktree: str
@@ -231,7 +256,10 @@ class WorktreeRegistered(Event, frozen=True, tag="worktree_registered"):
 
 
 class NameBound(Event, frozen=True, tag="name_bound"):
-    """A session took the name, or came back to it; ``secret_sha256``: the digest of its secret, in hexadecimal."""
+    """A session has taken an agent's name, or has reconnected under it.
+
+    ``secret_sha256`` is the digest of the session's secret, in hexadecimal.
+    """
 
     agent: str
     principal: str
@@ -251,14 +279,14 @@ class NameReleased(Event, frozen=True, tag="name_released"):
 
 
 class NameReclaimed(Event, frozen=True, tag="name_reclaimed"):
-    """The name's own user took it back: no session owns it any more, and no key is pinned to it."""
+    """The user to whom a name belongs has taken it back. The name now has no session and no pinned key."""
 
     agent: str
     principal: str
 
 
 class KeyPinned(Event, frozen=True, tag="key_pinned"):
-    """An Ed25519 key (base64 of its 32 bytes) was pinned to a name. Only its owner may bind the name."""
+    """An Ed25519 key (base64 of its 32 bytes) was pinned to a name. Only a session with that key may bind the name."""
 
     agent: str
     principal: str
@@ -269,11 +297,15 @@ NameEvent = NameBound | NameDisconnected | NameReleased | NameReclaimed | KeyPin
 
 
 class MessageSent(Event, frozen=True, tag="message_sent"):
-    """A message was sent; to everyone if ``to`` is None. Spec: INV-DG-1, INV-DG-3, INV-CK-1.
+    """A message was sent. Its number is the sequence number of this event. Spec: INV-DG-1, INV-DG-3, INV-CK-1.
 
-    Its number is that of the event. ``delivered``: the recipient had a session open, but may not have read it.
-    ``client_timestamp`` is unchecked, and orders nothing. ``about``: a hub's notice is not repeated for a while under
-    this key. ``origin``, ``number``: the hub that relayed it and its number there, to recognise duplicates.
+    Attributes:
+        to: the recipient, or None for everyone.
+        client_timestamp: the sender's own time. It is not checked, and not used for ordering.
+        delivered: the recipient had a session open. It may not have read the message.
+        about: for a notice from the hub, a key. No notice with the same key is sent to the recipient for a while.
+        origin: the hub that relayed the message, if any.
+        number: the message's number at ``origin``, which is used to recognise duplicates.
     """
 
     sender: str
@@ -288,14 +320,14 @@ class MessageSent(Event, frozen=True, tag="message_sent"):
 
 
 class MessageAcknowledged(Event, frozen=True, tag="message_acknowledged"):
-    """An agent has read its messages up to the event ``seq``, its watermark. Spec: INV-DG-3."""
+    """An agent has read its messages up to the event ``seq``, which becomes its watermark. Spec: INV-DG-3."""
 
     agent: str
     seq: int
 
 
 class NoteAdded(Event, frozen=True, tag="note_added"):
-    """A note on progress, for the board; ``task_id`` '' is about none."""
+    """An agent has added a progress note to the board. ``task_id`` is '' if the note is not about a task."""
 
     agent: str
     namespace: str
@@ -322,7 +354,7 @@ class ResourceWithdrawn(Event, frozen=True, tag="resource_withdrawn"):
 
 
 class CommandAnswered(Event, frozen=True, tag="command_answered"):
-    """The first answer to a keyed command, kept so that a retry gets it again. Spec: INV-CR-1."""
+    """The first answer to a command with an idempotency key, kept so that a retry gets it again. Spec: INV-CR-1."""
 
     sender: str
     verb: str
@@ -332,7 +364,10 @@ class CommandAnswered(Event, frozen=True, tag="command_answered"):
 
 
 class IncarnationStarted(Event, frozen=True, tag="incarnation_started"):
-    """The journal was imported or repaired. Epochs continue above ``epoch``, and this row is ``first_seq``."""
+    """The journal was imported or repaired.
+
+    New epochs continue above ``epoch``. ``first_seq`` is the sequence number of this event.
+    """
 
     incarnation: int
     epoch: int
@@ -341,14 +376,17 @@ class IncarnationStarted(Event, frozen=True, tag="incarnation_started"):
 
 
 class NamespaceGoverned(Event, frozen=True, tag="namespace_governed"):
-    """A namespace has an owner, which is this hub if ``mine``. That holds until it is freed. Spec: INV-MH-1."""
+    """The hub ``owner`` owns a namespace, until a `NamespaceFreed` event. Spec: INV-MH-1.
+
+    ``mine`` is true if the owner is this hub.
+    """
 
     namespace: str
     owner: str
     mine: bool
     remotes: tuple[str, ...]
     exclusion: str
-    # How often it has changed owners; None in events of a release that did not count.
+    # How often the namespace has changed owners. None if the event was written by a release that did not count this.
     term: int | None = None
 
 
@@ -366,16 +404,18 @@ class OwnershipContested(Event, frozen=True, tag="ownership_contested"):
 
 
 class OwnershipSettled(Event, frozen=True, tag="ownership_settled"):
-    """The hub ``by`` has said that it does not own the namespace after all."""
+    """The hub ``by``, which had contested a namespace, has declared that it does not own the namespace after all."""
 
     namespace: str
     by: str
 
 
 class ReportOwed(Event, frozen=True, tag="report_owed"):
-    """A report is queued for a namespace's owner, about a change that went in against its claims.
+    """A report is queued for a namespace's owner, about a change that was made despite the claims there.
 
-    ``route``: ``/v2/overrides`` or ``/v2/foreign_edits``. ``body``: what is sent there once the owner is reachable.
+    Attributes:
+        route: ``/v2/overrides`` or ``/v2/foreign_edits``.
+        body: the request to send to that route once the owner is reachable.
     """
 
     namespace: str
@@ -384,13 +424,16 @@ class ReportOwed(Event, frozen=True, tag="report_owed"):
 
 
 class ReportSettled(Event, frozen=True, tag="report_settled"):
-    """A queued report no longer has to be sent to its namespace's owner."""
+    """A queued report no longer has to be sent. ``number`` is the sequence number of its `ReportOwed` event."""
 
     number: int
 
 
 class ClaimRevoked(TaskEvent, frozen=True, tag="claim_revoked"):
-    """A claim of a peer's agent was taken away. Others get it once the peer knows, or at ``lease_expires_at``."""
+    """A claim was taken away from an agent on another machine.
+
+    Other agents can claim the paths once that machine's hub knows of this, or at ``lease_expires_at``.
+    """
 
     owner: str
     epoch: int
@@ -404,7 +447,7 @@ class Retired(Event, frozen=True, tag=False):
 
 
 class NamespaceCeded(Event, frozen=True, tag="namespace_ceded"):
-    """This hub gave the namespace to ``owner``, with all that was held in it."""
+    """This hub has transferred the namespace, with all its claims, to the hub ``owner``."""
 
     namespace: str
     owner: str
@@ -412,7 +455,7 @@ class NamespaceCeded(Event, frozen=True, tag="namespace_ceded"):
 
 
 class NamespaceInherited(Event, frozen=True, tag="namespace_inherited"):
-    """This hub, ``owner``, has received the namespace from one that had issued epochs up to ``epoch``."""
+    """This hub, named ``owner``, has taken over the namespace from a hub that had issued epochs up to ``epoch``."""
 
     namespace: str
     owner: str
@@ -421,7 +464,7 @@ class NamespaceInherited(Event, frozen=True, tag="namespace_inherited"):
 
 
 class CheckpointInherited(TaskEvent, frozen=True, tag="checkpoint_inherited"):
-    """The checkpoint that an ended claim left at the previous owner. Spec: INV-CR-3."""
+    """The namespace's previous owner has passed on the checkpoint of a claim that had ended. Spec: INV-CR-3."""
 
     data: Any
 
@@ -446,7 +489,7 @@ KINDS: dict[str, type[Event]] = {
     if kind not in (TaskEvent, AuditEvent, Retired)
 } | RETIRED
 
-# Kinds that are kept when what they stand among is compacted.
+# When the journal is compacted, events of the `AUDIT_KINDS` are kept as history.
 _ENDINGS = (LeaseExpired, ClaimReleased, ClaimRevoked, NameReclaimed, IncarnationStarted)
 AUDIT_KINDS = tuple(
     kind for kind, event in KINDS.items() if issubclass(event, (AuditEvent, *_ENDINGS, *get_args(OwnershipEvent)))

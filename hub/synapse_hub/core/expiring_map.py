@@ -15,9 +15,13 @@ V = TypeVar("V")
 
 
 class ExpiringMap(msgspec.Struct, Generic[K, V], frozen=True):
-    """A map whose entries each have a time, and are evicted by age or by count.
+    """An immutable map whose entries each have a time, and are evicted by age or by count.
 
-    ``entries``: key → (position, time, value). ``order``: position → key, from ``first`` to ``next``.
+    Attributes:
+        entries: key → (position, time, value). Positions number the entries in the order of insertion.
+        order: position → key. There are gaps where entries were removed or replaced.
+        first: no entry has a lower position than this.
+        next: the position that the next entry will get.
     """
 
     entries: Map[K, tuple[int, float, V]] = Map()
@@ -33,16 +37,16 @@ class ExpiringMap(msgspec.Struct, Generic[K, V], frozen=True):
         """Build a map from the result of `items`."""
         listed = list(entries)
         return cls(
-            Map({key: (place, at, value) for place, (key, at, value) in enumerate(listed)}),
-            Map({place: key for place, (key, _, _) in enumerate(listed)}),
+            Map({key: (position, at, value) for position, (key, at, value) in enumerate(listed)}),
+            Map({position: key for position, (key, _, _) in enumerate(listed)}),
             0,
             len(listed),
         )
 
     def items(self) -> Iterator[tuple[K, float, V]]:
         """Yield each key with its time and value, oldest first."""
-        for place in sorted(self.order):
-            key = self.order[place]
+        for position in sorted(self.order):
+            key = self.order[position]
             _, at, value = self.entries[key]
             yield key, at, value
 
@@ -56,31 +60,34 @@ class ExpiringMap(msgspec.Struct, Generic[K, V], frozen=True):
         return found[2] if found else default
 
     def added_within(self, key: K, now: float, seconds: float) -> bool:
-        """Was ``key`` added less than ``seconds`` ago? See `near`."""
+        """Return true if ``key`` was added less than ``seconds`` ago. See `near`."""
         found = self.entries.get(key)
         return found is not None and near(found[1], now, seconds)
 
     def has_room(self, now: float, keep_s: float, capacity: int) -> bool:
-        """Can an entry be added within ``capacity``, without evicting one that is younger than ``keep_s``?"""
+        """Return true if one more entry fits into ``capacity`` without evicting an entry younger than ``keep_s``."""
         if len(self) < capacity:
             return True
         return not near(self.oldest_at(now), now, keep_s)
 
     def oldest_at(self, default: float) -> float:
         """Return the time of the oldest entry; ``default`` if there is none."""
-        order = (self.order.get(place) for place in range(self.first, self.next))
-        return next((self.entries[key][1] for key in order if key is not None), default)
+        keys = (self.order.get(position) for position in range(self.first, self.next))
+        return next((self.entries[key][1] for key in keys if key is not None), default)
 
     def put(
         self, key: K, at: float, value: V, *, keep_s: float = math.inf, capacity: float = math.inf
     ) -> ExpiringMap[K, V]:
-        """Return a copy with ``key`` as the newest entry. Older ones beyond ``keep_s`` or ``capacity`` are evicted."""
+        """Return a copy with ``key`` as the newest entry.
+
+        The oldest entries are evicted while they are older than ``keep_s`` seconds, or the map exceeds ``capacity``.
+        """
         return self.put_and_evict(key, at, value, keep_s=keep_s, capacity=capacity)[0]
 
     def put_and_evict(
         self, key: K, at: float, value: V, *, keep_s: float, capacity: float
     ) -> tuple[ExpiringMap[K, V], list[tuple[K, V]]]:
-        """Do as `put`, and also return the evicted entries."""
+        """Return the same map as `put`, and also the evicted keys with their values."""
         entries, order = self.entries, self.order
         if (known := entries.get(key)) is not None:
             order = order.delete(known[0])
@@ -94,16 +101,16 @@ class ExpiringMap(msgspec.Struct, Generic[K, V], frozen=True):
 
     def _evict(self, keep_after: float, capacity: float) -> tuple[ExpiringMap[K, V], list[tuple[K, V]]]:
         entries, order, first = self.entries, self.order, self.first
-        gone: list[tuple[K, V]] = []
+        evicted: list[tuple[K, V]] = []
         while first < self.next:
-            front = order.get(first)
-            if front is not None:
-                if entries[front][1] > keep_after and len(entries) <= capacity:
+            oldest_key = order.get(first)
+            if oldest_key is not None:
+                if entries[oldest_key][1] > keep_after and len(entries) <= capacity:
                     break
-                gone.append((front, entries[front][2]))
-                entries, order = entries.delete(front), order.delete(first)
+                evicted.append((oldest_key, entries[oldest_key][2]))
+                entries, order = entries.delete(oldest_key), order.delete(first)
             first += 1
-        return ExpiringMap(entries, order, first, self.next), gone
+        return ExpiringMap(entries, order, first, self.next), evicted
 
     def without(self, key: K) -> ExpiringMap[K, V]:
         known = self.entries.get(key)
@@ -113,5 +120,8 @@ class ExpiringMap(msgspec.Struct, Generic[K, V], frozen=True):
 
 
 def near(at: float, now: float, seconds: float) -> bool:
-    """Is ``at`` within ``seconds`` of ``now``? A time far in the future, from a wrong clock, counts as expired."""
+    """Return true if ``at`` is within ``seconds`` of ``now``, in either direction.
+
+    A wrong clock may have given an entry a time far in the future. Such an entry thus counts as expired.
+    """
     return abs(now - at) < seconds

@@ -1,4 +1,9 @@
-"""Find the file changes that violate another agent's claim. Pure."""
+"""Detect "foreign edits": changes to a claimed file by somebody other than the claim's holder. Pure.
+
+Say Ana has claimed a.py, and a.py changes on disk. Ana may have written it, or Ben, or the user. An agent with hooks
+"announces" each edit before making it. `find` works out the author from those announcements, and from who works in the
+checkout. `evidence` then makes the journal's records of the foreign edits.
+"""
 
 from __future__ import annotations
 
@@ -25,9 +30,12 @@ ClaimsAt = Callable[[str], Sequence[Claim]]
 
 
 class SeenChange(msgspec.Struct, frozen=True):
-    """A file that changed at ``at`` by the wall clock, written by one of ``agents`` if there are any.
+    """A change of a file that was noticed on disk.
 
-    ``restored``: somebody has put it back as HEAD has it.
+    Attributes:
+        at: when the file changed, by the wall clock.
+        agents: if not empty, one of these agents made the change.
+        restored: the change put the file back to its version in HEAD.
     """
 
     path: str
@@ -37,9 +45,12 @@ class SeenChange(msgspec.Struct, frozen=True):
 
 
 class EditFinding(msgspec.Struct, frozen=True):
-    """A change of a file in ``claim``, and its author ``agent``: the holder, another agent, or `UNKNOWN`.
+    """A change of a file that lies in ``claim``, attributed to an author.
 
-    ``sure``: no later report can change the author. ``may_be_own``: as in `ForeignEditSeen`.
+    Attributes:
+        agent: the author, who is the claim's holder, another agent, or `UNKNOWN`.
+        sure: no later report can change the attribution.
+        may_be_own: the author may be the holder, whose edits are not announced because it has no hooks.
     """
 
     seen: SeenChange
@@ -67,11 +78,14 @@ class EditFinding(msgspec.Struct, frozen=True):
 
 
 class JudgedCheckout(msgspec.Struct, frozen=True):
-    """The checkout in which changes are judged, and who works in it.
+    """What is known about the checkout in which the changes happened.
 
-    ``settled``: the author of a change has had the time to report it.
-    ``clock_ahead``: how far the wall clock is ahead of the one that leases run on. ``person``: the user's name.
-    ``edits_unannounced``: is this holder on this machine, and without hooks?
+    Attributes:
+        present: the agents that work or hold claims in the checkout.
+        settled: enough time has passed for the author of a change to have reported it.
+        clock_ahead: how many seconds the wall clock is ahead of the clock that leases use.
+        person: the user's name.
+        edits_unannounced: returns true for a holder that works on this machine and has no hooks.
     """
 
     namespace: str
@@ -88,43 +102,52 @@ def find(place: JudgedCheckout, changes: Iterable[SeenChange], claims_at: Claims
     """Attribute each of ``changes`` that lies in a claim to its author."""
     for seen in changes:
         claims = claims_at(seen.path)
-        found = [finding for claim in claims if (finding := _judged(place, seen, claim))]
-        # Several hold it where a directory changed that has claims in it: a change by any of them is all right.
-        if found and len(found) == len(claims):
-            yield next((finding for finding in found if not finding.foreign), found[0])
+        findings = [finding for claim in claims if (finding := _attribute_change(place, seen, claim))]
+        # A changed directory may contain the claims of several agents. A change by any of these holders is allowed, so
+        # prefer a finding that is not foreign.
+        if findings and len(findings) == len(claims):
+            yield next((finding for finding in findings if not finding.foreign), findings[0])
 
 
 def claims_at(state: State, namespace: str, worktree: str, now: float) -> ClaimsAt:
-    """Make a function that finds the live claims on a path: in the checkout, or else in the shared tree."""
+    """Return a function that finds the live claims that overlap a path.
+
+    The function looks in the checkout first. If there are none, it looks in the shared tree, whose claims apply to all
+    checkouts.
+    """
     trees = [(tree, state.tree(tree_key(namespace, tree))) for tree in (worktree, "")]
 
-    def found(path: str) -> Sequence[Claim]:
+    def live_claims_at(path: str) -> Sequence[Claim]:
         for tree, root in trees:
             keys = path_index.overlapping(root, comparable(tree, [path])[0])
             if live := [claim for key in dict.fromkeys(keys) if (claim := state.live(key, now))]:
                 return live
         return ()
 
-    return found
+    return live_claims_at
 
 
-def _judged(place: JudgedCheckout, seen: SeenChange, claim: Claim) -> EditFinding | None:
-    """Attribute one change; None if it does not matter. It is the holder's if nobody else works here."""
-    if claim.kind is ClaimKind.LANDING:  # the tests of a landing write there
+def _attribute_change(checkout: JudgedCheckout, seen: SeenChange, claim: Claim) -> EditFinding | None:
+    """Work out who changed a file that lies in ``claim``. Return None if the change does not matter."""
+    # A landing claims a worktree while its branch is merged. The tests that it runs may write files there.
+    if claim.kind is ClaimKind.LANDING:
         return None
-    takes_back_a_foreign_edit = seen.restored and seen.path in place.activity.foreign
-    if seen.at - place.clock_ahead < claim.granted_at or takes_back_a_foreign_edit:
+    takes_back_a_foreign_edit = seen.restored and seen.path in checkout.activity.foreign
+    if seen.at - checkout.clock_ahead < claim.granted_at or takes_back_a_foreign_edit:
         return None
-    makers = seen.agents or place.activity.announcers(seen.path, seen.at)
-    if any(agent_names.related(agent, claim.owner) for agent in makers) or place.present == {claim.owner}:
+    suspects = seen.agents or checkout.activity.announcers(seen.path, seen.at)
+    # The change is the holder's if the holder, its parent or its subagent may have made it, or nobody else works here.
+    if any(agent_names.related(agent, claim.owner) for agent in suspects) or checkout.present == {claim.owner}:
         return EditFinding(seen, claim, claim.owner, sure=True)
-    # Agents with hooks announce their edits. If nobody else is here, an unannounced one is the person's.
-    if claim.owner == place.person and not makers and all(map(_has_hooks, place.present - {claim.owner})):
+    # The user holds the claim, and nobody announced the edit. If all other agents here have hooks, they would have
+    # announced it, so the user made it.
+    if claim.owner == checkout.person and not suspects and all(map(_has_hooks, checkout.present - {claim.owner})):
         return EditFinding(seen, claim, claim.owner, sure=True)
-    agent = min(makers) if len(makers) == 1 else UNKNOWN
-    # What was put back may come again, as a hook before a commit does it.
-    sure = place.settled or (agent != UNKNOWN and not seen.restored)
-    may_be_own = not makers and not seen.restored and place.edits_unannounced(claim.owner)
+    agent = min(suspects) if len(suspects) == 1 else UNKNOWN
+    # A pre-commit hook may put a file back to HEAD's version, and bring the changes back moments later. So a restored
+    # file is not reported until some time has passed.
+    sure = checkout.settled or (agent != UNKNOWN and not seen.restored)
+    may_be_own = not suspects and not seen.restored and checkout.edits_unannounced(claim.owner)
     return EditFinding(seen, claim, agent, sure, may_be_own)
 
 
@@ -133,7 +156,10 @@ def _has_hooks(agent: str) -> bool:
 
 
 def evidence(place: JudgedCheckout, findings: Iterable[EditFinding]) -> list[RecordEvent]:
-    """Make the commands that record the foreign edits that are sure, one for each writer and holder."""
+    """Return the commands that record the foreign edits among ``findings``, one for each author and holder.
+
+    Findings that are not yet ``sure`` are left out.
+    """
     groups: dict[tuple[str, str, bool], list[EditFinding]] = {}
     for finding in findings:
         if finding.foreign and finding.sure:
@@ -145,11 +171,11 @@ def evidence(place: JudgedCheckout, findings: Iterable[EditFinding]) -> list[Rec
                 agent=agent,
                 namespace=place.namespace,
                 worktree=place.worktree,
-                paths=tuple(to_wire(one.seen.path) for one in found[:MAX_NAMED_CONFLICTS]),
-                paths_total=len(found),
+                paths=tuple(to_wire(edit.seen.path) for edit in group[:MAX_NAMED_CONFLICTS]),
+                paths_total=len(group),
                 may_be_own=may_be_own,
-                holders=tuple(dict.fromkeys(Holder(*one.claim.key, owner) for one in found))[:MAX_NAMED_CONFLICTS],
+                holders=tuple(dict.fromkeys(Holder(*edit.claim.key, owner) for edit in group))[:MAX_NAMED_CONFLICTS],
             )
         )
-        for (agent, owner, may_be_own), found in groups.items()
+        for (agent, owner, may_be_own), group in groups.items()
     ]

@@ -1,4 +1,8 @@
-"""Collect the state that moves with a namespace, and decide whether the next owner accepts it. Pure."""
+"""Transfer a namespace (a team's project) from one hub to another. Pure.
+
+In a team, one hub owns the namespace and grants its claims. To hand it over, that hub collects its state with
+`holdings_of`. The next owner accepts or refuses the state in `decide_inherit`. The "term" counts the changes of owner.
+"""
 
 from __future__ import annotations
 
@@ -24,9 +28,13 @@ from synapse_hub.core.state import State
 
 
 class Holdings(msgspec.Struct, frozen=True, kw_only=True):
-    """The state of one namespace. Times are by the lease clock that showed ``now``.
+    """The state of one namespace, as it is sent to the next owner.
 
-    ``epoch``: the highest ever issued; ``answers``: to idempotency keys; ``checkpoints``: of ended claims, by task.
+    Attributes:
+        now: the sender's lease clock when it collected the state. All other times are by that clock.
+        epoch: the highest fencing token that the sender has ever issued.
+        answers: the stored answers to commands with idempotency keys.
+        checkpoints: the checkpoints that ended claims have left, by task id.
     """
 
     now: float
@@ -37,7 +45,7 @@ class Holdings(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class InheritNamespace(Command, frozen=True, kw_only=True):
-    """Make this hub, called ``owner``, the owner of ``namespace`` in ``term``, in place of ``giver``."""
+    """Make this hub, named ``owner``, the owner of ``namespace`` for ``term``, in place of the hub ``giver``."""
 
     namespace: str
     owner: str
@@ -50,7 +58,8 @@ def holdings_of(state: State, namespace: str, now: float) -> Holdings:
     """Collect the state that the next owner of ``namespace`` needs."""
     claims = [claim for claim in state.claims.values() if claim.namespace == namespace]
     checkpoints = {task: data for (name, task), _, data in state.checkpoints.items() if name == namespace}
-    checkpoints |= {one.task_id: one.checkpoint for one in claims if one.checkpoint is not None and not one.live(now)}
+    expired = (claim for claim in claims if not claim.live(now))
+    checkpoints |= {claim.task_id: claim.checkpoint for claim in expired if claim.checkpoint is not None}
     answers = tuple(
         CommandAnswered(at=at, sender=sender, verb=verb, key=key, digest=digest, answer=answer)
         for (sender, verb, key), at, (digest, answer) in state.answers.items()
@@ -61,7 +70,7 @@ def holdings_of(state: State, namespace: str, now: float) -> Holdings:
 
 
 def decide_inherit(state: State, command: InheritNamespace, now: float) -> Outcome:
-    """Become the owner with all holdings in one commit, at most once per term. Spec: INV-MH-1.
+    """Take over a namespace and all its state in one journal commit, at most once per term. Spec: INV-MH-1.
 
     Refuses with NOT_AUTHORISED, CONTESTED, QUOTA_EXCEEDED.
     """
@@ -78,7 +87,8 @@ def decide_inherit(state: State, command: InheritNamespace, now: float) -> Outco
         return Refusal("QUOTA_EXCEEDED", detail, "Try again later")
     events: list[Event] = []
     if known.handing_over:
-        # The namespace comes back before this hub heard that it had arrived: drop the frozen claims.
+        # This hub gave the namespace away, and is getting it back before the first transfer was confirmed. It still has
+        # the frozen claims from that time. Complete the first transfer, which drops them.
         events.append(NamespaceCeded(at=now, namespace=namespace, owner=known.owner, term=known.term))
     events.append(
         NamespaceInherited(at=now, namespace=namespace, owner=command.owner, term=command.term, epoch=holdings.epoch)
@@ -87,7 +97,9 @@ def decide_inherit(state: State, command: InheritNamespace, now: float) -> Outco
 
 
 def _restored(namespace: str, holdings: Holdings, now: float) -> Iterator[Event]:
-    # The time in transit is added to each lease, so none ends earlier than its holder was told.
+    """Yield the events that recreate ``holdings`` on this hub."""
+    # Each lease keeps the time that it had left when the state was collected. The time in transit is thus added, and no
+    # lease ends earlier than its holder expects.
     shift = now - holdings.now
     for task_id, data in holdings.checkpoints.items():
         yield CheckpointInherited(at=now, namespace=namespace, task_id=task_id, data=data)

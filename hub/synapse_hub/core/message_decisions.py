@@ -1,4 +1,4 @@
-"""Decide on messages, acknowledgements, notes and offers."""
+"""Decide on the commands that send and acknowledge messages, add progress notes, and offer resources."""
 
 from __future__ import annotations
 
@@ -22,22 +22,26 @@ from synapse_hub.core.state import State
 def decide_send(state: State, command: SendMessage, now: float) -> Outcome:
     """Stamp a message with ``now``, and store it for its recipients. Spec: INV-CK-1.
 
-    A message that another hub repeats is stored once. Refuses with QUOTA_EXCEEDED if an unread message would have to be
-    dropped for it.
+    If another hub relays the same message twice, it is stored only once. Refuses with QUOTA_EXCEEDED if storing the
+    message would evict an unread one.
     """
     if command.origin and command.number <= state.mail.arrived.value((command.origin, command.to or ""), 0):
         return Decided([], {"timestamp": now, "delivered": False})
-    full = _full(state.mail, command.to, now) if command.to is not None else None
-    if full:
-        return full
-    live = state.names.live
-    heard = any(agent != command.agent for agent in live) if command.to is None else command.to in live
+    refusal = _refusal_if_full(state.mail, command.to, now) if command.to is not None else None
+    if refusal:
+        return refusal
+    connected = state.names.live
+    # ``heard`` is true if any recipient has a session open.
+    heard = any(agent != command.agent for agent in connected) if command.to is None else command.to in connected
     event = event_from(MessageSent, command, now, sender=command.agent, delivered=heard)
     return Decided([event], {"timestamp": now, "delivered": heard})
 
 
-def _full(mail: Mail, to: str, now: float) -> Refusal | None:
-    """Refuse a message for ``to`` if its inbox, or the hub's whole mailbox, is full."""
+def _refusal_if_full(mail: Mail, to: str, now: float) -> Refusal | None:
+    """Return a refusal if the inbox of ``to``, or the hub's whole mailbox, is full.
+
+    Only "letters" count, which are messages from agents. The hub's own notices have separate limits.
+    """
     kept_from = now - constants.LETTER_RETENTION_SECONDS
     letters = sum(not message.notice and message.sent.at > kept_from for message in mail.box(to))
     if letters >= constants.MAX_MAILBOX_LETTERS:
@@ -56,12 +60,16 @@ def _full(mail: Mail, to: str, now: float) -> Refusal | None:
 
 
 def decide_acknowledge(state: State, command: Acknowledge, now: float) -> Decided:
-    """Raise the agent's watermark to ``seq``, at most to the last event. It never falls. Spec: INV-DG-3."""
+    """Mark the agent's messages as read up to the event number ``seq``. Spec: INV-DG-3.
+
+    The agent's "watermark" is the highest number that it has acknowledged. The watermark never falls, and never passes
+    the journal's last event.
+    """
     before = state.mail.watermark(command.agent)
     upto = min(command.seq, state.seq)
     events = [MessageAcknowledged(at=now, agent=command.agent, seq=upto)] if upto > before else []
-    left = unread(state, command.agent, now, upto)
-    return Decided(events, {"watermark": max(before, upto), "pending": len(left)})
+    still_unread = unread(state, command.agent, now, upto)
+    return Decided(events, {"watermark": max(before, upto), "pending": len(still_unread)})
 
 
 def decide_note(state: State, command: AddNote, now: float) -> Decided:
@@ -74,6 +82,6 @@ def decide_note(state: State, command: AddNote, now: float) -> Decided:
 
 def decide_offer(_: State, command: OfferResource, now: float) -> Decided:
     """Offer a resource for ``ttl_s`` from now. A repeated offer replaces the earlier one."""
-    ends = now + (command.ttl_s or constants.DEFAULT_RESOURCE_TTL_SECONDS)
-    event = event_from(ResourceOffered, command, now, expires_at=ends)
+    expires_at = now + (command.ttl_s or constants.DEFAULT_RESOURCE_TTL_SECONDS)
+    event = event_from(ResourceOffered, command, now, expires_at=expires_at)
     return Decided([event], offer_document(event))
