@@ -1,6 +1,15 @@
-"""The line owners of a file after HEAD's version of it has changed. Pure.
+"""Update who wrote each uncommitted line of a file, after HEAD's version of that file has changed. Pure.
 
-A new diff may align equal or moved lines in another way than their writers did. So it is the last resort.
+The edit history keeps a file as one list of lines, each with the "writers" who added and removed it since HEAD (see
+`line_owners`). Say Ana and Ben have both edited a file, and Ana commits her part. Her lines are now lines of HEAD, and
+Ben's lines must stay his. `rebase` works that out from the new HEAD alone.
+
+The obvious way is to diff the file against the new HEAD. But a diff may align repeated or moved lines differently from
+the edits that were really made, and then some changes lose their writers. So `rebase` tries three ways in turn:
+
+1. Find writers whose changes, applied to the old HEAD, give exactly the new HEAD.
+2. Split the changes that two writers have made to one line, and look for such writers again.
+3. Fall back to a diff.
 """
 
 from __future__ import annotations
@@ -22,120 +31,104 @@ from synapse_git.history.lines.line_owners import FRESH, Line, head_texts
 from synapse_git.history.lines.line_touch_ups import TouchUp
 from synapse_git.history.lines.writers import NOBODY, Writers
 
-# With more writers in a file than this, not all of their combinations are tried.
+# Up to this many writers in one file, every combination of them is tried. Beyond it, there would be too many.
 _MAX_COMBINED_WRITERS = 4
 
 
 def rebase(lines: Sequence[Line], head: Sequence[bytes]) -> list[Line]:
-    """The same file once HEAD has ``head``. What still differs keeps its owners and its order."""
-    if (result := _by_writers(lines, head)) is not None:
+    r"""Return the list of the same file, relative to the new HEAD, whose lines are ``head``.
+
+    The changes that are still uncommitted keep their writers and their order. A change that no writer explains is
+    marked with `FRESH`, and the caller gives it a writer.
+
+    Here Ana has replaced a line, Ben has added one, and then Ana's change is committed:
+
+    >>> from synapse_git.history.lines.writers import Writer
+    >>> ana, ben = frozenset({Writer(("ana",))}), frozenset({Writer(("ben",))})
+    >>> lines = [Line(b"a = 1\n", removed_by=ana), Line(b"a = 2\n", added_by=ana), Line(b"b = 3\n", added_by=ben)]
+    >>> rebase(lines, head=[b"a = 2\n"]) == [Line(b"a = 2\n"), Line(b"b = 3\n", added_by=ben)]
+    True
+    """
+    if (result := _rebase_by_writers(lines, head)) is not None:
         return result
-    # A commit may have taken a line without another's rename or layout, or only some names of an import.
-    # A line that it has moved is new only if the removed ones are not counted. That is tried, but never assumed.
-    unchanged = [line.text for line in lines if not line_owners.is_changed(line)]
-    layouts = _layouts_left_out(lines, head)
-    attempts = []
-    for old_texts in (head_texts(lines), unchanged):
-        gained = Counter(map(fingerprint, head)) - Counter(map(fingerprint, old_texts))
-        restated = import_owners.reorder_through(_with_touch_ups_left_out(lines, gained, layouts), head, is_head=True)
-        if restated != lines and (result := _by_writers(restated, head)) is not None:
+
+    # A commit may have taken Ana's line without the rename or the indentation that Ben applied to it later. It may
+    # also have taken only her names of an import statement that both have extended. Split such lines, and try again.
+    layouts = _uncommitted_layout_changes(lines, head)
+    split_lines = _split_shared_lines(lines, head, head_texts(lines), layouts)
+    if split_lines != lines and (result := _rebase_by_writers(split_lines, head)) is not None:
+        return result
+
+    # If the commit has moved a line, the old HEAD had that text too, so the line did not count as new above. Try once
+    # more without the lines that were removed since the old HEAD. This is a guess, so only an exact match is used.
+    unchanged_texts = [line.text for line in lines if not line_owners.is_changed(line)]
+    split_with_moves = _split_shared_lines(lines, head, unchanged_texts, layouts)
+    if split_with_moves != lines and (result := _rebase_by_writers(split_with_moves, head)) is not None:
+        return result
+
+    return _rebase_by_diff(split_lines, head)
+
+
+def _rebase_by_writers(lines: Sequence[Line], head: Sequence[bytes]) -> list[Line] | None:
+    """Return the list after a commit of exactly some writers' changes, or None if no writers' changes give ``head``."""
+    refactored_indexes = list(line_refactorings.replaced(lines))
+    for committed in _candidate_groups(lines, head):
+        # Say Ana has only renamed something in a line of HEAD, and Ben has replaced her version. A commit of Ben's
+        # change removes HEAD's line too, which is directly above her version. So count that removal as his.
+        adjusted = list(lines)
+        for index in refactored_indexes:
+            replaced_by = lines[index].removed_by
+            if replaced_by & committed:
+                adjusted[index - 1] = lines[index - 1]._replace(removed_by=replaced_by)
+        if line_owners.with_only(adjusted, committed.__contains__) != head:
+            continue
+        result = _after_commit(adjusted, committed)
+        # `with_only` adds a missing newline to a former last line. The list lacks that newline, so compare it too.
+        if head_texts(result) == head:
             return result
-        attempts.append(restated)
-    lines = attempts[0]
-    by_diff = line_owners.diffed_against(lines, head)
-    if extensions.extended(lines):  # a new diff of their place could lose the earlier writer's text
-        return min(_by_regions(lines, head), by_diff, key=_unowned)
-    if not _unowned(by_diff):
-        return by_diff
-    return min(by_diff, _by_regions(lines, head), key=_unowned)
-
-
-def _by_writers(lines: Sequence[Line], head: Sequence[bytes]) -> list[Line] | None:
-    """The lines after a commit of exactly some writers' changes. None if ``head`` is no such commit."""
-    refactored = list(line_refactorings.replaced(lines))
-    for committed in _groups(lines, head):
-        taken = list(lines)
-        for index in refactored:
-            # Whoever has replaced a refactored line has committed the removal of HEAD's line too.
-            if lines[index].removed_by & committed:
-                taken[index - 1] = lines[index - 1]._replace(removed_by=lines[index].removed_by)
-        if line_owners.with_only(taken, committed.__contains__) == head:
-            result = _after_commit(taken, committed)
-            if head_texts(result) == head:  # not if the last line has got a line end
-                return result
     return None
 
 
-def _layouts_left_out(lines: Sequence[Line], head: Sequence[bytes]) -> set[TouchUp]:
-    """Find the indentations and wraps of the lines that HEAD has gained without them."""
-    by_writers = defaultdict[tuple[Writers, Writers], list[TouchUp]](list)
-    for line, touch_up in line_owners.touch_ups(lines):
-        if touch_up.indents or touch_up.wraps:
-            by_writers[line.added_by, touch_up.by].append(touch_up)
-    if not by_writers:
-        return set()
-    in_head = _without_endings(head)
-    gained = _without_endings(text for hunk in line_matching.hunks(head_texts(lines), head) for text in hunk.new)
-
-    def is_evident(touch_up: TouchUp) -> bool:
-        before, after = _without_endings(touch_up.before), _without_endings(touch_up.after)
-        return any(map(is_significant, before & gained)) and not after <= gained
-
-    found: set[TouchUp] = set()
-    for touch_ups in by_writers.values():
-        # One line speaks for the others, since a diff may miss those that read like a line of the old HEAD.
-        if any(map(is_evident, touch_ups)):
-            found.update(touch_up for touch_up in touch_ups if _without_endings(touch_up.before) <= in_head)
-    return found
-
-
-def _without_endings(texts: Iterable[bytes]) -> set[bytes]:
-    return {text.rstrip(b",\r\n") for text in texts}
-
-
-def _with_touch_ups_left_out(lines: Sequence[Line], gained: Collection[bytes], layouts: set[TouchUp]) -> list[Line]:
-    """Where HEAD has gained a line as it was before a touch-up, give the later text to the later writer."""
-
-    def is_separate(_: Line, touch_up: TouchUp) -> bool:
-        if not touch_up.renames():
-            return touch_up in layouts
-        for step in touch_up.with_earlier():
-            before, after = set(map(fingerprint, step.before)), set(map(fingerprint, step.after))
-            has_old_text = any(text in gained for text in before - after)
-            if step.renames() and has_old_text and not any(text in gained for text in after - before):
-                return True
-        return False
-
-    return line_renames.separated(lines, is_separate)
-
-
-def _groups(lines: Sequence[Line], head: Sequence[bytes]) -> Iterator[Writers]:
-    """The sets of writers whose changes a commit may have had."""
+def _candidate_groups(lines: Sequence[Line], head: Sequence[bytes]) -> Iterator[Writers]:
+    """Yield the sets of writers whose changes the commit may have had."""
     owners = line_owners.owners(lines)
-    sessions = {frozenset(other for other in owners if other.overlaps(owner)) for owner in owners}
-    most = len(sessions) if len(sessions) <= _MAX_COMBINED_WRITERS else 1
-    for size in range(1, most + 1):
-        for group in combinations(sorted(sessions, key=sorted), size):
+    # One agent can appear as several writers, such as a certain one and a probable one. These are tried together.
+    merged_writers = {frozenset(other for other in owners if other.overlaps(owner)) for owner in owners}
+    largest_size = len(merged_writers) if len(merged_writers) <= _MAX_COMBINED_WRITERS else 1
+    for size in range(1, largest_size + 1):
+        for group in combinations(sorted(merged_writers, key=sorted), size):
             yield NOBODY.union(*group)
-    if most < len(sessions):
-        yield from _closer_groups(lines, head)
+    if largest_size < len(merged_writers):
+        yield from _greedy_groups(lines, head)
 
 
-def _closer_groups(lines: Sequence[Line], head: Sequence[bytes]) -> Iterator[Writers]:
-    """Each has one writer more than the last: the one whose changes explain most of the new HEAD."""
+def _greedy_groups(lines: Sequence[Line], head: Sequence[bytes]) -> Iterator[Writers]:
+    """Search for the committed writers without trying every combination.
+
+    Each step adds the writer whose changes explain most of what is left of the difference between the two HEADs. The
+    set is yielded whenever no difference is left. The order of the lines is ignored here; the caller checks it.
+    """
+    # For each text, how many more lines the new HEAD has than the old one. The number is negative for fewer lines.
     unexplained = Counter(head)
     unexplained.subtract(head_texts(lines))
+    # The same numbers for the changes of each writer.
     changes = defaultdict[Writers, Counter[bytes]](Counter)
     for line in filter(line_owners.is_changed, lines):
         changes[line.added_by][line.text] += 1
         changes[line.removed_by][line.text] -= 1
     changes.pop(NOBODY, None)
 
-    def gain(writers: Writers) -> int:
-        return sum(abs(unexplained[text]) - abs(unexplained[text] - count) for text, count in changes[writers].items())
+    def lines_explained_by(writers: Writers) -> int:
+        explained = 0
+        for text, count in changes[writers].items():
+            explained += abs(unexplained[text]) - abs(unexplained[text] - count)
+        return explained
 
     group = NOBODY
-    while changes and gain(best := max(changes, key=gain)) >= 0:
+    while changes:
+        best = max(changes, key=lines_explained_by)
+        if lines_explained_by(best) < 0:
+            return
         unexplained.subtract(changes.pop(best))
         group |= best
         if not any(unexplained.values()):
@@ -143,6 +136,7 @@ def _closer_groups(lines: Sequence[Line], head: Sequence[bytes]) -> Iterator[Wri
 
 
 def _after_commit(lines: Sequence[Line], committed: Writers) -> list[Line]:
+    """Drop the lines that the ``committed`` writers removed, and turn the lines that they added into lines of HEAD."""
     result = []
     for line in lines:
         if line.removed_by & committed:
@@ -154,23 +148,105 @@ def _after_commit(lines: Sequence[Line], committed: Writers) -> list[Line]:
     return result
 
 
-def _by_regions(lines: Sequence[Line], head: Sequence[bytes]) -> list[Line]:
-    """Make a new diff only between those unchanged lines between which HEAD has changed."""
-    in_old_head = [index for index, line in enumerate(lines) if not line.added_by]
-    bounds = []
-    for at_old, at_new in line_matching.equal_pairs(head_texts(lines), head):
-        if not lines[in_old_head[at_old]].removed_by:
-            bounds.append((in_old_head[at_old], at_new))
+def _split_shared_lines(
+    lines: Sequence[Line], head: Sequence[bytes], known_texts: Iterable[bytes], layouts: set[TouchUp]
+) -> Sequence[Line]:
+    """Where a commit has only the first of two writers' changes of a line, give each writer a version of that line.
+
+    A "touch-up" is a rename or a change of layout. If Ben touches up Ana's uncommitted line, the list has only the
+    resulting text, as Ana's. If the new HEAD has her original text, Ben must get the later text as his own change.
+
+    Args:
+        known_texts: the lines of ``head`` that do not count as new.
+        layouts: the changes of layout that the commit has left out.
+    """
+    new_in_head = Counter(map(fingerprint, head)) - Counter(map(fingerprint, known_texts))
+
+    def is_left_out(_: Line, touch_up: TouchUp) -> bool:
+        if not touch_up.renames():
+            return touch_up in layouts
+        return any(_is_uncommitted_rename(step, new_in_head) for step in touch_up.with_earlier())
+
+    return import_owners.reorder_through(line_renames.separated(lines, is_left_out), head, is_head=True)
+
+
+def _is_uncommitted_rename(touch_up: TouchUp, new_in_head: Collection[bytes]) -> bool:
+    """Return true if ``touch_up`` is a rename, and HEAD has gained a line from before it but none from after it."""
+    before, after = set(map(fingerprint, touch_up.before)), set(map(fingerprint, touch_up.after))
+    has_old_text = any(text in new_in_head for text in before - after)
+    has_new_text = any(text in new_in_head for text in after - before)
+    return bool(touch_up.renames()) and has_old_text and not has_new_text
+
+
+def _uncommitted_layout_changes(lines: Sequence[Line], head: Sequence[bytes]) -> set[TouchUp]:
+    """Find where a writer has indented or wrapped another's line, and the commit has that line in its former layout."""
+    # The key is who added the line, and who changed its layout.
+    by_writers = defaultdict[tuple[Writers, Writers], list[TouchUp]](list)
+    for line, touch_up in line_owners.touch_ups(lines):
+        if touch_up.indents or touch_up.wraps:
+            by_writers[line.added_by, touch_up.by].append(touch_up)
+    if not by_writers:
+        return set()
+    in_head = _without_line_endings(head)
+    head_hunks = line_matching.hunks(head_texts(lines), head)
+    new_in_head = _without_line_endings(text for hunk in head_hunks for text in hunk.new)
+
+    def is_clearly_left_out(touch_up: TouchUp) -> bool:
+        before, after = _without_line_endings(touch_up.before), _without_line_endings(touch_up.after)
+        return any(map(is_significant, before & new_in_head)) and not after <= new_in_head
+
+    left_out: set[TouchUp] = set()
+    for touch_ups in by_writers.values():
+        # The diff may not report a committed line as new if the old HEAD has an equal line. So one clear case decides
+        # for all lines of the same two writers.
+        if any(map(is_clearly_left_out, touch_ups)):
+            left_out.update(touch_up for touch_up in touch_ups if _without_line_endings(touch_up.before) <= in_head)
+    return left_out
+
+
+def _without_line_endings(texts: Iterable[bytes]) -> set[bytes]:
+    """Strip the newline of each text, and a trailing comma too."""
+    return {text.rstrip(b",\r\n") for text in texts}
+
+
+def _rebase_by_diff(lines: Sequence[Line], head: Sequence[bytes]) -> list[Line]:
+    """Diff against ``head``, as a whole file or region by region: whichever leaves fewer lines without a writer."""
+    whole_file = line_owners.diffed_against(lines, head)
+    # If Ben has added an argument to Ana's uncommitted line, the list also keeps her version of that line. A new diff
+    # of that place could drop her version. So the regions are tried in any case, and they win a tie.
+    if extensions.extended(lines):
+        return min(_diff_by_regions(lines, head), whole_file, key=_count_without_writer)
+    if _count_without_writer(whole_file) == 0:
+        return whole_file
+    return min(whole_file, _diff_by_regions(lines, head), key=_count_without_writer)
+
+
+def _diff_by_regions(lines: Sequence[Line], head: Sequence[bytes]) -> list[Line]:
+    """Diff only the regions in which HEAD has changed, and keep the rest of the list as it is.
+
+    The regions are separated by "anchors": lines that the old HEAD, the new HEAD and the file all have.
+    """
+    old_head_indexes = [index for index, line in enumerate(lines) if not line.added_by]
+    # Each anchor's index in `lines`, and its index in `head`.
+    anchors = []
+    for in_old_head, in_new_head in line_matching.equal_pairs(head_texts(lines), head):
+        in_lines = old_head_indexes[in_old_head]
+        if not lines[in_lines].removed_by:
+            anchors.append((in_lines, in_new_head))
+    end_of_file = (len(lines), len(head))
+
     result: list[Line] = []
     start = head_start = 0
-    for end, head_end in (*bounds, (len(lines), len(head))):
-        region, texts = lines[start:end], head[head_start:head_end]
-        if head_texts(region) != texts:
-            region = line_owners.diffed_against(region, texts)
-        result += [*region, *lines[end : end + 1]]
+    for end, head_end in (*anchors, end_of_file):
+        region, region_in_head = lines[start:end], head[head_start:head_end]
+        if head_texts(region) != region_in_head:
+            region = line_owners.diffed_against(region, region_in_head)
+        result += region
+        if end < len(lines):
+            result.append(lines[end])  # the anchor
         start, head_start = end + 1, head_end + 1
     return result
 
 
-def _unowned(lines: Sequence[Line]) -> int:
+def _count_without_writer(lines: Sequence[Line]) -> int:
     return sum(FRESH in (line.added_by, line.removed_by) for line in lines)
