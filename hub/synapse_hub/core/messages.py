@@ -1,7 +1,10 @@
-"""The state of unread messages, notes on progress, and resources on offer.
+"""Hold the state of unread messages, progress notes and resource offers, and apply events to it.
 
-Each table's limit is enforced here, so it also holds in a replay and after a snapshot (Spec: INV-RR-2). No grant
-depends on these tables.
+A "letter" is a message from one agent to another, a "notice" is a message from the hub itself, and "chat" is a
+broadcast. Messages are numbered by the sequence number of their event in the journal.
+
+Each table's size limit is enforced here, so the limits also hold after a replay or a restored snapshot (Spec:
+INV-RR-2). No grant of a claim depends on these tables.
 """
 
 from __future__ import annotations
@@ -25,28 +28,32 @@ from synapse_hub.core.persistent_map import Map
 
 
 class Message(msgspec.Struct, frozen=True, gc=False):
-    """A stored message. ``seq``: its number, which is that of its event."""
+    """A stored message. ``seq`` is the sequence number of its event."""
 
     seq: int
     sent: MessageSent
 
     @property
     def notice(self) -> bool:
-        """Did the hub itself send it?"""
+        """True if the hub itself sent the message."""
         return self.sent.sender == constants.HUB_AGENT
 
     def document(self) -> dict[str, Any]:
-        told = ("sender", "to", "body", "client_msg_id", "client_timestamp")
-        return {"seq": self.seq, "timestamp": self.sent.at} | {name: getattr(self.sent, name) for name in told}
+        fields = ("sender", "to", "body", "client_msg_id", "client_timestamp")
+        return {"seq": self.seq, "timestamp": self.sent.at} | {name: getattr(self.sent, name) for name in fields}
 
 
 class Mail(msgspec.Struct, frozen=True):
     """The messages that the hub keeps, and how far each agent has read.
 
-    ``chat``: broadcasts, oldest first. ``boxes``: recipient → its unacknowledged messages, oldest first. ``letters``
-    (from agents) and ``notices`` (from the hub): number → recipient, for the limits over all boxes. ``watermarks``:
-    agent → the last number that it has acknowledged. ``noticed``: the recipients and subjects of recent notices.
-    ``arrived``: origin and recipient → the last number that another hub has relayed.
+    Attributes:
+        chat: the broadcasts, oldest first.
+        boxes: recipient → its unacknowledged messages, oldest first.
+        letters: number → recipient, for all messages from agents in ``boxes``. It enforces the overall limit.
+        notices: the same for messages from the hub.
+        watermarks: agent → the highest message number that it has acknowledged.
+        noticed: the (recipient, subject) pairs of recent notices, so that a notice is not repeated.
+        arrived: (relaying hub, recipient) → the last number that the hub has relayed, to recognise duplicates.
     """
 
     chat: tuple[Message, ...] = ()
@@ -65,15 +72,15 @@ class Mail(msgspec.Struct, frozen=True):
         return self.boxes.get(agent, ())
 
     def waiting(self, agent: str, now: float, after: int = 0) -> list[Message]:
-        """List the messages for ``agent`` after its watermark and after the number ``after``, in order."""
+        """List the unacknowledged messages for ``agent`` whose numbers are above ``after``, in order."""
         after = max(after, self.watermark(agent))
-        found = [message for message in self.box(agent) if message.seq > after]
+        messages = [message for message in self.box(agent) if message.seq > after]
         for message in reversed(self.chat):
             if message.seq <= after or not near(message.sent.at, now, constants.CHAT_RETENTION_SECONDS):
                 break
             if message.sent.sender != agent:
-                found.append(message)
-        return sorted(found, key=lambda message: message.seq)
+                messages.append(message)
+        return sorted(messages, key=lambda message: message.seq)
 
     def pending(self, agent: str, now: float) -> int:
         """Count the unacknowledged messages for ``agent``; 0 for an empty name."""
@@ -81,55 +88,67 @@ class Mail(msgspec.Struct, frozen=True):
 
 
 def delivered(mail: Mail, seq: int, sent: MessageSent) -> Mail:
-    """Add a message to ``mail``. It never fails: a limit evicts the oldest, though `decide_send` refuses first."""
+    """Return ``mail`` with the message added.
+
+    This never fails. At a limit, the oldest message is evicted, although `decide_send` refuses a new letter before
+    that.
+    """
     message = Message(seq, sent)
     if sent.to is None:
         chat = (*mail.chat, message)[-constants.MAX_RETAINED_CHAT :]
-        first = next(at for at, one in enumerate(chat) if near(one.sent.at, sent.at, constants.CHAT_RETENTION_SECONDS))
-        mail = replace(mail, chat=chat[first:])
+        keep_s = constants.CHAT_RETENTION_SECONDS
+        first_kept = next(index for index, kept in enumerate(chat) if near(kept.sent.at, sent.at, keep_s))
+        mail = replace(mail, chat=chat[first_kept:])
     else:
         mail = _put_in_inbox(mail, message, sent.to)
     if sent.origin:
-        way, most = (sent.origin, sent.to or ""), constants.MAX_REMEMBERED_READERS
-        mail = replace(mail, arrived=mail.arrived.put(way, sent.at, sent.number, capacity=most))
+        route, capacity = (sent.origin, sent.to or ""), constants.MAX_REMEMBERED_READERS
+        mail = replace(mail, arrived=mail.arrived.put(route, sent.at, sent.number, capacity=capacity))
     if sent.to and sent.about:
-        keep_s, most = constants.NOTICE_COALESCE_SECONDS, constants.MAX_REMEMBERED_NOTICES
+        keep_s, capacity = constants.NOTICE_COALESCE_SECONDS, constants.MAX_REMEMBERED_NOTICES
         about = (sent.to, sent.about)
-        mail = replace(mail, noticed=mail.noticed.put(about, sent.at, None, keep_s=keep_s, capacity=most))
+        mail = replace(mail, noticed=mail.noticed.put(about, sent.at, None, keep_s=keep_s, capacity=capacity))
     return mail
 
 
 def _put_in_inbox(mail: Mail, message: Message, to: str) -> Mail:
-    """Put ``message`` into its inbox. A full inbox drops its own oldest message before any other's."""
-    notice = message.notice
-    order, capacity, most = (
+    """Return ``mail`` with ``message`` in the inbox of ``to``.
+
+    The limit of this inbox is applied before the overall limit. So a full inbox loses its own oldest message, rather
+    than evicting a message from another inbox.
+    """
+    is_notice = message.notice
+    index, capacity, box_capacity = (
         (mail.notices, constants.MAX_NOTICES, constants.MAX_MAILBOX_NOTICES)
-        if notice
+        if is_notice
         else (mail.letters, constants.MAX_LETTERS, constants.MAX_MAILBOX_LETTERS)
     )
-    box, over = _bounded((*mail.box(to), message), most, notice=notice)
-    before = _all_without(order, over)
-    order, gone = before.put_and_evict(
+    box, dropped = _trim_box((*mail.box(to), message), box_capacity, notice=is_notice)
+    trimmed_index = _all_without(index, dropped)
+    index, evicted = trimmed_index.put_and_evict(
         message.seq, message.sent.at, to, keep_s=constants.LETTER_RETENTION_SECONDS, capacity=capacity
     )
     boxes = mail.boxes.set(to, box)
-    for seq, reader in gone:
-        boxes = _without(boxes, reader, seq)
+    for seq, recipient in evicted:
+        boxes = _without_message(boxes, recipient, seq)
     return replace(
-        mail, boxes=boxes, letters=mail.letters if notice else order, notices=order if notice else mail.notices
+        mail, boxes=boxes, letters=mail.letters if is_notice else index, notices=index if is_notice else mail.notices
     )
 
 
-def _without(boxes: Map[str, tuple[Message, ...]], to: str, seq: int) -> Map[str, tuple[Message, ...]]:
+def _without_message(boxes: Map[str, tuple[Message, ...]], to: str, seq: int) -> Map[str, tuple[Message, ...]]:
     left = tuple(message for message in boxes[to] if message.seq != seq)
     return boxes.set(to, left) if left else boxes.delete(to)
 
 
-def _bounded(box: tuple[Message, ...], most: int, *, notice: bool) -> tuple[tuple[Message, ...], list[int]]:
-    """``box`` with at most ``most`` of its letters or notices, the newest, and the numbers of those that went."""
-    kind = [message.seq for message in box if message.notice is notice]
-    over = kind[: max(len(kind) - most, 0)]
-    return (tuple(message for message in box if message.seq not in over), over) if over else (box, over)
+def _trim_box(box: tuple[Message, ...], most: int, *, notice: bool) -> tuple[tuple[Message, ...], list[int]]:
+    """Keep only the newest ``most`` notices in ``box``, or the newest ``most`` letters if ``notice`` is false.
+
+    Return the trimmed box, and the numbers of the dropped messages.
+    """
+    same_kind = [message.seq for message in box if message.notice is notice]
+    dropped = same_kind[: max(len(same_kind) - most, 0)]
+    return (tuple(message for message in box if message.seq not in dropped), dropped) if dropped else (box, dropped)
 
 
 def _all_without(order: ExpiringMap[int, str], seqs: Iterable[int]) -> ExpiringMap[int, str]:
@@ -143,16 +162,16 @@ def acknowledged(mail: Mail, event: MessageAcknowledged) -> Mail:
     upto = max(event.seq, mail.watermark(event.agent))
     watermarks = mail.watermarks.put(event.agent, event.at, upto, capacity=constants.MAX_REMEMBERED_READERS)
     box = mail.box(event.agent)
-    left = tuple(message for message in box if message.seq > upto)
-    done = [message.seq for message in box if message.seq <= upto]
+    unread = tuple(message for message in box if message.seq > upto)
+    read = [message.seq for message in box if message.seq <= upto]
     boxes = mail.boxes
-    if done:
-        boxes = boxes.set(event.agent, left) if left else boxes.delete(event.agent)
+    if read:
+        boxes = boxes.set(event.agent, unread) if unread else boxes.delete(event.agent)
     return replace(
         mail,
         boxes=boxes,
-        letters=_all_without(mail.letters, done),
-        notices=_all_without(mail.notices, done),
+        letters=_all_without(mail.letters, read),
+        notices=_all_without(mail.notices, read),
         watermarks=watermarks,
     )
 
@@ -174,7 +193,7 @@ def image(mail: Mail) -> MailImage:
 
 
 def restored(written: MailImage) -> Mail:
-    """Rebuild the mail from a snapshot, within today's limits."""
+    """Rebuild the mail from a snapshot, applying the current size limits."""
     mail = Mail()
     for message in written.messages:
         mail = delivered(mail, message.seq, message.sent)
@@ -186,14 +205,11 @@ def restored(written: MailImage) -> Mail:
     )
 
 
-# ---- decisions ----
-
-
 # ---- notes and resources on offer ----
 
 
 class Note(msgspec.Struct, frozen=True, gc=False):
-    """A stored note. ``seq``: its number, which is that of its event."""
+    """A stored note. ``seq`` is the sequence number of its event."""
 
     seq: int
     added: NoteAdded
@@ -211,58 +227,58 @@ class Board(msgspec.Struct, frozen=True):
     def open_offers(self, now: float) -> Iterator[ResourceOffered]:
         """Yield the offers that have not expired.
 
-        One that ends impossibly late, by a wrong clock, counts as expired.
+        A wrong clock may have given an offer an impossibly late expiry. Such an offer counts as expired.
         """
         return (offer for offer in self.offers if now < offer.expires_at <= now + constants.MAXIMUM_TTL_SECONDS)
 
     def last_note_of(self, agent: str) -> NoteAdded | None:
-        """The newest note of ``agent``."""
+        """Return the newest note of ``agent``, or None."""
         return next((note.added for note in reversed(self.notes) if note.added.agent == agent), None)
 
 
 def offer_document(offer: ResourceOffered) -> dict[str, Any]:
-    told = asdict(offer)
-    return {"offered_at": told.pop("at")} | told
+    fields = asdict(offer)
+    return {"offered_at": fields.pop("at")} | fields
 
 
 def with_note(board: Board, seq: int, added: NoteAdded) -> Board:
-    """Add a note to ``board``. The limits for a task, for an agent and for all each evict the oldest."""
+    """Return ``board`` with the note added.
+
+    There are limits per task, per agent and in total. Each limit evicts the oldest notes.
+    """
     notes = [note for note in board.notes if note.added.at > added.at - constants.NOTE_RETENTION_SECONDS]
     notes.append(Note(seq, added))
     task = (added.namespace, added.task_id)
     of_task = [note.seq for note in notes if (note.added.namespace, note.added.task_id) == task] if task[1] else []
-    over = set(of_task[: -constants.MAX_TASK_NOTES])
-    of_agent = [note.seq for note in notes if note.added.agent == added.agent and note.seq not in over]
-    over.update(of_agent[: -constants.MAX_AGENT_NOTES])
-    return replace(board, notes=tuple([note for note in notes if note.seq not in over][-constants.MAX_NOTES :]))
+    evicted = set(of_task[: -constants.MAX_TASK_NOTES])
+    of_agent = [note.seq for note in notes if note.added.agent == added.agent and note.seq not in evicted]
+    evicted.update(of_agent[: -constants.MAX_AGENT_NOTES])
+    return replace(board, notes=tuple([note for note in notes if note.seq not in evicted][-constants.MAX_NOTES :]))
 
 
 def with_offer(board: Board, offer: ResourceOffered) -> Board:
-    """Add ``offer`` to ``board``, in place of the agent's earlier one of that name. Expired offers are dropped."""
-    return replace(board, offers=(*_others(board, offer), offer)[-constants.MAX_RESOURCES :])
+    """Return ``board`` with ``offer`` added, replacing the agent's earlier offer of that name. Drop expired offers."""
+    return replace(board, offers=(*_other_open_offers(board, offer), offer)[-constants.MAX_RESOURCES :])
 
 
 def withdrawn(board: Board, event: ResourceWithdrawn) -> Board:
-    """Remove an offer from ``board``, and also those that have expired."""
-    return replace(board, offers=tuple(_others(board, event)))
+    """Return ``board`` without the withdrawn offer, and without expired offers."""
+    return replace(board, offers=tuple(_other_open_offers(board, event)))
 
 
-def _others(board: Board, one: ResourceOffered | ResourceWithdrawn) -> Iterator[ResourceOffered]:
-    return (offer for offer in board.open_offers(one.at) if _resource(offer) != _resource(one))
+def _other_open_offers(board: Board, event: ResourceOffered | ResourceWithdrawn) -> Iterator[ResourceOffered]:
+    return (offer for offer in board.open_offers(event.at) if _resource_key(offer) != _resource_key(event))
 
 
-def _resource(one: ResourceOffered | ResourceWithdrawn) -> tuple[str, str, str]:
-    return (one.namespace, one.agent, one.name)
+def _resource_key(event: ResourceOffered | ResourceWithdrawn) -> tuple[str, str, str]:
+    return (event.namespace, event.agent, event.name)
 
 
 def restored_board(notes: Iterable[Note], offers: Iterable[ResourceOffered]) -> Board:
-    """Rebuild the board from a snapshot, within today's limits."""
+    """Rebuild the board from a snapshot, applying the current size limits."""
     board = Board()
     for note in notes:
         board = with_note(board, note.seq, note.added)
     for offer in offers:
         board = with_offer(board, offer)
     return board
-
-
-# ---- decisions ----

@@ -1,8 +1,11 @@
-"""Decide which session may act under a name, and which key is pinned to it.
+"""Decide which session may act under an agent's name, so that one session cannot act as another.
 
-A name is bound to the session that registered it first, told by a secret of which only the digest arrives here. It
-stays that session's for `DEFAULT_LEASE_OFFLINE_TTL` after it disconnected. Bounds are applied again by every event, so
-also by a replay (Spec: INV-RR-2).
+A name is bound to the first session that registers it. The session identifies itself with a secret, of which this
+module sees only the digest. After the session disconnects, the name stays reserved for it for
+`DEFAULT_LEASE_OFFLINE_TTL`. A session can also "pin" a public key to the name. From then on, only a session with that
+key may bind the name.
+
+The size limits of the tables are enforced again whenever an event is applied, and so also in a replay (Spec: INV-RR-2).
 """
 
 from __future__ import annotations
@@ -31,27 +34,32 @@ from synapse_hub.core.state import State
 
 
 def name_owned_refusal(state: State, agent: str, session: str, now: float) -> Refusal | None:
-    """Refuse with NAME_OWNED if ``agent`` is bound to another session. ``session``: the caller's digest, or ''."""
+    """Refuse with NAME_OWNED if the name ``agent`` is bound to another session.
+
+    ``session`` is the digest of the caller's secret, or '' if it gave none.
+    """
     owner = state.names.owner(agent, now)
     if owner is None or owner.secret_sha256 == session:
         return None
-    return _owned(state, agent, now)
+    return _bound_elsewhere_refusal(state, agent, now)
 
 
 def decide_bind(state: State, command: BindName, now: float) -> Outcome:
-    """Bind a free name, or reconnect its session. A given key is pinned, or must match the pinned one.
+    """Bind a free name to a session, or reconnect the session that has the name.
 
-    Refuses with NAME_OWNED (another session's), NOT_AUTHORISED (the pinned key is missing or another),
+    If the command has a key, the key is pinned to the name. If a key is already pinned, the command must have that key.
+
+    Refuses with NAME_OWNED (another session has the name), NOT_AUTHORISED (the key is missing or wrong),
     QUOTA_EXCEEDED.
     """
     names = state.names
     owner = names.owner(command.agent, now)
     if owner and (owner.secret_sha256, owner.principal) != (command.secret_sha256, command.principal):
-        return _owned(state, command.agent, now)
+        return _bound_elsewhere_refusal(state, command.agent, now)
     pinned = names.key(command.agent)
     if pinned and command.key != pinned:
-        return _unproven(command)
-    if refused := _full(state, command, now, known=owner is not None, pinned=bool(pinned)):
+        return _wrong_key_refusal(command)
+    if refused := _refusal_if_full(state, command, now, known=owner is not None, pinned=bool(pinned)):
         return refused
     events: list[Event] = []
     if command.agent not in names.live:
@@ -63,12 +71,12 @@ def decide_bind(state: State, command: BindName, now: float) -> Outcome:
 
 def decide_end(state: State, command: EndSessions, now: float) -> Decided:
     """Record that these sessions have disconnected. Their names stay reserved for a while."""
-    gone = [
+    disconnected = [
         agent
         for agent, secret in command.sessions
         if (owner := state.names.live.get(agent)) and owner.secret_sha256 == secret
     ]
-    return Decided([NameDisconnected(at=now, agent=agent) for agent in dict.fromkeys(gone)], {})
+    return Decided([NameDisconnected(at=now, agent=agent) for agent in dict.fromkeys(disconnected)], {})
 
 
 def decide_free(state: State, command: ReleaseName, now: float) -> Decided:
@@ -78,13 +86,15 @@ def decide_free(state: State, command: ReleaseName, now: float) -> Decided:
 
 
 def decide_reclaim(state: State, command: ReclaimName, now: float) -> Outcome:
-    """Free a name for its own user, whoever holds the secret or the key: both are forgotten. Leaves claims alone.
+    """Free a name at the request of the user it belongs to, who needs neither the secret nor the key.
+
+    The session's secret and the pinned key are both forgotten. Claims are not affected.
 
     Refuses with NOT_HELD, NOT_AUTHORISED.
     """
     owner = state.names.owner(command.agent, now)
     pin = state.names.keys.get(command.agent)
-    principals = {one.principal for one in (owner, pin and pin[1]) if one}
+    principals = {record.principal for record in (owner, pin and pin[1]) if record}
     if not principals:
         return Refusal("NOT_HELD", f"the name {command.agent} is bound to no session and no key is pinned to it")
     if command.principal not in principals:
@@ -95,20 +105,20 @@ def decide_reclaim(state: State, command: ReclaimName, now: float) -> Outcome:
     )
 
 
-def _owned(state: State, agent: str, now: float) -> Refusal:
+def _bound_elsewhere_refusal(state: State, agent: str, now: float) -> Refusal:
     free_at = state.names.free_at(agent)
-    how = "a session that is connected"
+    holder = "a session that is connected"
     if free_at is not None:
-        how = f"a session that disconnected and may come back for another {max(1, round(free_at - now))} s"
+        holder = f"a session that disconnected and may come back for another {max(1, round(free_at - now))} s"
     return Refusal(
         "NAME_OWNED",
-        f"the name {agent} is bound to {how}",
+        f"the name {agent} is bound to {holder}",
         "Act from within that session (it has SYNAPSE_SESSION), choose another name with --agent, "
         f"or take the name back: synapse-git names reclaim {shell_operand(agent)}",
     )
 
 
-def _unproven(command: BindName) -> Refusal:
+def _wrong_key_refusal(command: BindName) -> Refusal:
     given = "another one was given" if command.key else "none was given"
     return Refusal(
         "NOT_AUTHORISED",
@@ -118,8 +128,11 @@ def _unproven(command: BindName) -> Refusal:
     )
 
 
-def _full(state: State, command: BindName, now: float, *, known: bool, pinned: bool) -> Refusal | None:
-    """Refuse with QUOTA_EXCEEDED if a table is full of entries that sessions may still rely on."""
+def _refusal_if_full(state: State, command: BindName, now: float, *, known: bool, pinned: bool) -> Refusal | None:
+    """Refuse with QUOTA_EXCEEDED if the table of names or of keys is full of entries that sessions may still rely on.
+
+    ``known`` is true if the name is already bound, and ``pinned`` if it already has a key.
+    """
     live, absent, keys = state.names.live, state.names.absent, state.names.keys
     if not known and not absent.has_room(now, DEFAULT_LEASE_OFFLINE_TTL, MAX_BOUND_NAMES - len(live)):
         return Refusal("QUOTA_EXCEEDED", f"{MAX_BOUND_NAMES} names are bound already", "Try again later")

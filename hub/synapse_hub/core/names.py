@@ -1,4 +1,7 @@
-"""The state of names: which session each is bound to, and which key it is pinned to."""
+"""Hold the state of agents' names: the session that each is bound to, and the public key that is pinned to it.
+
+`name_ownership` has the rules, and decides on the events that are applied here.
+"""
 
 from __future__ import annotations
 
@@ -22,8 +25,10 @@ from synapse_hub.core.persistent_map import Map
 class Names(msgspec.Struct, frozen=True):
     """The tables of bound names and pinned keys.
 
-    ``live``: name → its connected session. ``absent``: name → its disconnected session, with the time when that left.
-    ``keys``: name → the key that was pinned to it, least recently used first.
+    Attributes:
+        live: name → its connected session.
+        absent: name → its disconnected session, with the time of the disconnect.
+        keys: name → the key that is pinned to it, least recently used first.
     """
 
     live: Map[str, NameBound] = Map()
@@ -31,19 +36,22 @@ class Names(msgspec.Struct, frozen=True):
     keys: ExpiringMap[str, KeyPinned] = ExpiringMap()
 
     def owner(self, agent: str, now: float) -> NameBound | None:
-        """The session that the name belongs to at ``now``, connected or expected back; None if it is free."""
+        """Return the session that has the name at ``now``, or None if the name is free.
+
+        A disconnected session keeps its name for `DEFAULT_LEASE_OFFLINE_TTL`.
+        """
         if owner := self.live.get(agent):
             return owner
         found = self.absent.get(agent)
         return found[1] if found and found[0] + DEFAULT_LEASE_OFFLINE_TTL > now else None
 
     def free_at(self, agent: str) -> float | None:
-        """When the name of a disconnected session becomes free; None while it is connected or was never bound."""
+        """Return when the name of a disconnected session becomes free; None if it is connected or was never bound."""
         found = self.absent.get(agent)
         return found[0] + DEFAULT_LEASE_OFFLINE_TTL if found and agent not in self.live else None
 
     def key(self, agent: str) -> str:
-        """The key pinned to the name, or ''."""
+        """Return the key that is pinned to the name, or ''."""
         pinned = self.keys.get(agent)
         return pinned[1].key if pinned else ""
 
@@ -52,6 +60,7 @@ class Names(msgspec.Struct, frozen=True):
         agent, live, absent, keys = event.agent, self.live, self.absent, self.keys
         match event:
             case NameBound():
+                # Mark the pinned key as recently used, so that it is evicted last.
                 if used := keys.get(agent):
                     keys = keys.put(agent, event.at, used[1])
                 live = live.set(agent, event)

@@ -1,4 +1,8 @@
-"""The journal's state of teams: who owns which namespace, and the reports that are queued for owners. Pure."""
+"""Track which hub owns each of a team's namespaces, and queue reports for those hubs. Pure.
+
+A namespace is a project. In a team, only one hub, its "owner", grants claims in it. If a change on this machine goes
+against the claims of another owner, a report waits in a queue until that owner can be reached.
+"""
 
 from __future__ import annotations
 
@@ -14,10 +18,13 @@ from synapse_hub.core.refusals import Refusal
 
 
 class Governed(msgspec.Struct, frozen=True):
-    """A namespace that one hub owns, as last known. ``mine``: this one; ``contested_by``: others that say they do.
+    """What this hub last learned about the ownership of one namespace.
 
-    ``term``: how often it has changed owners; ``handing_over``: this hub has given it to ``owner``, and keeps its
-    claims frozen until that one confirms.
+    Attributes:
+        mine: this hub is the owner.
+        contested_by: other hubs that also say that they own the namespace.
+        term: how often the namespace has changed owners.
+        handing_over: this hub has given the namespace to ``owner``, and keeps its claims frozen until that confirms.
     """
 
     owner: str
@@ -30,21 +37,23 @@ class Governed(msgspec.Struct, frozen=True):
 
 
 class Team(msgspec.Struct, frozen=True):
-    """The namespaces' owners, and the reports that are queued for them.
+    """The owners of the namespaces, and the reports that are queued for them.
 
-    ``governed``: by namespace; ``reports``: for owners that have not heard of them, by the number of their event.
+    Attributes:
+        governed: the ownership of each namespace.
+        reports: the reports that have not reached their owners yet, by the sequence number of their event.
     """
 
     governed: Map[str, Governed] = Map()
     reports: ExpiringMap[int, events.ReportOwed] = ExpiringMap()
 
     def elsewhere(self, namespace: str) -> bool:
-        """Does another hub grant in ``namespace``?"""
+        """Return true if another hub owns ``namespace``."""
         known = self.governed.get(namespace)
         return known is not None and not known.mine
 
     def is_outdated(self, namespace: str, term: int) -> bool:
-        """Has ``namespace`` changed owners since ``term``?"""
+        """Return true if ``namespace`` has changed owners since ``term``."""
         known = self.governed.get(namespace)
         return known is not None and term < known.term
 
@@ -88,12 +97,17 @@ def contested_refusal(namespace: str, known: Governed) -> Refusal:
 def report_for_owner(
     team: Team, said: commands.RecordOverride | events.ForeignEditSeen, now: float
 ) -> list[events.ReportOwed]:
-    """Queue a report of an override or a foreign edit, if another hub owns its namespace."""
+    """Return the event that queues a report for the namespace's owner, if the owner is another hub.
+
+    ``said`` is what to report: an override of the claims, or an edit of a file that another agent has claimed.
+    """
     if not team.elsewhere(said.namespace):
         return []
     route, body = "/v2/overrides", msgspec.structs.asdict(said)
     if isinstance(said, events.ForeignEditSeen):
-        if body.pop("may_be_own"):  # the owner would alarm the holder
+        # The holder may have made this edit itself. If the edit were reported, the owner would warn the holder about
+        # it.
+        if body.pop("may_be_own"):
             return []
         route, body["tasks"] = "/v2/foreign_edits", [one.task_id for one in said.holders]
         del body["at"], body["holders"]
@@ -106,7 +120,7 @@ def report_for_owner(
 
 
 def with_report(team: Team, number: int, event: events.ReportOwed | events.ReportSettled) -> Team:
-    """Apply the event ``number`` to the queue of reports. A full queue drops its oldest."""
+    """Apply ``event``, whose sequence number is ``number``, to the queue of reports. A full queue drops its oldest."""
     if isinstance(event, events.ReportSettled):
         return msgspec.structs.replace(team, reports=team.reports.without(event.number))
     reports = team.reports.put(number, event.at, event, keep_s=LETTER_RETENTION_SECONDS, capacity=MAX_UNSENT_REPORTS)
@@ -128,24 +142,28 @@ def with_ownership(team: Team, event: events.OwnershipEvent) -> Team:
         case events.NamespaceFreed():
             entry = None
         case events.OwnershipContested() | events.OwnershipSettled():
-            by = {*known.contested_by} - {event.by} if known else set()
+            contesters = {*known.contested_by} - {event.by} if known else set()
             if known and isinstance(event, events.OwnershipContested):
-                by |= {event.by} - {known.owner}
-            entry = known and msgspec.structs.replace(known, contested_by=tuple(sorted(by)))
+                contesters |= {event.by} - {known.owner}
+            entry = known and msgspec.structs.replace(known, contested_by=tuple(sorted(contesters)))
     if entry is None:
         return msgspec.structs.replace(team, governed=governed.delete(namespace) if known else governed)
     return msgspec.structs.replace(team, governed=governed.set(namespace, entry))
 
 
 def _governed(known: Governed | None, event: events.NamespaceGoverned) -> Governed:
-    """Take the owner from hub.toml, unless the journal knows a later transfer. Spec: INV-MH-1."""
+    """Return the ownership as hub.toml configures it, unless the journal knows of a later transfer. Spec: INV-MH-1.
+
+    ``event`` has the configured values, and ``known`` the journal's.
+    """
     term = event.term or 0
     entry = Governed(event.owner, event.mine, event.remotes, event.exclusion, term=term)
     if known is None:
         return entry
     if event.term is not None and term < known.term and event.owner != known.owner:
         return known
-    # A hub that gives way to another does not contest it any more.
+    # If a hub that contested the namespace is now accepted as its owner, it no longer counts as contesting.
     contested_by = tuple(name for name in known.contested_by if name != event.owner)
+    # A transfer begins when this hub was the owner and a later term names another. It continues until it is confirmed.
     handing_over = not event.mine and (known.handing_over or (known.mine and term > known.term))
     return msgspec.structs.replace(entry, contested_by=contested_by, handing_over=handing_over)

@@ -1,7 +1,8 @@
 """An immutable trie of claimed paths, to find the claims that overlap a path without a scan.
 
 Each node is a path that is claimed, or has claims beneath it. A change copies the nodes from the root to the path and
-shares the rest, so a reader keeps its own version at no cost.
+shares the rest, so a reader can keep an old version at no cost. A claim "covers" its own path and everything beneath
+it.
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ from synapse_hub.core.persistent_map import Map
 
 
 class Node(msgspec.Struct, frozen=True, gc=False):
-    """One path in the trie. ``here``: the claims on exactly this path, sorted."""
+    """One path in the trie. ``here`` has the keys of the claims on exactly this path, sorted."""
 
     here: tuple[TaskKey, ...]
     children: Map[str, Node]
@@ -41,7 +42,7 @@ def change(node: Node, path: str, key: TaskKey, *, claimed: bool) -> Node:
 
 
 def find(node: Node, path: str) -> tuple[tuple[TaskKey, ...], Node]:
-    """Return the claims that cover ``path``, the outermost first, and its node."""
+    """Return the claims on ``path`` and on the directories above it, outermost first, and the node of ``path``."""
     covering = node.here
     for name in path.split("/") if path else ():
         node = node.children.get(name, EMPTY)
@@ -70,11 +71,11 @@ def overlapping(root: Node, path: str) -> Iterable[TaskKey]:
 
 
 def keys(root: Node) -> set[TaskKey]:
-    """Every claim in the tree."""
+    """Return the keys of all claims in the trie."""
     return {*root.here, *beneath(root)}
 
 
 def near(root: Node, paths: Iterable[str]) -> list[str]:
-    """Select the ``paths`` whose directory overlaps any claim. The others are free for everybody."""
+    """Return those ``paths`` whose parent directory overlaps any claim. No claim can block the other paths."""
     claimed = cache(lambda directory: any(overlapping(root, directory)))
     return [path for path in paths if claimed(path.rpartition("/")[0])]

@@ -42,7 +42,7 @@ class Map(Mapping[K, V]):
     def __repr__(self) -> str:
         return f"Map({dict(self.items())!r})"
 
-    # `Mapping` has these four too, but slower.
+    # `Mapping` provides the following four methods too, but its versions are slower.
 
     def __contains__(self, key: object) -> bool:
         return key in self._trie

@@ -1,7 +1,12 @@
-"""Tell which of two claims had a path first: a shared claim, or an explicit claim in a checkout. Pure.
+"""Work out which of two claims held a path first: a shared claim, or an explicit claim in one checkout. Pure.
 
-Each path counts by itself, from the grant that added it. Renewals and handoffs do not change that.
-Paths are compared folded, as in the shared tree. Spec: INV-ME-3
+A shared claim applies to all checkouts of a project. Say Ana claims a.py in her checkout, and Ben later takes a shared
+claim on it. Outside a team, Ben's claim does not block Ana's commit, because she was first. Spec: INV-ME-3
+
+An explicit claim is one that an agent asked for, rather than got by editing. Such a claim in a checkout is called
+"plain" here. Age is measured in epochs, which rise with every grant. Each path has its own age, from the grant that
+added it to the claim. Renewals and handoffs do not reset that age. Paths are compared with case and accents folded, as
+they are for shared claims.
 """
 
 from __future__ import annotations
@@ -16,40 +21,40 @@ from synapse_hub.core.claim import Claim, comparable, tree_key
 from synapse_hub.core.state import State
 
 Epochs = dict[str, int]
-"""By folded path, the epoch since which a claim has held it."""
+"""For each folded path, the epoch since which a claim has held it."""
 
 
 def folded(paths: Iterable[str]) -> list[str]:
-    """Spell ``paths`` as the shared tree does."""
+    """Return ``paths`` with case and accents folded, as they are compared for shared claims."""
     return comparable(DEFAULT_WORKTREE, list(paths))
 
 
 def is_checkout(worktree: str) -> bool:
-    """Is this tree a checkout, and not a namespace's shared tree or its names?"""
+    """Return true if ``worktree`` is a real checkout, and not the tree of shared claims or of claims on names."""
     return worktree not in (DEFAULT_WORKTREE, NAMES_TREE)
 
 
 def is_plain(claim: Claim) -> bool:
-    """Is it an explicit claim in a checkout?"""
+    """Return true if ``claim`` is an explicit claim in a checkout."""
     return claim.kind is ClaimKind.EXPLICIT and is_checkout(claim.worktree)
 
 
 def epochs_of(claim: Claim) -> Epochs:
-    """Tell since when the claim has held each of its paths."""
+    """Return the epoch since which ``claim`` has held each of its paths."""
     earlier = {from_wire(path): epoch for path, epoch in claim.since}
     return dict.fromkeys(folded(claim.scope()), claim.epoch) | earlier
 
 
 def held_since(epochs: Epochs, path: str) -> float:
-    """Return the epoch since which all of ``path`` has been held; infinity if it is not."""
+    """Return the earliest epoch of ``path`` or of a directory above it; infinity if none of them is held."""
     return min((epochs[above] for above in upwards(path) if above in epochs), default=math.inf)
 
 
 def epochs_of_agent(state: State, agent: str, namespace: str, worktree: str, now: float) -> Epochs:
-    """Tell since when any explicit claim of ``agent`` in ``worktree`` has held each path.
+    """Return, for each path, the epoch since which any explicit claim of ``agent`` in ``worktree`` has held it.
 
-    An agent that had a file before a shared claim may go on with it, also in another task such as a `run`.
-    The result is empty where the order does not matter: in a team, and without shared claims.
+    An agent that held a file before a shared claim did may keep working on it, even under another task, such as a
+    `synapse-git run`. The result is empty if the order does not matter: in a team, or if there are no shared claims.
     """
     epochs: Epochs = {}
     if counts_in(state, namespace) and tree_key(namespace, DEFAULT_WORKTREE) in state.trees:
@@ -60,22 +65,31 @@ def epochs_of_agent(state: State, agent: str, namespace: str, worktree: str, now
 
 
 def earliest(first: Epochs, second: Epochs) -> Epochs:
-    """Merge the two, and keep the earlier epoch of a path that both have."""
+    """Merge two tables of epochs. A path that is in both keeps the earlier epoch."""
     return first | {path: min(epoch, first.get(path, epoch)) for path, epoch in second.items()}
 
 
 def carried_over(epochs: Epochs, claim: Claim) -> tuple[tuple[WirePath, int], ...]:
-    """Make `Claim.since` for ``claim``, from the ``epochs`` of what its task has held before."""
+    """Return the value of `Claim.since` for ``claim``, given the ``epochs`` of the paths that were held before."""
     if claim.kind is not ClaimKind.EXPLICIT or not epochs:
         return ()
     kept = {path: int(held_since(epochs, path)) for path in common(epochs, folded(claim.scope()))}
-    # A path needs no entry if a directory above it is as old. Otherwise the entries would pile up.
+    # Leave out a path if a directory above it is at least as old. Otherwise the entries would pile up.
     needed = [path for path in kept if not path or kept[path] < held_since(kept, path.rpartition("/")[0])]
     return tuple((to_wire(path), kept[path]) for path in needed)
 
 
 def was_first(plain: Epochs, shared: Epochs, path: str) -> bool:
-    """Did the plain claim have all that the shared claim has of the folded ``path``, and have it earlier?"""
+    """Return true if the plain claim held ``path`` before the shared claim did.
+
+    ``path`` must be folded. If it is a directory, the plain claim must have been first on every part of it that the
+    shared claim holds.
+
+    >>> was_first({"src": 3}, {"src/a.py": 5}, "src")
+    True
+    >>> was_first({"src/a.py": 3}, {"src": 5}, "src")
+    False
+    """
     contested = [inner for inner in shared if covers(path, inner)]
     if held_since(shared, path) < math.inf:
         contested.append(path)
@@ -83,14 +97,17 @@ def was_first(plain: Epochs, shared: Epochs, path: str) -> bool:
 
 
 def counts_in(state: State, namespace: str) -> bool:
-    """Does being first count in ``namespace``? In a team, a shared claim stops every commit of its paths."""
+    """Return true if being first matters in ``namespace``.
+
+    It does not in a team, where a shared claim blocks every commit of its paths.
+    """
     return namespace not in state.team.governed
 
 
 def stops_commit(state: State, shared: Claim, plain: Claim) -> bool:
-    """Would ``shared`` stop a commit of any path of ``plain``, if their holders were strangers?"""
+    """Return true if ``shared`` would block a commit of any path of ``plain``, were they held by unrelated agents."""
     contested = common(folded(plain.scope()), shared.scope())
     if not counts_in(state, shared.namespace):
         return bool(contested)
-    ours, theirs = epochs_of(plain), epochs_of(shared)
-    return not all(was_first(ours, theirs, path) for path in contested)
+    plain_epochs, shared_epochs = epochs_of(plain), epochs_of(shared)
+    return not all(was_first(plain_epochs, shared_epochs, path) for path in contested)

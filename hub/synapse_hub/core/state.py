@@ -1,7 +1,11 @@
-"""The hub's immutable state, and `apply`, the only way in which it changes.
+"""Define the hub's immutable `State`, and `apply`, which returns the state after one event of the journal.
 
-`apply` is total, reads no clock and does no I/O: replaying the journal through it rebuilds the same state
-(Spec: INV-RR-1), and readers keep whatever version they hold.
+`apply` is the only way in which the state changes. It accepts every event, reads no clock and does no I/O. So replaying
+the journal rebuilds the same state (Spec: INV-RR-1), and a reader can keep using the version that it has.
+
+A claim is a lease on paths, keyed by namespace and task id. It applies in one "tree", which is usually a checkout (see
+`claim.tree_key`). Its "owner" is the agent that holds it, and its "principal" is the user whose quota it counts
+against.
 """
 
 from __future__ import annotations
@@ -23,18 +27,31 @@ from synapse_hub.core.namespace_owners import Team, with_ownership, with_report
 from synapse_hub.core.persistent_map import Map
 
 UNFINISHED_S = 86_400.0
-"""How long the views list an unfinished task."""
+"""How many seconds the status views list an unfinished task."""
 
-# sender (principal and agent), verb, key
+# (sender, verb, idempotency key). The sender consists of the principal and the agent.
 AnswerKey = tuple[str, str, str]
+# (digest of the request, body of the response)
 Answer = tuple[str, dict[str, Any]]
+# For each agent or principal, the set of its claims' keys.
 Groups = Map[str, Map[TaskKey, None]]
 
 
 class State(msgspec.Struct, frozen=True):
     """The hub's state after the journal's events so far.
 
-    ``seq``, ``last_at``: of the last event. ``epoch``: the highest ever stamped. Claims may be past their expiry.
+    Attributes:
+        seq: the sequence number of the last event.
+        last_at: the time of the last event.
+        epoch: the highest fencing token ever issued.
+        claims: all claims, including any that have run out but whose expiry is not recorded yet.
+        trees: for each tree that has claims, the index of its claimed paths.
+        answers: the stored answers to commands with idempotency keys.
+        denials: the `denial_key` of each recent audit event, to recognise duplicates.
+        checkpoints: the data that ended claims have left for the next holders of their tasks.
+        failed_runs: the named tasks of `synapse-git run` whose claims have expired or were released by force.
+        principals: agent → the principal of its latest grant.
+        foreign_edits: recent edits of claimed files by somebody other than the holder.
     """
 
     seq: int = 0
@@ -70,7 +87,7 @@ class State(msgspec.Struct, frozen=True):
         return claim if claim is not None and claim.live(now) else None
 
     def live_in(self, tree: TreeKey, now: float) -> list[Claim]:
-        """The live claims in a tree, in the order of their keys."""
+        """Return the live claims in a tree, sorted by key."""
         return [claim for key in sorted(path_index.keys(self.tree(tree))) if (claim := self.live(key, now))]
 
     def owned(self, agent: str, now: float) -> Iterator[Claim]:
@@ -84,31 +101,34 @@ class State(msgspec.Struct, frozen=True):
         return sum(self.claims[key].live(now) for key in self.by_principal.get(principal, Map()))
 
     def quiet_s(self, claim: Claim, now: float) -> float:
-        """Return the least number of seconds that the holder has been idle; 0 if under `QUIET_HOLDER_SECONDS`.
-
-        Activity extends a lease only after part of it has passed, so the holder may have been active until then. If its
-        session has disconnected since, that time counts.
-        """
-        if claim.owner in self.names.live or claim.revoked:  # a revocation moves the end too
+        """Return a lower bound on the holder's idle time in seconds; 0 if that is under `QUIET_HOLDER_SECONDS`."""
+        # The idle time is estimated from the lease's expiry. That fails for a revoked claim, whose expiry was moved.
+        if claim.owner in self.names.live or claim.revoked:
             return 0.0
-        moved_at = max(claim.lease_expires_at - claim.ttl_s, claim.granted_at)  # a tentative lease is shorter
-        since = moved_at + (1 - constants.EXTEND_BELOW_SHARE) * claim.ttl_s
+        # A lease that awaits another hub's confirmation is shorter than `ttl_s`, so do not go back beyond its grant.
+        extended_at = max(claim.lease_expires_at - claim.ttl_s, claim.granted_at)
+        # Activity extends a lease only after part of it has passed, so the holder may have been active until then.
+        idle_since = extended_at + (1 - constants.EXTEND_BELOW_SHARE) * claim.ttl_s
+        # If the holder's session has disconnected since the extension, use the time of the disconnect instead.
         disconnected = self.names.absent.get(claim.owner)
-        if disconnected and disconnected[0] >= moved_at:
-            since = disconnected[0]
-        quiet = now - since
-        return quiet if quiet >= constants.QUIET_HOLDER_SECONDS else 0.0
+        if disconnected and disconnected[0] >= extended_at:
+            idle_since = disconnected[0]
+        idle_s = now - idle_since
+        return idle_s if idle_s >= constants.QUIET_HOLDER_SECONDS else 0.0
 
     def kept_checkpoint(self, key: TaskKey) -> Any:
-        """The checkpoint that an ended claim left on the task, or None."""
+        """Return the checkpoint that an ended claim has left for the task, or None."""
         return self.checkpoints.value(key, None)
 
     def principal_of(self, agent: str) -> str:
-        """The principal last seen for that name, or ''."""
+        """Return the principal that was last seen for ``agent``, or ''."""
         return self.principals.value(agent, "")
 
     def denied_lately(self, event: events.AuditEvent) -> bool:
-        """Is the same evidence on record from the last minute? A loop must not flood the journal."""
+        """Return true if an equal audit event was recorded within the last minute.
+
+        Callers then skip the event, so that a client in a retry loop does not flood the journal.
+        """
         return self.denials.added_within(denial_key(event), event.at, constants.DENIAL_COALESCE_SECONDS)
 
 
@@ -136,11 +156,11 @@ def _change(state: State, event: events.Event) -> State:  # noqa: C901 - one cas
         case events.CheckpointSaved():
             return _amend(state, event, checkpoint=event.data)
         case events.ClaimReleased(forced=False):
-            return _drop(state, event.key)  # a finished task takes its checkpoint along
+            return _drop(state, event.key)  # the task is finished, so its checkpoint is dropped too
         case events.ClaimReleased() | events.LeaseExpired():
-            return _retain(state, event.key, event.at)
+            return _drop_keeping_checkpoint(state, event.key, event.at)
         case events.AuditEvent():
-            return _remember_evidence(state, event)
+            return _remember_audit_event(state, event)
         case events.CommandAnswered():
             return _remember_answer(state, event)
         case events.MessageSent():
@@ -189,24 +209,29 @@ def _drop(state: State, key: TaskKey) -> State:
 
 def with_claim(state: State, key: TaskKey, claim: Claim | None) -> State:
     """Set the claim on the task ``key``, or remove it with None, and update the indexes."""
-    known, trees = state.claims.get(key), state.trees
-    before, after = _places(known), _places(claim)
+    previous, trees = state.claims.get(key), state.trees
+    before, after = _index_entries(previous), _index_entries(claim)
     for tree, path in before ^ after:
         root = path_index.change(trees.get(tree, path_index.EMPTY), path, key, claimed=(tree, path) in after)
         trees = trees.delete(tree) if root is path_index.EMPTY else trees.set(tree, root)
+    claims = state.claims
+    if claim:
+        claims = claims.set(key, claim)
+    elif previous:
+        claims = claims.delete(key)
     return replace(
         state,
         epoch=max(state.epoch, claim.epoch) if claim else state.epoch,
-        claims=state.claims.set(key, claim) if claim else state.claims.delete(key) if known else state.claims,
+        claims=claims,
         trees=trees,
-        by_owner=_regrouped(state.by_owner, key, known.owner if known else None, claim.owner if claim else None),
+        by_owner=_regrouped(state.by_owner, key, previous.owner if previous else None, claim.owner if claim else None),
         by_principal=_regrouped(
-            state.by_principal, key, known.principal if known else None, claim.principal if claim else None
+            state.by_principal, key, previous.principal if previous else None, claim.principal if claim else None
         ),
     )
 
 
-def _places(claim: Claim | None) -> set[tuple[TreeKey, str]]:
+def _index_entries(claim: Claim | None) -> set[tuple[TreeKey, str]]:
     return {(claim.tree, path) for path in claim.scope()} if claim else set()
 
 
@@ -227,7 +252,7 @@ def _amend(state: State, event: events.TaskEvent, **fields: Any) -> State:
     return replace(state, claims=state.claims.set(event.key, replace(claim, **fields))) if claim else state
 
 
-def _retain(state: State, key: TaskKey, at: float) -> State:
+def _drop_keeping_checkpoint(state: State, key: TaskKey, at: float) -> State:
     """Drop a claim, but keep its checkpoint for the next holder. Spec: INV-LL-2, INV-CR-3."""
     claim = state.claims.get(key)
     state = _drop(state, key)
@@ -245,7 +270,10 @@ def _keep_checkpoint(state: State, key: TaskKey, at: float, data: Any) -> State:
 
 
 def _cede(state: State, event: events.NamespaceCeded) -> State:
-    """Drop the claims and checkpoints of a transferred namespace, unless it has come back since."""
+    """Drop the claims and checkpoints of a namespace that was transferred to another hub.
+
+    Do nothing if the namespace has changed owners again since, as when it has come back to this hub.
+    """
     if state.team.is_outdated(event.namespace, event.term):
         return state
     checkpoints = state.checkpoints
@@ -256,7 +284,7 @@ def _cede(state: State, event: events.NamespaceCeded) -> State:
     return replace(reduce(_drop, held, state), checkpoints=checkpoints, team=with_ownership(state.team, event))
 
 
-def _remember_evidence(state: State, event: events.AuditEvent) -> State:
+def _remember_audit_event(state: State, event: events.AuditEvent) -> State:
     key = denial_key(event)
     keep_s, capacity = constants.DENIAL_COALESCE_SECONDS, constants.MAX_REMEMBERED_DENIALS
     state = replace(state, denials=state.denials.put(key, event.at, None, keep_s=keep_s, capacity=capacity))
@@ -267,7 +295,7 @@ def _remember_evidence(state: State, event: events.AuditEvent) -> State:
 
 
 def denial_key(event: events.AuditEvent) -> str:
-    """Make the key under which equal evidence within a minute is recorded only once."""
+    """Return a key that is equal for audit events that count as duplicates. See `State.denied_lately`."""
     match event:
         case events.ClaimDenied(waits=True):
             what = f"wait for {event.task_id}"
@@ -290,7 +318,8 @@ def denial_key(event: events.AuditEvent) -> str:
 
 def _remember_answer(state: State, event: events.CommandAnswered) -> State:
     key, answer = (event.sender, event.verb, event.key), (event.digest, event.answer)
-    # The decision sees to it that none goes early.
+    # No key may be evicted before its time. `decide` ensures that by refusing new keys when the table is full. Releases
+    # may use extra room, so the table can already be above the usual limit.
     keep_s, capacity = constants.IDEMPOTENCY_RETENTION_SECONDS, constants.MAX_IDEMPOTENCY_KEYS
     capacity = max(capacity, len(state.answers))
     if event.verb == "release":

@@ -1,4 +1,11 @@
-"""Verify, export and import a journal. An import also repairs a damaged one, from the part that is intact."""
+"""Verify, export and import a journal, which is the hub's event log. Importing also repairs a damaged journal.
+
+`salvage` finds the part of a journal that is intact, and `verify`, `export` and `import_journal` build on it.
+
+The "mark" is the file journal.mark. It records the last acknowledged event, and so reveals a journal that was cut
+short. Each import starts a new "incarnation" of the journal, whose event numbers and epochs (fencing tokens) continue
+far above the old ones.
+"""
 
 from __future__ import annotations
 
@@ -35,10 +42,11 @@ from synapse_hub.journal.sqlite_store import (
     sync_file,
 )
 
+# The subdirectory in which replaced journals are backed up.
 KEPT = "kept"
-_FILES = ("", "-wal", "-shm")
+_SQLITE_SUFFIXES = ("", "-wal", "-shm")
 # An import skips this many event numbers and epochs, since lost events may have used some.
-_PASSED_OVER = 1_000_000
+_NUMBERS_SKIPPED = 1_000_000
 
 
 class ArchiveError(Exception):
@@ -49,7 +57,15 @@ class ArchiveError(Exception):
 
 
 class Intact(msgspec.Struct, frozen=True):
-    """The intact part of a journal: a snapshot, the rows after it, and the resulting state and hash."""
+    """The intact part of a journal.
+
+    Attributes:
+        base: the snapshot at which the replay started, or None if it started from nothing.
+        rows: the intact rows after ``base``.
+        state: the state after those rows.
+        head: the last hash of the chain.
+        damage: a description of the damage, or '' if none was found.
+    """
 
     base: Snapshot | None
     rows: list[Record]
@@ -59,25 +75,27 @@ class Intact(msgspec.Struct, frozen=True):
 
 
 def salvage(connection: sqlite3.Connection) -> Intact:
-    """Replay as much as possible. It starts at the oldest row, or at a snapshot after the damage if that gets further.
+    """Replay as much of a journal as possible, and return that part.
+
+    The replay starts at the oldest row. If it meets damage, it is tried again from each snapshot, since a snapshot may
+    lie after the damage. The attempt that gets furthest wins.
 
     Raises: NewerFormat.
     """
-    bases: list[Snapshot] = []
+    snapshots: list[Snapshot] = []
     try:
-        bases = [snapshot for snapshot in read_snapshots(connection) if snapshot.whole()]
-        oldest = bases[-1] if bases and first_seq(connection) != 1 else None
+        snapshots = [snapshot for snapshot in read_snapshots(connection) if snapshot.whole()]
+        oldest = snapshots[-1] if snapshots and first_seq(connection) != 1 else None
     except StoreError:
         oldest = None
-    for base in bases:
+    for base in snapshots:
         base.check_format()
-    first = replay_intact(oldest, read(connection, oldest.seq if oldest else 0))
-    if not first.damage:
-        return first
-    best = max(
-        (first, *(replay_intact(base, read(connection, base.seq)) for base in bases)), key=lambda one: one.state.seq
-    )
-    return msgspec.structs.replace(best, damage=best.damage or first.damage)
+    from_oldest = replay_intact(oldest, read(connection, oldest.seq if oldest else 0))
+    if not from_oldest.damage:
+        return from_oldest
+    attempts = (from_oldest, *(replay_intact(base, read(connection, base.seq)) for base in snapshots))
+    best = max(attempts, key=lambda attempt: attempt.state.seq)
+    return msgspec.structs.replace(best, damage=best.damage or from_oldest.damage)
 
 
 def replay_intact(base: Snapshot | None, records: Iterator[Record]) -> Intact:
@@ -92,6 +110,7 @@ def replay_intact(base: Snapshot | None, records: Iterator[Record]) -> Intact:
             state, head = apply(state, record.event()), record.hash
             rows.append(record)
     except (JournalBroken, UnknownEvent, StoreError) as error:
+        # Cut off the error's advice ("Put the newest copy back…"), and keep only the description.
         return Intact(base, rows, state, head, str(error).partition(". Put")[0])
     return Intact(base, rows, state, head)
 
@@ -116,26 +135,26 @@ def verify(directory: str) -> dict[str, Any]:
         check_format(path)
         mark = mark_of(directory)
         with closing(open_reader(path)) as connection:
-            found = salvage(connection)
+            intact = salvage(connection)
             snapshots = read_snapshots(connection)
     except (NewerFormat, StoreError, *SQLITE_ERRORS) as error:
         return {"ok": False, "events": 0, "epoch": 0, "hub_id": mark and mark.hub_id, "detail": str(error)}
-    detail = found.damage or _describe_loss(found, mark)
+    detail = intact.damage or _describe_loss(intact, mark)
     if not detail and not all(snapshot.whole() for snapshot in snapshots):
         detail = "a snapshot is damaged; the hub replays without it"
     return {
         "ok": not detail,
-        "events": found.state.seq,
-        "epoch": found.state.epoch,
+        "events": intact.state.seq,
+        "epoch": intact.state.epoch,
         "hub_id": mark and mark.hub_id,
         "incarnation": mark and mark.incarnation,
         "detail": detail or "every event is in its place and unaltered",
     }
 
 
-def _describe_loss(found: Intact, mark: Mark | None) -> str:
-    """Say which acknowledged events ``found`` lacks; '' if it has them all."""
-    seq = found.state.seq
+def _describe_loss(intact: Intact, mark: Mark | None) -> str:
+    """Say which acknowledged events ``intact`` lacks; '' if it has them all."""
+    seq = intact.state.seq
     if mark is None:
         return "journal.mark is gone, so nobody knows whether events are missing at the end"
     if seq >= mark.seq:
@@ -145,9 +164,10 @@ def _describe_loss(found: Intact, mark: Mark | None) -> str:
 
 
 def export(directory: str, target: str, attached: Mapping[str, bytes] | None = None) -> dict[str, Any]:
-    """Write a copy of the journal to the private file ``target``, also while a hub runs.
+    """Write a copy of the journal to ``target``, a file that only the user can read. A hub may be running meanwhile.
 
-    ``attached``: other files to store in it, by name.
+    Args:
+        attached: the contents of other files to store in the export, by name.
 
     Raises:
         ArchiveError: ``target`` exists or cannot be written, or the journal is damaged or of a newer format.
@@ -162,13 +182,13 @@ def export(directory: str, target: str, attached: Mapping[str, bytes] | None = N
         copy_synced(path, draft)
         with closing(sqlite3.connect(draft, isolation_level=None)) as copy:
             copy.execute("PRAGMA journal_mode=DELETE")
-            found = salvage(copy)
-            if found.damage or mark is None:
-                damage = found.damage or "no mark"
+            intact = salvage(copy)
+            if intact.damage or mark is None:
+                damage = intact.damage or "no mark"
                 raise ArchiveError(f"the journal is damaged ({damage}), so it is not exported. See: hub verify")
-            said = Mark(mark.hub_id, mark.incarnation, found.state.seq, found.state.epoch, found.head.hex())
+            export_mark = Mark(mark.hub_id, mark.incarnation, intact.state.seq, intact.state.epoch, intact.head.hex())
             copy.execute("CREATE TABLE exported (mark TEXT NOT NULL)")
-            copy.execute("INSERT INTO exported VALUES (?)", (msgspec.json.encode(said).decode(),))
+            copy.execute("INSERT INTO exported VALUES (?)", (msgspec.json.encode(export_mark).decode(),))
             if attached:
                 _attach(copy, attached)
         sync_file(draft)
@@ -181,7 +201,7 @@ def export(directory: str, target: str, attached: Mapping[str, bytes] | None = N
         raise ArchiveError(f"cannot write {target}: {error}") from error
     finally:
         _remove(draft)
-    return {"file": target, "events": found.state.seq, "sha256": digest}
+    return {"file": target, "events": intact.state.seq, "sha256": digest}
 
 
 def _attach(copy: sqlite3.Connection, attached: Mapping[str, bytes]) -> None:
@@ -211,7 +231,7 @@ def _has_table(connection: sqlite3.Connection, name: str) -> bool:
 
 def _remove(path: str) -> None:
     """Delete an SQLite file with its ``-wal`` and ``-shm``."""
-    for suffix in _FILES:
+    for suffix in _SQLITE_SUFFIXES:
         files.remove(path + suffix)
 
 
@@ -219,10 +239,12 @@ def _remove(path: str) -> None:
 
 
 def import_journal(directory: str, source: str) -> dict[str, Any]:
-    """Start a new incarnation from ``source``: an export, a journal file, or '' for the intact part of ours.
+    """Replace the journal in ``directory`` with the one in ``source``, as a new incarnation.
 
-    The caller holds the hub's lock. The old journal is backed up, and the result names the backup. The hub keeps its id
-    if that can still be read.
+    ``source`` is an export or a journal file. If it is '', the current journal is repaired from its intact part.
+
+    The caller must hold the hub's lock. The old journal is backed up, and the result names the backup. The hub keeps
+    its id if the id can still be read.
 
     Raises:
         ArchiveError: ``source`` cannot be read, there is no journal, or either has a newer format.
@@ -230,24 +252,26 @@ def import_journal(directory: str, source: str) -> dict[str, Any]:
     path = os.path.join(directory, "journal.db")
     try:
         check_format(path)
-        own = _readable(path)  # also with a source, so that a newer journal is not replaced
-        found, theirs = _read_source(source) if source else (own, None)
+        # Read the current journal even if there is a source, so that one from a newer release is never replaced.
+        current = _salvage_file(path)
+        imported, source_mark = _read_source(source) if source else (current, None)
     except NewerFormat as error:
         raise ArchiveError(str(error)) from error
     mark = mark_of(directory)
     if not source and not mark and not os.path.lexists(path):
         raise ArchiveError(f"there is no journal in {directory}. A hub that starts begins one")
-    # A hub that has granted nothing yet takes the id of the imported one.
-    same = mark if mark and (mark.epoch or not theirs) else theirs
-    known_id = same.hub_id if same else _kept_id(directory)
-    row = _first_row(found, mark, theirs, os.path.basename(source))
-    restored, new_rows = apply(found.state, row.event()), [row]
-    for notice in restore_notices.for_lost_claims(own.state, restored):
+    # A hub that has granted nothing yet (its epoch is 0) takes over the hub id of the export.
+    mark_with_id = mark if mark and (mark.epoch or not source_mark) else source_mark
+    known_id = mark_with_id.hub_id if mark_with_id else _read_hub_id(directory)
+    row = _first_row(imported, mark, source_mark, os.path.basename(source))
+    restored, new_rows = apply(imported.state, row.event()), [row]
+    for notice in restore_notices.for_lost_claims(current.state, restored):
         row = seal(notice, row.seq + 1, row.incarnation, "import", row.hash)
         new_rows.append(row)
-    _build(path + ".fresh", found, new_rows)
-    kept = _back_up(directory)
-    # Write the mark first. After a crash here the old journal is behind its mark, so the hub refuses it.
+    _write_journal(path + ".fresh", imported, new_rows)
+    backup = _back_up(directory)
+    # Write the mark before replacing the journal. After a crash in between, the old journal is behind its mark, so the
+    # hub refuses to use it.
     file = MarkFile(os.path.join(directory, "journal.mark"))
     turn, epoch = mark.turn + 1 if mark else 0, restored.epoch
     file.write(Mark(known_id or uuid.uuid4().hex, row.incarnation, row.seq, epoch, row.hash.hex(), turn))
@@ -256,19 +280,19 @@ def import_journal(directory: str, source: str) -> dict[str, Any]:
         files.remove(path + suffix)
     os.replace(path + ".fresh", path)
     sync_file(directory)
-    said = [found.damage, "" if source else _describe_loss(found, mark)]
+    problems = [imported.damage, "" if source else _describe_loss(imported, mark)]
     return {
         "events": row.seq,
         "incarnation": row.incarnation,
-        "kept": kept,
-        "detail": "; ".join(filter(None, said)),
+        "kept": backup,
+        "detail": "; ".join(filter(None, problems)),
         "same_hub": bool(known_id),
-        "teams": sorted(found.state.team.governed),
+        "teams": sorted(imported.state.team.governed),
     }
 
 
-def _readable(path: str) -> Intact:
-    """The intact part of the journal at ``path``. Raises: NewerFormat."""
+def _salvage_file(path: str) -> Intact:
+    """Return the intact part of the journal at ``path``. Raises: NewerFormat."""
     try:
         with closing(open_reader(path)) as connection:
             return salvage(connection)
@@ -276,24 +300,30 @@ def _readable(path: str) -> Intact:
         return Intact(None, [], State(), GENESIS, f"{path} cannot be read: {error}")
 
 
-def _first_row(found: Intact, ours: Mark | None, exported: Mark | None, source: str) -> Record:
-    """The new incarnation's first row. Its numbers jump far ahead, past any in lost events. Spec: INV-EF-1."""
-    known = [mark for mark in (ours, exported) if mark]
-    least = 0
+def _first_row(intact: Intact, ours: Mark | None, exported: Mark | None, source: str) -> Record:
+    """Return the first row of the new incarnation. Spec: INV-EF-1.
+
+    Its event number and epoch jump far ahead, past any that lost events may have used.
+    """
+    marks = [mark for mark in (ours, exported) if mark]
+    floor = 0
     is_on_new_disk = exported and (ours is None or ours.hub_id != exported.hub_id)
-    if is_on_new_disk or found.state.team.governed:
-        # Nothing here says how far that hub got, or a restore of it on another machine. No hub issues a number
-        # each microsecond, so the time is above them all. It stays below 2**53, which JSON readers need.
-        least = time.time_ns() // 1000
-    incarnation = max([1, *(one.incarnation for one in known), *(row.incarnation for row in found.rows[-1:])]) + 1
+    if is_on_new_disk or intact.state.team.governed:
+        # The original hub may have continued after the export, or may have been restored on another machine too.
+        # Nothing here says how far its numbers got. No hub issues a number every microsecond, so the current time in
+        # microseconds is above them all. It also stays below 2**53, which JSON readers need.
+        floor = time.time_ns() // 1000
+    incarnation = (
+        max([1, *(known_mark.incarnation for known_mark in marks), *(row.incarnation for row in intact.rows[-1:])]) + 1
+    )
     started = IncarnationStarted(
-        at=max(time.time(), found.state.last_at),
+        at=max(time.time(), intact.state.last_at),
         incarnation=incarnation,
-        epoch=max([least, found.state.epoch, *(one.epoch for one in known)]) + _PASSED_OVER,
-        first_seq=max([least, found.state.seq, *(one.seq for one in known)]) + _PASSED_OVER,
+        epoch=max([floor, intact.state.epoch, *(known_mark.epoch for known_mark in marks)]) + _NUMBERS_SKIPPED,
+        first_seq=max([floor, intact.state.seq, *(known_mark.seq for known_mark in marks)]) + _NUMBERS_SKIPPED,
         source=source or "what was intact",
     )
-    return seal(started, started.first_seq, incarnation, "import", found.head)
+    return seal(started, started.first_seq, incarnation, "import", intact.head)
 
 
 def _read_source(source: str) -> tuple[Intact, Mark | None]:
@@ -302,15 +332,16 @@ def _read_source(source: str) -> tuple[Intact, Mark | None]:
     with _source_errors(source):
         if json_lines_export.is_json_lines(source):
             mark, base, rows = json_lines_export.read(source)
-            found = replay_intact(base, iter(rows))
+            intact = replay_intact(base, iter(rows))
         else:
             check_format(source)
             with closing(open_reader(source)) as connection:
-                found, mark = salvage(connection), _exported(connection)
-    whole = not found.damage and (not mark or (found.state.epoch, found.head.hex()) == (mark.epoch, mark.head))
-    if not whole and (mark or not found.state.seq):
+                intact, mark = salvage(connection), _exported_mark(connection)
+    is_complete = not intact.damage and (not mark or (intact.state.epoch, intact.head.hex()) == (mark.epoch, mark.head))
+    # An export must be complete. A plain journal file may be damaged, as long as some of it is intact.
+    if not is_complete and (mark or not intact.state.seq):
         raise ArchiveError(f"{source} is no journal, or was altered or cut short; not importing it")
-    return found, mark
+    return intact, mark
 
 
 @contextmanager
@@ -325,34 +356,34 @@ def _source_errors(source: str) -> Iterator[None]:
         raise ArchiveError(f"{source} cannot be read as a journal: {error}") from error
 
 
-def _exported(connection: sqlite3.Connection) -> Mark | None:
-    """The mark that is stored in an export; None for any other journal."""
+def _exported_mark(connection: sqlite3.Connection) -> Mark | None:
+    """Return the mark that is stored in an export, or None if this journal is not an export."""
     if not _has_table(connection, "exported"):
         return None
     return msgspec.json.decode(connection.execute("SELECT mark FROM exported").fetchone()[0], type=Mark)
 
 
-def _kept_id(directory: str) -> str:
+def _read_hub_id(directory: str) -> str:
     """Read the hub's id from its separate file; '' if there is none."""
     try:
-        found = files.read(os.path.join(directory, ID_FILE), 64).decode("ascii", "replace").strip()
+        hub_id = files.read(os.path.join(directory, ID_FILE), 64).decode("ascii", "replace").strip()
     except OSError:
         return ""
-    return found if found.isalnum() else ""
+    return hub_id if hub_id.isalnum() else ""
 
 
-def _build(path: str, found: Intact, new_rows: list[Record]) -> None:
+def _write_journal(path: str, intact: Intact, new_rows: list[Record]) -> None:
     _remove(path)
     store = SqliteStore(path)
-    if found.base:
-        store.save_snapshot(found.base)
-    store.append([*found.rows, *new_rows])
+    if intact.base:
+        store.save_snapshot(intact.base)
+    store.append([*intact.rows, *new_rows])
     store.close()
     sync_file(path)
 
 
 def _back_up(directory: str) -> str:
-    """Back up the journal and its mark into a new directory, and return that."""
+    """Copy the journal and its mark into a new backup directory, and return the path of that directory."""
     parent = os.path.join(directory, KEPT)
     os.makedirs(parent, mode=0o700, exist_ok=True)
     kept = tempfile.mkdtemp(prefix=time.strftime("%Y%m%dT%H%M%S-"), dir=parent)

@@ -17,7 +17,7 @@ JSON_LINES_EXPORT = 1
 
 
 class NewerFormat(ValueError):
-    """A later release wrote the data. That is not damage: nothing may repair, skip or overwrite it."""
+    """The data was written by a later release. It is not damaged, so nothing may repair, skip or overwrite it."""
 
     def __init__(self, what: str) -> None:
         super().__init__(
