@@ -1,1 +1,1 @@
-"""From a shell command line to what it would do."""
+"""Work out what a shell command line would do, without running it."""

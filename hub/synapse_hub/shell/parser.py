@@ -1,7 +1,15 @@
-"""Read a shell command line: which programs it runs, where, with which arguments, and which files they change.
+"""Work out which programs a shell command line would run, where, with which arguments, and on which files.
 
-The line is interpreted, not run. A word that only the shell can know, such as a variable that the line does not set, is
-None. Commands are taken to succeed unless they certainly fail, and every branch is read that may run.
+An agent's command has to be checked before it runs. So this module simulates the shell, and "run" below always means
+"simulate". For ``cd src && rm *.pyc``, it follows the ``cd``, expands the wildcard, and reports an ``rm`` of those
+files. Start at `read`.
+
+A word whose value cannot be known in advance, such as a variable that the line does not set, is None. A command whose
+only word is None stands for code that could do anything. Commands are assumed to succeed unless they certainly fail.
+Every branch that may run is simulated.
+
+`_Shell` follows the grammar: a script is a sequence of ``&&``/``||`` lists, a list consists of pipelines, and a
+pipeline consists of "stages".
 """
 
 from __future__ import annotations
@@ -35,39 +43,41 @@ from synapse_hub.shell.processes import process_listings
 
 __all__ = ["ShellCommand", "TooComplex", "read"]
 
-_MAX_ROUNDS = 100
+_MAX_ITERATIONS = 100
 _MAX_WORDS = 200_000
 # Limits on what `ShellCommand.input` takes from earlier commands.
-_MAX_TYPED_COMMANDS = 100
-_MAX_TYPED_WORDS = 200
+_MAX_INPUT_COMMANDS = 100
+_MAX_INPUT_WORDS = 200
 _MAX_STAGES = 3 * MAX_COMMAND_STEPS
+# Matches the start of a loop such as `while IFS= read -r name; do`. With `IFS=`, a line is not split or trimmed.
 _READ_LOOP = re.compile(r"while\s+(?P<whole>IFS=\s+)?read\s+(-r\s+)?(?P<names>\w+( +\w+)*)\s*[;\n]\s*do\s")
 _DELETING_PROGRAM = re.compile(r"\b(rm|unlink|rimraf|trash|shred|truncate)\b")
 _GREPS = ("grep", "egrep")
 _BRANCHES = ("elif_clause", "else_clause", "case_item")
 _CONSTANT_CONDITIONS = {"true": True, ":": True, "false": False}
-# The arguments of other readers are not worth a search of the disk.
+# `READERS` are programs that write no file, so wildcards in their arguments are usually not worth expanding. These are
+# the exceptions.
 _NEED_ARGUMENTS = ("cd", "pushd", "echo", "printf", "set", "realpath", "readlink", "dirname", "basename", "env", "exec")
 
 
 def read(line: str, directory: str, *, asks_git: bool = False) -> list[ShellCommand]:
-    """The commands in ``line``, which is about to be run in ``directory``, in their order.
+    """Return the commands that ``line`` would run, in order, if it is started in ``directory``.
 
-    ``asks_git``: where later words depend on one of Git's `listings`, the state of the checkout is read. So is
-    the process table, if the line has a ``kill``.
+    With ``asks_git``, the checkout is read if later words depend on the output of a Git query, as in ``git branch |
+    xargs git branch -D`` (see `listings`). The process table is then read too, if the line contains ``kill``.
 
-    Raises: TooComplex; CheckoutError, only if it ``asks_git``.
+    Raises: TooComplex; CheckoutError, but only with ``asks_git``.
     """
     if len(line) > MAX_COMMAND_CHARACTERS:
         raise TooComplex(f"the command has more than {MAX_COMMAND_CHARACTERS:,} characters. Split it")
     budget = Budget()
     may_delete = bool(_DELETING_PROGRAM.search(line))
-    found = _Line(asks_git, budget, Disk(budget), lists_processes=asks_git and "kill" in line, may_delete=may_delete)
+    state = _Line(asks_git, budget, Disk(budget), lists_processes=asks_git and "kill" in line, may_delete=may_delete)
     try:
-        _Shell(found, ShellScope(directory, {"HOME": (os.path.expanduser("~"),)}), 0).run_to_exit(line)
+        _Shell(state, ShellScope(directory, {"HOME": (os.path.expanduser("~"),)}), 0).run_to_exit(line)
     except RecursionError:
         raise TooComplex("the command is nested too deeply. Simplify it") from None
-    return found.commands
+    return state.commands
 
 
 def _unknown() -> None:
@@ -75,27 +85,38 @@ def _unknown() -> None:
 
 
 class _Outcome(NamedTuple):
-    """``succeeds``: None if it is not known. ``proves``: if it does, so have these commands; see `Order`.
+    """The result of simulating a command or a group of commands.
 
-    ``continues``: it is certain to skip the rest of its loop's round.
+    Attributes:
+        succeeds: whether the exit status is 0, or None if that is unknown.
+        output: a function that computes the standard output, or returns None if that is unknown.
+        implied_successes: a bit mask over `_Line.commands`. If this succeeds, those commands have succeeded too.
+        continues: true if a ``continue`` is certain to skip the rest of the loop's iteration.
     """
 
     succeeds: bool | None = None
     output: Output = _unknown
-    proves: int = 0
+    implied_successes: int = 0
     continues: bool = False
 
 
+# The outcome of a command that prints nothing. Here and below, `str` serves as a function that returns "".
 _SILENT = _Outcome(None, str)
 
 
 @dataclass
 class _Line:
-    """What all shells of one line share. ``patterns``: the words that wildcards and searches have given.
+    """The state that all shells and subshells of one command line share.
 
-    ``succeeded``, ``repeats``: see `Order`, for the commands that are being read.
-    ``loop_items``: those of the ``patterns`` that the enclosing loops are at.
-    ``input_sources``: the commands whose output the present stage reads; see `word_sources`.
+    Attributes:
+        commands: the commands found so far.
+        patterns: the words that came from wildcards and searches.
+        outlines: describes unknown words by their text, with placeholders for the unknown parts.
+        sources: tracks which commands' output each variable may contain.
+        succeeded: a bit mask of the commands that must have succeeded for the current command to run.
+        repeats: true inside a loop with an unknown number of iterations.
+        loop_items: the current values of the enclosing loops' variables, if they are in ``patterns``.
+        input_sources: a bit mask of the commands whose output the current stage reads; see `word_sources`.
     """
 
     asks_git: bool
@@ -118,7 +139,10 @@ class _Line:
         return comparisons.Items(self.patterns, self.loop_items)
 
     def sources_since(self, start: int, words: Sequence[Node] = ()) -> int:
-        """Find where the values of ``words`` come from. Their expansion has run the commands from ``start`` on."""
+        """Return a bit mask of the commands whose output may be in ``words``.
+
+        ``start`` is the index of the first command that ran while the words were expanded, as in ``$(…)``.
+        """
         return self.sources.of(self.commands[start:], words)
 
     def count_stage(self) -> None:
@@ -129,7 +153,10 @@ class _Line:
 
 
 class _Shell:
-    """One shell process or subshell. ``depth``: how many scripts are around it."""
+    """Simulates one shell process or subshell. ``depth`` is the number of scripts that enclose it.
+
+    `variable`, `substitute` and `matches` implement the protocol `expansion.Shell`.
+    """
 
     def __init__(self, line: _Line, scope: ShellScope, depth: int, stdin: Output = _unknown) -> None:
         self.budget = line.budget
@@ -138,14 +165,18 @@ class _Shell:
         self._scope = scope
         self._depth = depth
         self._stdin = stdin
-        self._typed: tuple[str, ...] = ()  # see `ShellCommand.input`
-        self._outlines: tuple[str, ...] = ()  # see `ShellCommand.outlines`
-        self._sources = 0  # of the last words; see `ShellCommand.sources`
+        # Text in the command line that may reach standard input; see `ShellCommand.input`.
+        self._input_texts: tuple[str, ...] = ()
+        # These two describe the words that `_words` expanded last; see `ShellCommand.outlines` and `.sources`.
+        self._outlines: tuple[str, ...] = ()
+        self._sources = 0
         self._is_in_loop = False
-        self._searches = True
-        self._calling = set[str]()
+        # False while expanding arguments that are not worth a search of the disk.
+        self._may_search = True
+        self._active_functions = set[str]()
 
     def run_to_exit(self, script: Word) -> _Outcome:
+        """Run a script, and then the shell's EXIT trap."""
         outcome = self._script(script)
         if self._scope.on_exit != "":
             self._script(self._scope.on_exit)
@@ -160,11 +191,11 @@ class _Shell:
     def substitute(self, script: Node | str) -> Word:
         subshell = self._subshell()
         outcome = subshell._script(script) if isinstance(script, str) else subshell._sequence(script.children)
-        text = outcome.output() if self._searches else None
+        text = outcome.output() if self._may_search else None
         return text and text.rstrip("\n")
 
     def matches(self, pattern: str) -> list[str] | None:
-        if not self._searches:
+        if not self._may_search:
             return []
         if not self._scope.directory and not pattern.startswith("/"):
             return None
@@ -177,7 +208,7 @@ class _Shell:
 
     def _subshell(self, stdin: Output | None = None) -> _Shell:
         subshell = _Shell(self._line, self._scope.copy(), self._depth, stdin or self._stdin)
-        subshell._calling = self._calling
+        subshell._active_functions = self._active_functions
         return subshell
 
     def _script(self, text: Word) -> _Outcome:
@@ -190,45 +221,50 @@ class _Shell:
         tree = syntax.parse(text)
         outcome = self._sequence(tree.children)
         self._depth -= 1
-        if tree.has_error:  # the shell may understand more than tree-sitter
+        # The shell may understand text that tree-sitter cannot parse, so record an unknown command.
+        if tree.has_error:
             self._add([None], self._scope.directory, {})
         return outcome
 
     def _sequence(self, parts: Sequence[Node]) -> _Outcome:
-        """``parts``: statements, and the punctuation between them."""
-        outcome, proves = _SILENT, 0
+        """Run statements in order. ``parts`` also has the punctuation between them, such as ``;`` and ``&``."""
+        outcome, implied_successes = _SILENT, 0
         outputs = []
         for statement, following in zip_longest(parts, parts[1:]):
             if statement.is_named:
                 in_background = following is not None and following.type == "&"
                 outcome = (self._subshell() if in_background else self)._list(statement)
-                proves = 0 if in_background else outcome.proves
+                implied_successes = 0 if in_background else outcome.implied_successes
                 outputs.append(outcome.output)
                 if outcome.continues:
                     break
-        return _Outcome(outcome.succeeds, lambda: _concatenated(outputs), proves, outcome.continues)
+        return _Outcome(outcome.succeeds, lambda: _concatenated(outputs), implied_successes, outcome.continues)
 
     def _list(self, statement: Node) -> _Outcome:
+        """Run a list of pipelines that are joined by ``&&`` and ``||``."""
         succeeds: bool | None = True
         outputs = []
-        before, proves = self._line.succeeded, 0
+        succeeded_before, implied_successes = self._line.succeeded, 0
         for operator, stages in syntax.pipelines(statement):
             if (operator, succeeds) in (("&&", False), ("||", True)):
                 continue
-            skipped = self._scope.copy() if operator == "||" and succeeds is None else None
-            self._line.succeeded = before if operator == "||" else before | proves
+            # In `a || cd src`, the `cd` may or may not run. Save the scope, and afterwards keep only what is true in
+            # both cases.
+            scope_if_skipped = self._scope.copy() if operator == "||" and succeeds is None else None
+            self._line.succeeded = succeeded_before if operator == "||" else succeeded_before | implied_successes
             outcome = self._pipeline(stages)
             if outcome.continues and succeeds is not None:
-                self._line.succeeded = before
+                self._line.succeeded = succeeded_before
                 return outcome
-            proves = 0 if operator == "||" else proves | outcome.proves
-            if skipped:
-                self._scope.merge(skipped)
+            implied_successes = 0 if operator == "||" else implied_successes | outcome.implied_successes
+            if scope_if_skipped:
+                self._scope.merge(scope_if_skipped)
+            # Even if the status so far is unknown, a success after `||` or a failure after `&&` decides the result.
             certain = succeeds is not None or outcome.succeeds is (operator == "||")
             succeeds = outcome.succeeds if certain else None
-            outputs.append(_unknown if skipped else outcome.output)
-        self._line.succeeded = before
-        return _Outcome(succeeds, lambda: _concatenated(outputs), proves)
+            outputs.append(_unknown if scope_if_skipped else outcome.output)
+        self._line.succeeded = succeeded_before
+        return _Outcome(succeeds, lambda: _concatenated(outputs), implied_successes)
 
     def _pipeline(self, stages: Sequence[Stage]) -> _Outcome:
         Limit.PIPELINE.check(len(stages))
@@ -238,21 +274,24 @@ class _Shell:
         outcome = _Outcome(None, self._stdin)
         for stage in stages:
             subshell = self._subshell(outcome.output)
-            subshell._typed = self._typed_since(start)
+            subshell._input_texts = self._input_texts_since(start)
             outcome = subshell._stage(stage, start)
-        if not _ends_with_grep(stages):  # with `pipefail`, an earlier stage may decide
+        # With `pipefail`, an earlier stage may decide the exit status. So the status counts as unknown, unless the
+        # pipeline ends with a grep.
+        if not _ends_with_grep(stages):
             return _Outcome(None, outcome.output)
-        # Tree-sitter hangs the `!` of a pipeline on its first command.
+        # In `! a | b`, tree-sitter attaches the `!` to the first command, though it negates the whole pipeline.
         is_negated = stages[0].node is not None and stages[0].node.type == "negated_command"
         return _Outcome(comparisons.negation(outcome.succeeds) if is_negated else outcome.succeeds, outcome.output)
 
     def _stage(self, stage: Stage, start: int) -> _Outcome:
-        """``start``: the index of the first command of its pipeline."""
+        """Run one stage of a pipeline and its redirections. ``start`` is the index of the pipeline's first command."""
         self._line.count_stage()
         Limit.REDIRECTIONS.check(len(stage.redirects))
-        outer = self._stdin, self._typed, self._line.input_sources
+        outer = self._stdin, self._input_texts, self._line.input_sources
         written = [change for redirect in stage.redirects for change in self._redirect(redirect)]
         self._line.input_sources |= self._line.sources_since(start, stage.redirects)
+        # Files that redirections write are recorded as a separate command without words, before the command itself.
         if changes := file_changes.recorded(written, self._disk):
             position = len(self._line.commands)
             self._line.commands.append(ShellCommand([], self._scope.directory, changes))
@@ -262,36 +301,41 @@ class _Shell:
             outcome = self._command(stage.node, stage.words)
         else:
             outcome = self._compound(stage.node)
-        self._stdin, self._typed, self._line.input_sources = outer
-        sources = self._operands_since(start) if changes else frozenset()
+        self._stdin, self._input_texts, self._line.input_sources = outer
+        files_read = self._operands_since(start) if changes else frozenset()
         if changes:
-            # As with `mv`, a file is only edited if what replaces it was made from it: `sed … a >tmp && cat tmp >a`.
-            origins = {origin for source in sources for origin in self._disk.made_from.get(source, ())}
+            # `sed … a >tmp && cat tmp >a` overwrites `a` with content that was made from `a`. That counts as an edit,
+            # as it does with `mv tmp a`. Any other content replaces the file.
+            origins = {origin for source in files_read for origin in self._disk.made_from.get(source, ())}
             edits = tuple(change._replace(kind="edits") if change.path in origins else change for change in changes)
             redirection = self._line.commands[position]
-            self._line.commands[position] = redirection._replace(changes=edits, input=self._typed_since(start))
+            self._line.commands[position] = redirection._replace(changes=edits, input=self._input_texts_since(start))
         for change in changes:
-            kept = self._disk.made_from.get(change.path, ()) if change.kind == "edits" else ()
-            self._disk.made_from[change.path] = sources.union(kept) - {change.path}
-        return outcome._replace(output=_unknown) if any(map(_takes_output, stage.redirects)) else outcome
+            earlier_origins = self._disk.made_from.get(change.path, ()) if change.kind == "edits" else ()
+            self._disk.made_from[change.path] = files_read.union(earlier_origins) - {change.path}
+        return outcome._replace(output=_unknown) if any(map(_redirects_stdout, stage.redirects)) else outcome
 
-    def _typed_since(self, start: int) -> tuple[str, ...]:
-        """The arguments and the input of the commands from ``start`` on, which may end up in their output."""
-        commands = self._line.commands[start : start + _MAX_TYPED_COMMANDS]
-        texts = (text for command in commands for text in (*command.words[1:_MAX_TYPED_WORDS], *command.input))
+    def _input_texts_since(self, start: int) -> tuple[str, ...]:
+        """Return the arguments and input of the commands from index ``start`` on. Their output may contain these."""
+        commands = self._line.commands[start : start + _MAX_INPUT_COMMANDS]
+        texts = (text for command in commands for text in (*command.words[1:_MAX_INPUT_WORDS], *command.input))
         return tuple(dict.fromkeys(filter(None, texts)))
 
     def _operands_since(self, start: int) -> frozenset[str]:
-        """The files that the commands from ``start`` on may have read. Git reads other versions of them."""
+        """Return the files that the commands from index ``start`` on may have read.
+
+        Git's arguments do not count, because Git reads other versions of the files than those on disk.
+        """
         commands = (command for command in self._line.commands[start:] if command.program not in ("git", "echo"))
         words = ((one.directory, word) for one in commands for word in one.words[1:] if word and "\n" not in word)
         return frozenset(joined(directory, word) for directory, word in words)
 
     def _redirect(self, node: Node) -> list[FileChange]:
+        """Apply a redirection. Update the standard input, or return the change to the file that is written."""
         if node.type != "file_redirect":
             text = self._input(node)
             self._stdin = lambda: text
-            self._typed = (text_of(node) if text is None else text,)
+            self._input_texts = (text_of(node) if text is None else text,)
             return []
         operator = syntax.operator_of(node)
         targets = syntax.adjacent(node.children_by_field_name("destination"))
@@ -299,20 +343,20 @@ class _Shell:
             return []
         if operator == "<" and text_of(targets[0][0]).startswith("<("):
             self._stdin = self._subshell()._sequence(targets[0][0].children).output
-            self._typed = ()
+            self._input_texts = ()
             return []
         words = expansion.words(targets[0], self)
         target = words[0] if len(words) == 1 else None
         if ">" not in operator:
             self._stdin = _unknown
-            self._typed = (target,) if target else ()
+            self._input_texts = (target,) if target else ()
         if ">" not in operator or (operator == ">&" and target and (target.isdecimal() or target == "-")):
             return []
         path = self._disk.followed(self._disk.path(self._scope.directory, target))
         return [FileChange("edits" if ">>" in operator else "overwrites", path)]
 
     def _input(self, node: Node) -> Word:
-        """The text of a here-string or a here-document."""
+        """Return the text of a here-string or a here-document."""
         if node.type == "herestring_redirect":
             text = expansion.value(syntax.adjacent(node.named_children)[-1], self) if node.named_children else None
             return text and f"{text}\n"
@@ -324,6 +368,7 @@ class _Shell:
         return expansion.document(parts["heredoc_body"], self)
 
     def _compound(self, node: Node) -> _Outcome:
+        """Run anything other than a simple command, such as a loop, a subshell or an assignment."""
         match node.type:
             case "subshell":
                 subshell = self._subshell()
@@ -359,7 +404,7 @@ class _Shell:
         return _Outcome()
 
     def _condition(self, node: Node) -> bool | None:
-        """Whether ``[ … ]`` succeeds."""
+        """Return whether a ``[ … ]`` test succeeds, or None if that is unknown."""
         parts = node.children[1:-1]
         while parts and parts[-1].type == "unary_expression":
             parts[-1:] = parts[-1].children
@@ -368,19 +413,24 @@ class _Shell:
         return self._file_test(self._words(parts), self._scope.directory)
 
     def _file_test(self, words: list[Word], directory: str) -> bool | None:
-        """So that ``[ -f .env ] || cp .env.example .env`` overwrites nothing."""
+        """Return whether a test such as ``-f FILE`` succeeds, or None if that is unknown.
+
+        Without this, ``[ -f .env ] || cp .env.example .env`` would seem to overwrite an existing file.
+        """
         negated = words[:1] == ["!"]
         match words[negated:]:
             case [str(test), word] if (passes := self._disk.passes(test, self._disk.path(directory, word))) is not None:
-                if self._disk.uncertain:  # the file may be gone by then, and the other branch run
+                # An earlier command may have changed unknown files. The tested file could be gone by now, and the other
+                # branch would run. Record an unknown command to stand for that branch.
+                if self._disk.uncertain:
                     self._add([None], directory, {})
                 return passes != negated
         return None
 
     def _branches(self, node: Node) -> bool:
-        """Read the branches that may run, and tell whether that is certain to end in a ``continue``.
+        """Run each branch of an ``if`` or ``case`` that may be taken. Return true if a ``continue`` is certain.
 
-        Every branch starts from the same scope. Afterwards only what all agree on is known.
+        Every branch starts from the same scope. Afterwards the scope keeps only the values on which all branches agree.
         """
         chosen = comparisons.chosen_case(node, self, self._line.items) if node.type == "case_statement" else None
         if chosen is not None:
@@ -388,10 +438,10 @@ class _Shell:
         return self._conditional(node.children)
 
     def _conditional(self, parts: Sequence[Node]) -> bool:
-        """As `_branches`, for the parts of a statement, or those from an ``elif`` on."""
-        then = next((at for at, part in enumerate(parts) if part.type in ("then", "in")), 0)
-        holds = self._holds(parts[:then])
-        rest = parts[then:]
+        """Do the work of `_branches`. ``parts`` are the nodes of a whole statement, or those from an ``elif`` on."""
+        body_start = next((index for index, part in enumerate(parts) if part.type in ("then", "in")), 0)
+        holds = self._holds(parts[:body_start])
+        rest = parts[body_start:]
         branches = [[part for part in rest if part.type not in _BRANCHES]]
         branches += [part.children for part in rest if part.type in _BRANCHES]
         if holds:
@@ -402,40 +452,46 @@ class _Shell:
                 return self._sequence(clauses[0].children).continues
             if clauses[0].type == "elif_clause":
                 return self._conditional([*clauses[0].children, *clauses[1:]])
-        before = self._scope
-        ends = [] if any(part.type == "else_clause" for part in rest) else [before]
+        scope_before = self._scope
+        end_scopes = [] if any(part.type == "else_clause" for part in rest) else [scope_before]
         if holds is not None:
             branches = branches[1:]
         for branch in branches:
-            self._scope = before.copy()
+            self._scope = scope_before.copy()
             self._sequence(branch)
-            ends.append(self._scope)
-        for end in ends:
-            self._scope.merge(end)
+            end_scopes.append(self._scope)
+        for end_scope in end_scopes:
+            self._scope.merge(end_scope)
         return False
 
     def _holds(self, condition: Sequence[Node]) -> bool | None:
-        """Run the condition of an ``if``. Only a bare ``true`` is certain: ``sudo -n true`` or ``true <a`` can fail."""
+        """Run the condition of an ``if``. Return whether it succeeds, or None if that is unknown."""
         succeeds = self._sequence(condition).succeeds
+        # Only a bare `true` counts as constant, because `sudo -n true` or `true <a` can fail.
         match [part for part in condition if part.is_named]:
             case [only] if only.type == "command" and text_of(only) not in self._scope.functions:
                 return _CONSTANT_CONDITIONS.get(text_of(only), succeeds)
         return succeeds
 
     def _while(self, node: Node) -> None:
-        """A second round stands for all later ones, without what the first has changed."""
+        """Run a ``while`` loop or a C-style ``for`` loop."""
         if self._read_lines(node):
             return
         before = self._scope.copy()
-        self._round(node.children, repeats=True)
+        self._iteration(node.children, repeats=True)
         self._scope.merge(before)
+        # If the first iteration changed a variable or the directory, that value is now unknown. Run the body once more
+        # with the unknown values, to stand for all later iterations.
         if (self._scope.directory, self._scope.variables) != (before.directory, before.variables):
             before = self._scope.copy()
-            self._round(node.children, repeats=True)
+            self._iteration(node.children, repeats=True)
             self._scope.merge(before)
 
-    def _round(self, parts: Sequence[Node], values: Sequence[Word] = (), *, repeats: bool) -> None:
-        """Read one round of a loop, whose variables have ``values``. ``repeats``: it stands for any number of them."""
+    def _iteration(self, parts: Sequence[Node], values: Sequence[Word] = (), *, repeats: bool) -> None:
+        """Run one iteration of a loop whose variables have ``values``.
+
+        With ``repeats``, this iteration stands for any number of iterations.
+        """
         outer = self._line.repeats, self._line.loop_items, self._is_in_loop
         self._line.repeats |= repeats
         self._line.loop_items += tuple(value for value in values if value and value in self._line.patterns)
@@ -444,11 +500,14 @@ class _Shell:
         self._line.repeats, self._line.loop_items, self._is_in_loop = outer
 
     def _read_lines(self, node: Node) -> bool:
-        """Run ``while read NAME…`` once for each line. False if the loop is another, or its input is unknown."""
+        """Run a ``while read NAME…`` loop once for each line of its input.
+
+        Return false if this is another kind of loop, or if its input is unknown.
+        """
         body = node.child_by_field_name("body")
         loop = _READ_LOOP.match(text_of(node))
         text = self._stdin() if loop else None
-        if not loop or not body or text is None or "\\" in text or text.count("\n") > _MAX_ROUNDS:
+        if not loop or not body or text is None or "\\" in text or text.count("\n") > _MAX_ITERATIONS:
             return False
         names = loop["names"].split()
         for line in text.split("\n")[:-1]:
@@ -460,7 +519,7 @@ class _Shell:
                 self._scope.variables[name] = (field_text,)
             self._scope.check_size()
             self._stdin = _unknown
-            self._round([body], fields, repeats=False)
+            self._iteration([body], fields, repeats=False)
         for name in names:
             self._scope.variables.pop(name, None)
         return True
@@ -473,15 +532,15 @@ class _Shell:
             self._line.sources.assign(name, self._sources)
         else:
             values = [*(self.variable("@") or [None])]
-        if len(values) > _MAX_ROUNDS:
-            values[_MAX_ROUNDS:] = [None]  # one round with an unknown value stands for the rest
+        if len(values) > _MAX_ITERATIONS:
+            values[_MAX_ITERATIONS:] = [None]  # one iteration with an unknown value stands for the rest
         for value in values if body else ():
             self._scope.variables[name] = (value,)
             self._line.outlines.assign(name)
-            self._round([body] if body else [], [value], repeats=value is None)
+            self._iteration([body] if body else [], [value], repeats=value is None)
 
     def _declare(self, node: Node) -> None:
-        """An assignment, or ``export``, ``local``, ``unset`` and the like."""
+        """Run an assignment, or a builtin such as ``export``, ``local`` or ``unset``."""
         parts = [node] if node.type == "variable_assignment" else node.named_children
         keyword = node.children[0].type if node.children else ""
         exports = keyword == "export" or "-x" in map(text_of, parts)
@@ -496,7 +555,10 @@ class _Shell:
             self._scope.check_size()
 
     def _assign(self, node: Node, *rest: Node) -> str:
-        """Returns the name of the variable. ``rest``: what tree-sitter has split off the value."""
+        """Run one assignment, and return the variable's name.
+
+        Tree-sitter splits some values into several nodes. ``rest`` has the nodes after the first.
+        """
         name, bracket, _ = text_of(node.child_by_field_name("name")).partition("[")
         value = node.child_by_field_name("value")
         start = len(self._line.commands)
@@ -513,10 +575,15 @@ class _Shell:
         return name
 
     def _outline(self, word: Sequence[Node]) -> str:
+        """Return the word's text with a placeholder for each unknown part; see `unknown_words`."""
         return self._line.outlines.of("".join(map(text_of, word)), self._scope)
 
     def _words(self, nodes: list[Node], *, assigns: bool = False) -> list[Word]:
-        """``assigns``: the program takes ``NAME=VALUE``, which stays one word even if the value is unknown."""
+        """Expand ``nodes`` into words.
+
+        Set ``assigns`` for a program such as ``env`` that takes ``NAME=VALUE`` arguments. Such an argument stays one
+        word even if its value is unknown.
+        """
         words: list[Word] = []
         outlines = []
         start = len(self._line.commands)
@@ -530,39 +597,48 @@ class _Shell:
         self._sources = self._line.sources_since(start, nodes)
         return [*words[:_MAX_WORDS], None] if len(words) > _MAX_WORDS else words
 
-    def _command(self, node: Node, more: list[Node]) -> _Outcome:
-        """Run a simple command: assign, expand its words, and call it. ``more``: its arguments after a redirection."""
+    def _command(self, node: Node, trailing_words: list[Node]) -> _Outcome:
+        """Run a simple command: make its assignments, expand its words, and call it.
+
+        ``trailing_words`` are the arguments that follow a redirection, such as ``b`` in ``echo a >log b``.
+        """
         assignments, parts = _assignments_and_words(node)
-        prefix = self._subshell() if assignments and parts else self
-        assigned = [prefix._assign(*group) for group in assignments]
-        env = self._scope.environment() | {name: next(iter(prefix.variable(name) or ()), None) for name in assigned}
+        assignment_shell = self._subshell() if assignments and parts else self
+        assigned = [assignment_shell._assign(*group) for group in assignments]
+        env = self._scope.environment() | {
+            name: next(iter(assignment_shell.variable(name) or ()), None) for name in assigned
+        }
         for part in parts:
             if part.type == "subshell":  # time ( … )
                 return self._compound(part)
         name = text_of(node.child_by_field_name("name"))
-        self._searches = self._needs_arguments(name)
-        words = self._words([*parts, *more], assigns=name in ("env", "sudo") and name not in self._scope.functions)
-        self._searches = True
+        self._may_search = self._needs_arguments(name)
+        words = self._words(
+            [*parts, *trailing_words], assigns=name in ("env", "sudo") and name not in self._scope.functions
+        )
+        self._may_search = True
         if words and words[0] in self._scope.functions:
             return self._call(words[0] or "", words[1:])
-        if words == ["continue"] and self._is_in_loop and not self._calling:
+        if words == ["continue"] and self._is_in_loop and not self._active_functions:
             return _Outcome(True, str, continues=True)
         return self._run(words, self._scope.directory, env)
 
     def _needs_arguments(self, program: str) -> bool:
-        """Are the program's arguments worth a search of the disk?"""
+        """Return true if the program's arguments matter enough to search the disk for their values."""
         filters = program == "grep" and self._stdin is not _unknown
         return program not in READERS or program in _NEED_ARGUMENTS or program in SIGNALLERS or filters
 
     def _call(self, name: str, parameters: list[Word]) -> _Outcome:
-        if name in self._calling:
+        """Call a shell function. A recursive call is not followed, and counts as an unknown command."""
+        if name in self._active_functions:
             return self._script(None)
         outer = self._scope.copy()
         body = self._scope.functions[name]
-        self._calling.add(name)
+        self._active_functions.add(name)
         self._scope.variables["@"] = tuple(parameters)
         outcome = self._sequence([body])
-        self._calling.remove(name)
+        self._active_functions.remove(name)
+        # If the function may have local variables, forget every variable that it changed.
         if b"local" in (body.text or b""):
             self._scope.variables = {
                 key: known for key, known in self._scope.variables.items() if outer.variables.get(key) == known
@@ -570,20 +646,20 @@ class _Shell:
         self._scope.variables["@"] = outer.variables.get("@", (None,))
         return outcome
 
-    def _run(self, typed: list[Word], directory: str, env: dict[str, Word]) -> _Outcome:
+    def _run(self, all_words: list[Word], directory: str, env: dict[str, Word]) -> _Outcome:
         """Run a program, and whatever it starts."""
-        words, moves, more = wrappers.unwrapped(typed)
-        env = env | more
-        for move in moves:
-            if move is wrappers.DirectoryChange.INTO_PRIVATE_COPY:
+        words, directory_changes, wrapper_env = wrappers.unwrapped(all_words)
+        env = env | wrapper_env
+        for directory_change in directory_changes:
+            if directory_change is wrappers.DirectoryChange.INTO_PRIVATE_COPY:
                 directory = private_copies.enter(directory, self._disk)
-            elif isinstance(move, new_worktrees.IntoWorktree):
-                directory = new_worktrees.enter(directory, move, self._disk)
+            elif isinstance(directory_change, new_worktrees.IntoWorktree):
+                directory = new_worktrees.enter(directory, directory_change, self._disk)
             else:
-                directory = self._disk.path(directory, move)
+                directory = self._disk.path(directory, directory_change)
         if not words:
             return _SILENT
-        if words[0] in ("cd", "pushd", "popd") and not moves:
+        if words[0] in ("cd", "pushd", "popd") and not directory_changes:
             succeeds = self._scope.change_directory(words, self._disk)
             self._add(words, self._scope.directory, env)
             return _Outcome(succeeds, str if words[0] == "cd" else _unknown)
@@ -593,14 +669,17 @@ class _Shell:
         if words[0] in ("read", "mapfile", "readarray"):
             self._read_variables(words)
         outcome = self._run_started(words, directory, env)
-        self._add(words, directory, env, launchers=typed[: -len(words)])
+        self._add(words, directory, env, launchers=all_words[: -len(words)])
         stdin = self._stdin
         position = len(self._line.commands) - 1
-        outcome = outcome or _Outcome(self._finds_item(words), cache(lambda: self._output(position, stdin)))
-        return outcome._replace(proves=outcome.proves | 1 << position)
+        outcome = outcome or _Outcome(self._grep_finds_loop_item(words), cache(lambda: self._output(position, stdin)))
+        return outcome._replace(implied_successes=outcome.implied_successes | 1 << position)
 
     def _read_variables(self, words: list[Word]) -> None:
-        """Note what a builtin reads from its input. Only the values of ``mapfile -t NAME`` are worked out."""
+        """Record that a builtin such as ``read`` sets variables from its input.
+
+        The values themselves are worked out only for ``mapfile -t NAME``.
+        """
         for word in words[1:]:
             self._line.outlines.assign(word or "")
             self._line.sources.assign(word or "", self._line.input_sources)
@@ -609,23 +688,28 @@ class _Shell:
                 self._scope.variables[name] = tuple(text.removesuffix("\n").split("\n"))
                 self._scope.check_size()
 
-    def _finds_item(self, words: list[Word]) -> bool | None:
-        """Whether a ``grep`` of a loop's item succeeds, as in ``echo "$b" | grep -q tmp``. None for other commands."""
-        if words[0] not in _GREPS or None in words or not self._typed:
+    def _grep_finds_loop_item(self, words: list[Word]) -> bool | None:
+        """Return whether a ``grep`` of the current loop item succeeds, as in ``echo "$b" | grep -q tmp``.
+
+        Return None for any other command.
+        """
+        if words[0] not in _GREPS or None in words or not self._input_texts:
             return None
         items = self._line.items
-        text = self._stdin() if items.is_current(self._typed[-1].strip()) else None
+        text = self._stdin() if items.is_current(self._input_texts[-1].strip()) else None
         if text is None or not items.is_current(text.strip()):
             return None
         return text_filters.grep_succeeds([*map(str, words)], text, self._disk)
 
     def _output(self, position: int, stdin: Output) -> Word:
-        """What the command at ``position`` in the line prints."""
+        """Return what the command at index ``position`` prints, or None if that is unknown."""
         command = self._line.commands[position]
         text = output_of(command.words, command.directory, self._disk, stdin)
         if text is None and self._line.may_delete:
             text = found_after_move(command.words, command.directory, self._disk)
-            if text:  # an unknown command stands for what is done to the files that may be there too
+            # This is only the known part of a `find`'s output. Record an unknown command to stand for whatever the line
+            # does to any other files that are found.
+            if text:
                 self._add([None], command.directory, {})
         if text is None and self._line.lists_processes:
             text = process_listings.output_of(command, self._line.commands[:position])
@@ -640,7 +724,10 @@ class _Shell:
         return text
 
     def _run_started(self, words: list[Word], directory: str, env: dict[str, Word]) -> _Outcome | None:
-        """Run what a shell, ``eval``, ``xargs`` or ``find`` starts. Returns the outcome of a script."""
+        """Run the commands that a shell, ``eval``, ``xargs`` or ``find`` starts.
+
+        Return the outcome if the program runs a script, and otherwise None.
+        """
         program = program_of(words)
         if program in wrappers.SHELLS:
             script = wrappers.script_of(words)
@@ -660,26 +747,32 @@ class _Shell:
         return None
 
     def _find(self, words: list[Word], directory: str, env: dict[str, Word]) -> None:
-        asked = find.search(words)
-        for action in asked.actions:
+        search = find.search(words)
+        for action in search.actions:
             if not all(map(_is_reader, find.commands_of(action, [None]))):
-                elsewhere = action[0] in ("-execdir", "-okdir")
-                paths: list[Word] = [None] if elsewhere else find.found_by(asked, directory, self._disk)
-                self._run_each(find.commands_of(action, paths), words, "" if elsewhere else directory, env)
+                runs_in_other_directory = action[0] in ("-execdir", "-okdir")
+                paths: list[Word] = [None] if runs_in_other_directory else find.found_by(search, directory, self._disk)
+                self._run_each(
+                    find.commands_of(action, paths), words, "" if runs_in_other_directory else directory, env
+                )
 
     def _run_each(self, started: list[list[Word]], starter: list[Word], directory: str, env: dict[str, Word]) -> None:
-        typed = set(starter)
+        """Run the commands that ``xargs`` or ``find`` starts. ``starter`` has the words of the starting command."""
+        starter_words = set(starter)
         self._line.outlines.assign(wrappers.UNKNOWN_ITEM)
         for words in started:
             self._line.count_stage()
-            self._line.patterns.update(word for word in words if word and word not in typed)
+            self._line.patterns.update(word for word in words if word and word not in starter_words)
             self._subshell(_unknown)._run(words, directory, env)
 
     def _add(self, words: list[Word], directory: str, env: dict[str, Word], launchers: Sequence[Word] = ()) -> None:
+        """Append a command to the result, and record its effects on the simulated disk."""
         patterns = frozenset(word for word in words if word and word in self._line.patterns)
         changes = file_changes.changes_of(words, directory, self._disk, patterns)
         order = Order(len(self._line.commands), self._line.succeeded, self._line.repeats)
-        command = ShellCommand(words, directory, changes, patterns, env, self._disk.new_checkouts, self._typed, order)
+        command = ShellCommand(
+            words, directory, changes, patterns, env, self._disk.new_checkouts, self._input_texts, order
+        )
         applies = reversed_patches.source_of(command, self._line.commands)
         sources = self._sources | self._line.input_sources
         command = command._replace(
@@ -714,7 +807,8 @@ def _ends_with_grep(stages: Sequence[Stage]) -> bool:
     return last is not None and text_of(last.child_by_field_name("name")) in _GREPS
 
 
-def _takes_output(redirect: Node) -> bool:
+def _redirects_stdout(redirect: Node) -> bool:
+    """Return true if this redirects standard output."""
     return ">" in syntax.operator_of(redirect) and text_of(redirect.child_by_field_name("descriptor")) in ("", "1")
 
 

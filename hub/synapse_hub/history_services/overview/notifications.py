@@ -1,4 +1,8 @@
-"""Desktop notifications of what needs the person, and of refusals and messages."""
+"""Show desktop notifications when something needs the user's attention.
+
+`Notifications.follow` reports refusals and messages as the hub's events arrive. `Notifications.run_upkeep` polls for
+new "items". An item is an entry in the list of things that need the user, such as a question or a merge conflict.
+"""
 
 from __future__ import annotations
 
@@ -33,67 +37,81 @@ from synapse_hub.history_services.overview.attention import Attention
 from synapse_hub.history_services.overview.news import news
 from synapse_hub.threads import in_own_thread, in_thread
 
-_MOST_SAID = 1000
-# What is older than this when the hub starts is no news any more.
+_MAX_REMEMBERED = 1000
+# Do not report items that were already this old when the hub started.
 _BEFORE_START_S = 60.0
+# A refusal and a request for approval count as the same tool call if the request is less than this old.
 _SAME_CALL_S = 2.0
-# An agent may repeat its call, and the hub finds a conflict again after a pause or a restart. Neither is news.
+# How long to wait before reporting the same item again. An agent may repeat the call that raised a question, and the
+# hub finds the same conflict again after a pause or a restart.
 _QUIET_S = {Kind.QUESTION: ALLOW_SECONDS, Kind.CONFLICT: 86_400.0}
-_MAC = ("on run argv", "display notification (item 2 of argv) with title (item 1 of argv)", "end run")
+_APPLESCRIPT_LINES = ("on run argv", "display notification (item 2 of argv) with title (item 1 of argv)", "end run")
 
 
 class Notifications:
-    """Belongs to the event loop."""
+    """Decides which notifications to show, and avoids repeating them. Use it only on the event loop."""
 
     def __init__(self, attention: Attention) -> None:
         self._attention = attention
-        self._said: dict[tuple[str, str], float] = {}
-        # By the key of an item, up to when it has been handled. Only those that were shown are also stored.
+        # When each (agent, text) pair was last reported, by the monotonic clock.
+        self._reported_at: dict[tuple[str, str], float] = {}
+        # For each item key, the time of the latest item that was handled. This is kept only in memory. Items that were
+        # really shown are also stored on disk, in `marks.NOTIFIED`.
         self._handled: dict[str, float] = {}
         self._started = time.time()
         self._checking: asyncio.Task[None] | None = None
 
     def follow(self, events: Sequence[Event], state: State) -> None:
-        """Refusals, and messages for the person."""
+        """Report the refusals among ``events``, and the messages that are addressed to the user."""
         for event in events:
             match event:
                 case GuardDenied(action=constants.DECLINED_ACTION):
                     continue
                 case ClaimDenied() | GuardDenied() if agent_names.is_session(event.agent):
-                    found = news(event, Reader(agent_names.person()))
-                case MessageSent() if event.to and not agent_names.is_session(event.to) and not _is_of_landing(event):
-                    found = news(event, Reader(agent_names.person()))
+                    report = news(event, Reader(agent_names.person()))
+                case MessageSent() if (
+                    event.to and not agent_names.is_session(event.to) and not _is_about_landing(event)
+                ):
+                    report = news(event, Reader(agent_names.person()))
                 case _:
                     continue
-            if found and self._said.get((found.agent, found.text), 0.0) < time.monotonic() - NOTICE_COALESCE_SECONDS:
-                self._said[found.agent, found.text] = time.monotonic()
-                trim(self._said, _MOST_SAID)
-                place = state.worktrees.get(found.worktree)
-                in_thread(_show_news, found, from_wire(place.root) if place else "")
+            if not report:
+                continue
+            key = report.agent, report.text
+            if self._reported_at.get(key, 0.0) < time.monotonic() - NOTICE_COALESCE_SECONDS:
+                self._reported_at[key] = time.monotonic()
+                trim(self._reported_at, _MAX_REMEMBERED)
+                worktree = state.worktrees.get(report.worktree)
+                in_thread(_show_event, report, from_wire(worktree.root) if worktree else "")
 
     def run_upkeep(self) -> None:
-        """Periodic: tell of each new item that needs the person."""
+        """Start a check for new items, unless the last check is still running. The hub calls this periodically."""
         if self._checking and self._checking.done():
             ended, self._checking = self._checking, None
-            ended.result()  # a bug must not pass unnoticed
+            # Re-raise any exception of the task, so that a bug does not go unnoticed.
+            ended.result()
         if self._checking is None:
             self._checking = asyncio.create_task(self._check())
 
     async def _check(self) -> None:
-        items = await self._attention.items_if_changed(_is_on_in)
+        items = await self._attention.items_if_changed(_is_on_in_repository)
         if items is None:
-            self._started = time.time()  # turning notifications on must not replay all that came before
+            # Notifications are off. If the user turns them on later, the items up to now must not all be shown.
+            self._started = time.time()
             return
-        # `follow` tells of messages.
+        # Skip messages, because `follow` reports them.
         new = [item for item in items if item.kind is not Kind.MESSAGE and _is_new(item, self._handled)]
         self._handled |= {item.key: item.at for item in new}
-        trim(self._handled, _MOST_SAID)
+        trim(self._handled, _MAX_REMEMBERED)
         if recent := [item for item in new if item.at > self._started - _BEFORE_START_S]:
             await in_own_thread(_show_items, recent)
 
 
-def _is_of_landing(message: MessageSent) -> bool:
-    """A failed landing is an item, and notifies as that."""
+def _is_about_landing(message: MessageSent) -> bool:
+    """Return true if the message is about a landing, which merges a branch with ``synapse-git land``.
+
+    A failed landing is also an item. Reporting the message too would notify the user twice.
+    """
     return (message.client_msg_id or "").startswith(LANDING)
 
 
@@ -104,29 +122,35 @@ def _is_new(item: Item, handled: Mapping[str, float]) -> bool:
 def _show_items(items: Sequence[Item]) -> None:
     notified = marks.NOTIFIED.read(os.environ)
     for item in items:
-        if _is_new(item, notified) and _is_wanted(item.repository):
-            with suppress(CheckoutError):  # then it may be repeated after a restart
+        if _is_new(item, notified) and _is_on_at(item.repository):
+            # If this cannot be stored, the notification may be repeated after a restart.
+            with suppress(CheckoutError):
                 marks.NOTIFIED.add(os.environ, {item.key: item.at})
             title = worktree_rows.repository_names([item.repository])[item.repository]
             _show(title, f"{item.text}: {item.detail}" if item.detail else item.text)
 
 
-def _show_news(found: News, root: str) -> None:
-    """A refusal that waits for the person's yes is an item, and notifies as that."""
-    calls = pending_calls.awaited(os.environ) if found.kind == "refused" else []
-    is_question = any(call.agent == found.agent and call.at > time.time() - _SAME_CALL_S for call in calls)
-    if not is_question and _is_wanted(root):
-        _show(found.agent, found.text)
+def _show_event(report: News, root: str) -> None:
+    """Show a refusal or a message, if notifications are on in the checkout at ``root``."""
+    # If a refused call waits for the user's approval, it is also an item. It is reported as an item, and not here.
+    calls = pending_calls.awaited(os.environ) if report.kind == "refused" else []
+    is_question = any(call.agent == report.agent and call.at > time.time() - _SAME_CALL_S for call in calls)
+    if not is_question and _is_on_at(root):
+        _show(report.agent, report.text)
 
 
-def _is_on_in(repository: str) -> bool:
-    """As `_is_wanted` for a shared git dir, and without starting Git while its settings are unchanged."""
+def _is_on_in_repository(repository: str) -> bool:
+    """Return true if the repository with this shared git dir is guarded, and has notifications on.
+
+    Unlike `_is_on_at`, this does not start Git as long as the repository's settings are unchanged.
+    """
     with suppress(CheckoutError):
         return layout.has_guard(repository) and settings.NOTIFY.is_on(git_config.cached(repository).settings)
     return False
 
 
-def _is_wanted(directory: str) -> bool:
+def _is_on_at(directory: str) -> bool:
+    """Return true if Git's configuration, as seen from ``directory``, turns notifications on."""
     with suppress(CheckoutError):
         config = git_config.read(directory if os.path.isdir(directory) else "/", os.environ)
         return settings.NOTIFY.is_on(config.settings)
@@ -134,13 +158,14 @@ def _is_wanted(directory: str) -> bool:
 
 
 def _show(title: str, text: str) -> None:
-    """Not for the event loop: a desktop may not answer."""
+    """Show one notification. Do not call this on the event loop: it blocks if the desktop does not answer."""
     env = git.scrubbed(os.environ)
-    runtime = f"/run/user/{os.geteuid()}"  # the hub keeps little of the environment that it was started in
+    # The hub drops most of the environment that it was started in, so the address of D-Bus has to be set again.
+    runtime = f"/run/user/{os.geteuid()}"
     env |= {"XDG_RUNTIME_DIR": runtime, "DBUS_SESSION_BUS_ADDRESS": f"unix:path={runtime}/bus"}
     command = ["notify-send", "--app-name=synapse-git", "--", title, html.escape(text, quote=False)]
     if sys.platform == "darwin":
-        command = ["osascript", *(word for line in _MAC for word in ("-e", line)), title, text]
+        command = ["osascript", *(word for line in _APPLESCRIPT_LINES for word in ("-e", line)), title, text]
     if not (program := trusted_programs.find(command[0], env)):
         return
     with suppress(OSError, subprocess.TimeoutExpired):  # there is no desktop

@@ -1,4 +1,8 @@
-"""The overview's list of worktrees, each with its agents, as one snapshot of the hub."""
+"""Build the overview's list of worktrees, each with the agents that work in it. Start at `Places.listed`.
+
+A "place" is one row of that list. It is usually a worktree. It can also be a project's group of shared claims, which
+belong to no single worktree.
+"""
 
 from __future__ import annotations
 
@@ -35,12 +39,15 @@ _RECENT_EDITS = 300
 
 
 def clock_ahead(hub: Hub) -> int:
-    """How far the wall clock is ahead of the lease clock. Rounded, so that an unchanged view stays the same."""
+    """Return how many seconds the wall clock is ahead of the hub's lease clock, by which claims expire.
+
+    The result is rounded, so that two snapshots of an unchanged hub are equal.
+    """
     return round(time.time() - hub.now())
 
 
 class Places:
-    """Builds the worktrees of one snapshot, on the event loop."""
+    """Builds the worktree rows for one snapshot of the hub. Use it only on the event loop."""
 
     def __init__(
         self,
@@ -62,23 +69,26 @@ class Places:
         self._day = day
         self._details = details
         self._seen = dict(checkouts.present(time.time()))
+        # A claim request that is waiting (it has a `task`) can outlast its session, so it is listed even then.
         self._waits = [
             msgspec.structs.replace(wait, agent=self._name(wait.agent), holder=self._name(wait.holder))
             for wait in waits
-            if wait.task or details.agents.of(wait.agent).state != "ended"  # a waiting claim can outlast its session
+            if wait.task or details.agents.of(wait.agent).state != "ended"
         ]
 
     def listed(self, only: str = "") -> list[OverviewRow]:
-        """List the worktrees, the most urgent first. ``only``: the id of one worktree."""
+        """List the worktrees, the most urgent first. To list a single worktree, pass its id as ``only``."""
+        # For each row, the claims of each agent. Names that start with `PROOF` are left out: those are the made-up
+        # agents with which `synapse-git doctor` runs its checks.
         places: defaultdict[TreeKey, dict[str, list[Claim]]] = defaultdict(dict)
         for claim in self._claims(only):
             if not claim.revoked and not claim.owner.startswith(agent_names.PROOF):
-                places[self._shown_in(claim)].setdefault(self._name(claim.owner), []).append(claim)
-        for worktree, agent in self._others():
+                places[self._row_key(claim)].setdefault(self._name(claim.owner), []).append(claim)
+        for worktree, agent in self._agents_without_claims():
             shown = worktree in self._state.worktrees and not self._details.of(worktree).gone
             if shown and only in ("", worktree) and not agent.startswith(agent_names.PROOF):
                 places["", worktree].setdefault(agent, [])
-        for worktree in self._with_siblings({worktree for _, worktree in places}):
+        for worktree in self._with_sibling_worktrees({worktree for _, worktree in places}):
             writers = places["", worktree]
             for writer in self._details.of(worktree).work:
                 writers.setdefault(writer, [])
@@ -86,33 +96,39 @@ class Places:
         names = worktree_rows.short_names({self._root(worktree) for _, worktree in order} - {""})
         return worktree_rows.by_urgency(self._worktree(tree, places[tree], names) for tree in order)
 
-    def _shown_in(self, claim: Claim) -> TreeKey:
-        """A shared claim is shown under the worktree in which it was typed, if that is on this machine."""
+    def _row_key(self, claim: Claim) -> TreeKey:
+        """Return the key of the row in which to show a claim."""
+        # A shared claim has no worktree. Show it under the worktree in which it was made, if that is on this machine.
         if not claim.worktree and claim.origin in self._state.worktrees and not self._details.of(claim.origin).gone:
             return ("", claim.origin)
         return claim.tree
 
-    def _with_siblings(self, in_use: Collection[str]) -> list[str]:
-        """All worktrees of each repository in which there is something to see."""
-        locations, of = self._details.locations, self._details.of
+    def _with_sibling_worktrees(self, in_use: Collection[str]) -> list[str]:
+        """Return the worktrees that have something to show, followed by all worktrees of their repositories."""
+        locations, details_of = self._details.locations, self._details.of
         shown = []
         for worktree, location in locations.items():
-            if worktree in in_use or of(worktree).matters or location.root in self._conflicts:
+            if worktree in in_use or details_of(worktree).matters or location.root in self._conflicts:
                 shown.append(worktree)
         repositories = {locations[worktree].repository for worktree in shown} - {""}
         siblings = (worktree for worktree, location in locations.items() if location.repository in repositories)
-        return [*shown, *(worktree for worktree in siblings if of(worktree).branch and not of(worktree).gone)]
+        return [
+            *shown,
+            *(worktree for worktree in siblings if details_of(worktree).branch and not details_of(worktree).gone),
+        ]
 
     def _claims(self, only: str) -> Iterable[Claim]:
+        """Return the live claims, either of all worktrees or of the worktree whose id is ``only``."""
         if only:
             return self._state.live_in(("", only), self._now)
         elsewhere = (claim for _, claim in self._leases.own(self._now))
         return (claim for claim in chain(self._state.claims.values(), elsewhere) if claim.live(self._now))
 
-    def _others(self) -> Iterable[tuple[str, str]]:
-        """The worktrees and names of those who are shown even without a claim."""
+    def _agents_without_claims(self) -> Iterable[tuple[str, str]]:
+        """Yield (worktree id, agent name) for each agent that is shown even if it holds no claim."""
         for (_, worktree), agents in self._seen.items():
-            # The person's lines are in the row `you`, so that name would only add an empty one.
+            # Skip the user's own name. The user's changes are listed under `you`, so that name would only add an empty
+            # row.
             for agent in agents:
                 if agent != self._details.person and not self._details.agents.of(agent).is_hidden:
                     yield worktree, agent
@@ -125,6 +141,7 @@ class Places:
                 yield ids[item.root], item.agent
 
     def _worktree(self, tree: TreeKey, held: dict[str, list[Claim]], names: Mapping[str, str]) -> OverviewRow:
+        """Build one row. ``held`` has each agent's claims, and ``names`` has a short name for each worktree root."""
         namespace, worktree = tree
         entry = self._state.worktrees.get(worktree)
         details = self._details.of(worktree)
@@ -132,12 +149,13 @@ class Places:
         location, root = self._details.locations.get(worktree), self._root(worktree)
         known_branch = self._checkouts.branches.get(worktree, entry.branch) if entry else ""
         branch = details.branch or BranchState(known_branch)
-        repository = location.repository if location else entry.repository if entry else ""
+        registered_repository = entry.repository if entry else ""
+        repository = location.repository if location else registered_repository
         conflicts = self._conflicts.get(root, [])
         agents = []
         for name, claims in held.items():
             agents.append(self._with_claims(self._agent(name, tree, details), claims, edits.get(name, ())))
-        place = OverviewRow(
+        row = OverviewRow(
             worktree=worktree,
             root=to_wire(root),
             repository=repository,
@@ -152,22 +170,22 @@ class Places:
             other_sides=other_sides.listed(conflicts),
             agents=worktree_rows.agents_by_urgency(agents),
         )
-        rivals = [conflict_items.other_side_name(conflict) for conflict in conflicts if conflict.files]
+        conflicting_sides = [conflict_items.other_side_name(conflict) for conflict in conflicts if conflict.files]
         breaks = any(conflict.breaks for conflict in conflicts)
         has_losses = any(item.kind is Kind.LOSS and item.root == root for item in self._items)
-        return worktree_rows.with_branch(place, branch, conflicts=rivals, losses=has_losses, breaks=breaks)
+        return worktree_rows.with_branch(row, branch, conflicts=conflicting_sides, losses=has_losses, breaks=breaks)
 
     def _with_claims(self, agent: Agent, claims: Sequence[Claim], edits: Iterable[str]) -> Agent:
-        """Add its claims to an agent. ``edits``: what it edited, the latest first."""
+        """Return a copy of ``agent`` that describes its claims. ``edits`` has the paths it edited, latest first."""
         if not claims:
             return agent
         paths = {from_wire(path): None for claim in claims for path in claim.paths}
-        # What was committed since is not claimed any more.
+        # Leave out edited files that are no longer claimed, because they have been committed since.
         edited = [path for path in edits if any(above in paths for above in upwards(path))]
-        begun = (self._day.held[one.key].begun if one.key in self._day.held else one.granted_at for one in claims)
+        start_times = (self._day.held[one.key].begun if one.key in self._day.held else one.granted_at for one in claims)
         return msgspec.structs.replace(
             agent,
-            since=int(min(begun) + self._ahead),
+            since=int(min(start_times) + self._ahead),
             files=len(paths),
             everything=any(not claim.paths for claim in claims),
             paths=[show(path) for path in islice(dict.fromkeys([*edited, *paths]), SHOWN_PATHS)],
@@ -179,7 +197,10 @@ class Places:
         return ClaimRow(claim.task_id, texts.safe(claim.note), claim.owner, self._title(claim), paths, len(claim.paths))
 
     def _title(self, claim: Claim) -> str:
-        """``login (review), until 14:30:00``."""
+        """Return a title such as ``login (review), until 14:30:00``.
+
+        The title is empty for a claim that has no chosen name, no special status and no process.
+        """
         has_status = claim.status != "claimed"
         if not texts.is_chosen(claim.task_id) and not has_status and not claim.process:
             return ""
@@ -190,7 +211,7 @@ class Places:
         return f"{name}, until {end}"
 
     def _project_name(self, namespace: str) -> str:
-        """A team has a name. A project without one is called after its repository's directory."""
+        """Return the team's name, or the name of the repository's directory if the project has no team."""
         for entry in self._state.worktrees.values():
             if entry.namespace == namespace and namespace.startswith("local:"):
                 return texts.safe(os.path.basename(entry.repository.removesuffix("/.git")))
@@ -199,12 +220,12 @@ class Places:
     def _agent(self, name: str, tree: TreeKey, details: CheckoutDetails) -> Agent:
         state = self._details.agents.of(name)
         mailbox = self._details.person if name == YOU else name
-        waits, wanted = [], set()
+        waits, waiting_for_this_agent = [], set()
         for wait in self._waits:
             if wait.agent == name:
                 waits.append(Wait(holder=wait.holder, paths=wait.paths, since=wait.since))
             if wait.holder == name:
-                wanted.add(wait.agent)
+                waiting_for_this_agent.add(wait.agent)
         agent = Agent(
             name=name,
             prompt=state.first_prompt,
@@ -213,7 +234,7 @@ class Places:
             work=_work(details.work.get(name, Summary())),
             seen=int(self._seen.get(tree, {}).get(name, 0.0)) // 60 * 60 or None,
             waits=waits,
-            wanted=sorted(wanted),
+            wanted=sorted(waiting_for_this_agent),
             asks=[Ask(call.id, int(call.at)) for call in details.asking if call.agent == name],
             messages=sum(not message.notice for message in self._state.mail.box(mailbox)),
         )
@@ -226,11 +247,12 @@ class Places:
         return from_bytes(os.fsencode(location.root)) if location else ""
 
     def _name(self, agent: str) -> str:
-        """The person has one row, for claims and lines alike."""
+        """Return the name to show. The user is always `you`, so that their claims and changes share one row."""
         return YOU if agent == self._details.person else agent
 
 
 def _for_display(root: str) -> str:
+    """Format a worktree's root for display, with ``~`` for the home directory."""
     home = hub_process.home(os.environ)
     return root and show(f"~{root.removeprefix(home)}" if covers(home, root) else root)
 

@@ -1,4 +1,7 @@
-"""Values from disks that may be slow. Each is read in a thread of its own, and none waits for another."""
+"""Cache values that are read from disks which may be slow.
+
+Each value is refreshed in its own thread, so a disk that hangs does not hold up the other values.
+"""
 
 from __future__ import annotations
 
@@ -14,16 +17,21 @@ from synapse_hub.threads import in_thread
 Key = TypeVar("Key")
 Value = TypeVar("Value")
 
+# How long `Refreshed.get` waits for the reads that it has started, without and with `at_once`.
 _PATIENCE_S = 0.3
 _PATIENCE_AT_ONCE_S = 1.5
-# Reading a value takes a tenth of the time at most, and only while it changes.
-_PAUSE_TIMES = 10
+# After a refresh, pause for this many times as long as the refresh took. So a value is being read for about a tenth of
+# the time at most, and only while it keeps changing.
+_PAUSE_FACTOR = 10
 _MAX_PAUSE_S = 10.0
 
 
 @dataclass(frozen=True)
 class StampedReader(Generic[Value]):
-    """``stamp`` is cheap, and changes whenever ``read`` may give something else."""
+    """A way to read a value, with a cheap check of whether it needs reading again.
+
+    ``stamp`` returns something different whenever ``read`` may return something different.
+    """
 
     stamp: Callable[[], object]
     read: Callable[[], Value]
@@ -31,6 +39,8 @@ class StampedReader(Generic[Value]):
 
 @dataclass
 class _Slot(Generic[Value]):
+    """One cached value, and the state of its refresh."""
+
     value: Value | None = None
     stamp: object = None
     due_at: float = 0.0
@@ -41,25 +51,30 @@ class _Slot(Generic[Value]):
         try:
             if (stamp := source.stamp()) != self.stamp:
                 self.value, self.stamp = source.read(), stamp
-        except (SynapseError, OSError):  # `status` and `doctor` say what is wrong with it
+        except (SynapseError, OSError):  # the `status` and `doctor` commands report what is wrong with the source
             self.value = self.stamp = None
-        self.due_at = time.monotonic() + min((time.monotonic() - began) * _PAUSE_TIMES, _MAX_PAUSE_S)
+        self.due_at = time.monotonic() + min((time.monotonic() - began) * _PAUSE_FACTOR, _MAX_PAUSE_S)
 
 
 class Refreshed(Generic[Key, Value]):
-    """For one thread at a time."""
+    """A cache of values by key. Only one thread at a time may use it."""
 
     def __init__(self) -> None:
         self._slots: dict[Key, _Slot[Value]] = {}
 
     def get(self, sources: Mapping[Key, StampedReader[Value]], *, at_once: bool) -> dict[Key, Value]:
-        """A slow source keeps its earlier value, and is left out if it has none. ``at_once``: skip the pauses."""
+        """Refresh the values that are due, wait briefly for them, and return the latest value of each source.
+
+        A source that is too slow keeps its earlier value, or is left out if it has none yet. With ``at_once``, a value
+        is refreshed even if the pause after its last refresh is not over.
+        """
         self._slots = {key: self._slots.get(key) or _Slot() for key in sources}
         started = []
         for key, slot in self._slots.items():
             if slot.running and slot.running.done():
                 ended, slot.running = slot.running, None
-                ended.result()  # a bug must not pass unnoticed
+                # Re-raise any exception of the thread, so that a bug does not go unnoticed.
+                ended.result()
             if slot.running is None and (at_once or time.monotonic() >= slot.due_at):
                 slot.running = in_thread(slot.refresh, sources[key])
                 started.append(slot.running)

@@ -1,4 +1,8 @@
-"""Restore the spelling of paths in the overview, which the web page and ``status --watch`` show."""
+"""Restore the upper and lower case of paths in the overview (the web page and ``status --watch``).
+
+With ``core.ignorecase``, the hub stores paths "folded" to lower case. The user should see README.md and not readme.md,
+so the real spelling is looked up in the checkout.
+"""
 
 from __future__ import annotations
 
@@ -11,29 +15,36 @@ from msgspec.structs import replace
 from synapse_git.protocol.overview import OverviewData, OverviewRow
 from synapse_git.repo.spelling import Spelling
 
-_PATIENCE_S = 2.0
+_TIMEOUT_S = 2.0
 
 
 class ViewSpelling:
-    """Belongs to the event loop. Disks are read in one thread at a time, so one that hangs delays a view only once."""
+    """Restores the spelling of paths in views. Use it only on the event loop.
+
+    Only one thread at a time reads the disks. If a disk hangs, one view is delayed. Later views are returned unchanged
+    until that thread ends.
+    """
 
     def __init__(self) -> None:
         self._by_root: dict[str, Spelling] = {}
         self._running: asyncio.Future[OverviewData] | None = None
 
     async def restore(self, view: OverviewData, roots: Mapping[str, str]) -> OverviewData:
-        """A copy of ``view`` with real spellings, or ``view`` if that takes too long. ``roots``: by worktree id."""
+        """Return a copy of ``view`` with the real spellings, or ``view`` itself if that takes too long.
+
+        ``roots`` maps each worktree id to its root directory.
+        """
         if self._running and not self._running.done():
             return view
         self._by_root = {root: self._by_root[root] for root in roots.values() if root in self._by_root}
         if not self._may_fold(view, roots):
             return view
         self._running = asyncio.ensure_future(asyncio.to_thread(self._restore, view, roots))
-        done, _ = await asyncio.wait([self._running], timeout=_PATIENCE_S)
+        done, _ = await asyncio.wait([self._running], timeout=_TIMEOUT_S)
         return done.pop().result() if done else view
 
     def _may_fold(self, view: OverviewData, roots: Mapping[str, str]) -> bool:
-        """Does the view show a checkout that folds its paths, or that was not read yet?"""
+        """Return true if the view shows a checkout that folds its paths, or that has not been examined yet."""
         shown = {place.worktree for place in view.worktrees}
         shown.update(span.worktree for span in view.spans)
         shown.update(event.worktree for event in view.news if event.kind != "message")
@@ -66,12 +77,12 @@ class ViewSpelling:
         return self._by_root[root]
 
 
-def _restored(place: OverviewRow, spelling: Spelling) -> OverviewRow:
+def _restored(row: OverviewRow, spelling: Spelling) -> OverviewRow:
     if not spelling.folds:
-        return place
+        return row
     agents = []
-    for agent in place.agents:
+    for agent in row.agents:
         waits = [replace(wait, paths=spelling.all(wait.paths)) for wait in agent.waits]
         tasks = [replace(task, paths=spelling.all(task.paths)) for task in agent.tasks]
         agents.append(replace(agent, paths=spelling.all(agent.paths), waits=waits, tasks=tasks))
-    return replace(place, agents=agents)
+    return replace(row, agents=agents)

@@ -1,4 +1,8 @@
-"""Who works where on what, who waits for whom, and what happened today. Nothing is gathered until somebody looks."""
+"""Build the overview: which agent works where and on what, who waits for whom, and what happened today.
+
+Nothing is gathered until a client asks. `Overview.snapshot` answers once, and `Overview.stream` keeps a client up to
+date.
+"""
 
 from __future__ import annotations
 
@@ -32,15 +36,16 @@ from synapse_hub.service.shown_paths import SHOWN_PATHS
 from synapse_hub.threads import in_own_thread
 
 _DAY_S = 86_400.0
-# Some changes leave no event, so that one has to look. The pause after a look is so many times as long as that took:
-# however much there is to see, it costs the hub less than two percent.
-_LOOK_S = 0.4
-_PAUSE_S = 0.1
-_PAUSE_TIMES = 80
-_PAUSE_TIMES_FOR_DETAILS = 50
-_PATIENCE_S = 5.0
-_STATUS_LINE_PATIENCE_S = 0.5
-_IDLE_S = 15.0
+# Some changes produce no event, so a stream also polls at this interval.
+_POLL_S = 0.4
+_MIN_PAUSE_S = 0.1
+# After building the view, or reading the details of the checkouts, pause for this many times as long as that took.
+# However large the view is, each of the two then takes less than two percent of the hub's time.
+_PAUSE_FACTOR = 80
+_DETAILS_PAUSE_FACTOR = 50
+_DETAILS_TIMEOUT_S = 5.0
+_STATUS_LINE_TIMEOUT_S = 0.5
+_KEEPALIVE_S = 15.0
 
 
 class Overview:
@@ -58,7 +63,7 @@ class Overview:
         self._day = DayTimeline(agent_names.person(os.environ))
         self.attention = Attention(services.hub, services.checkouts, services.waiters, services.actors)
         self._spelling = ViewSpelling()
-        self._turn = asyncio.Lock()
+        self._lock = asyncio.Lock()
         self._pause_until = 0.0
         self._latest = b""
         self._reader = DetailReader(os.environ, services.actors)
@@ -68,33 +73,39 @@ class Overview:
 
     async def snapshot(self) -> OverviewData:
         """Build the whole overview as it is now."""
-        async with self._turn:
+        async with self._lock:
             await self._catch_up()
             items, _ = await asyncio.gather(self.attention.items(at_once=True), self._read_details(at_once=True))
-            return await self._spelled(self._whole(items))
+            return await self._with_real_spelling(self._build_view(items))
 
     async def of_worktree(self, worktree: str) -> OverviewData:
-        """Only who works there, and what needs the person. Status lines ask this at every prompt."""
-        async with self._turn:
-            await self._catch_up()
-            items = await self.attention.items(at_once=True, patience_s=_STATUS_LINE_PATIENCE_S)
-            places = self._places(Details(), items).listed(worktree)
-            return await self._spelled(OverviewData(needs_you=self._listed(items), worktrees=places))
+        """Build a small overview with only one worktree's agents, and the items that need the user.
 
-    async def _spelled(self, view: OverviewData) -> OverviewData:
+        Status lines request this at every prompt.
+        """
+        async with self._lock:
+            await self._catch_up()
+            items = await self.attention.items(at_once=True, patience_s=_STATUS_LINE_TIMEOUT_S)
+            places = self._places(Details(), items).listed(worktree)
+            return await self._with_real_spelling(
+                OverviewData(needs_you=self._with_worktree_ids(items), worktrees=places)
+            )
+
+    async def _with_real_spelling(self, view: OverviewData) -> OverviewData:
+        """Restore the case of paths that the hub has stored in lower case."""
         roots = {tree: from_wire(entry.root) for tree, entry in self._hub.state.worktrees.items()}
         return await self._spelling.restore(view, roots)
 
-    def _listed(self, items: Sequence[Item]) -> list[ListedItem]:
+    def _with_worktree_ids(self, items: Sequence[Item]) -> list[ListedItem]:
         ids = {from_wire(entry.root): worktree for worktree, entry in self._hub.state.worktrees.items()}
         ids = {location.root: worktree for worktree, location in self._details.locations.items()} | ids
         return [item.listed(ids.get(item.root, "")) for item in items]
 
-    def _whole(self, items: Sequence[Item]) -> OverviewData:
+    def _build_view(self, items: Sequence[Item]) -> OverviewData:
         ahead, since = clock_ahead(self._hub), self._hub.now() - _DAY_S
         news = [event for event in self._day.news if event.at > since]
         return OverviewData(
-            needs_you=self._listed(items),
+            needs_you=self._with_worktree_ids(items),
             worktrees=self._places(self._details, items).listed(),
             spans=self._spans(since, ahead),
             news=[msgspec.structs.replace(event, at=int(event.at + ahead)) for event in news],
@@ -105,11 +116,11 @@ class Overview:
 
     def _unfinished_tasks(self) -> list[Unfinished]:
         projects = {(entry.repository, entry.namespace) for entry in self._hub.state.worktrees.values()}
-        found = []
+        unfinished = []
         for repository, namespace in sorted(projects):
             if tasks := self._unfinished.cached(namespace):
-                found.append(Unfinished(repository, texts.unfinished(tasks)))
-        return found
+                unfinished.append(Unfinished(repository, texts.unfinished(tasks)))
+        return unfinished
 
     def _machines(self) -> list[RemoteMachine]:
         machines: list[Machine] = []
@@ -118,6 +129,10 @@ class Overview:
         return team_work.summarise(machines, self._checkouts.predicted, SHOWN_PATHS)
 
     def _spans(self, since: float, ahead: int) -> list[ClaimPeriod]:
+        """List the periods for which claims were held after ``since``, a time on the hub's lease clock.
+
+        ``ahead`` is the number of seconds that converts such a time to the wall clock.
+        """
         reader = Reader(self._details.person)
         holdings = chain(self._day.over, self._day.held.values())
         recent = [held for held in holdings if held.ended is None or held.ended > since]
@@ -138,41 +153,43 @@ class Overview:
         return activity
 
     async def stream(self) -> AsyncIterator[bytes]:
-        """The `snapshot`, again whenever it has changed, as Server-Sent Events."""
-        last, silent_since = b"", 0.0
-        async for _ in self._changes.subscribe(_LOOK_S):
-            while (left := self._pause_until - time.monotonic()) > 0:  # a loop wakes a little early
-                await asyncio.sleep(left)
-            found = await self._shared()
-            if found != last:
-                last, silent_since = found, time.monotonic()
-                yield b'data: {"now":%.3f,"view":%b}\n\n' % (time.time(), found)
-            elif time.monotonic() > silent_since + _IDLE_S:
+        """Yield the overview as a Server-Sent Event, and yield it again whenever it has changed."""
+        last_sent, silent_since = b"", 0.0
+        async for _ in self._changes.subscribe(_POLL_S):
+            # The event loop can end a sleep a little early, so check the time again.
+            while (remaining := self._pause_until - time.monotonic()) > 0:
+                await asyncio.sleep(remaining)
+            view_json = await self._cached_json()
+            if view_json != last_sent:
+                last_sent, silent_since = view_json, time.monotonic()
+                yield b'data: {"now":%.3f,"view":%b}\n\n' % (time.time(), view_json)
+            elif time.monotonic() > silent_since + _KEEPALIVE_S:
                 silent_since = time.monotonic()
                 yield b": still here\n\n"
 
-    async def _shared(self) -> bytes:
-        """The same for all who look within a moment."""
-        async with self._turn:
+    async def _cached_json(self) -> bytes:
+        """Return the overview as JSON. All streams share one copy, which is rebuilt only after a pause."""
+        async with self._lock:
             if time.monotonic() >= self._pause_until:
                 await self._catch_up()
                 items, _ = await asyncio.gather(self.attention.items(at_once=False), self._read_details(at_once=False))
                 began = time.thread_time()
-                view = self._whole(items)
+                view = self._build_view(items)
                 self._latest = msgspec.json.encode(view)
                 cost = time.thread_time() - began
-                if (spelled := await self._spelled(view)) != view:
+                if (spelled := await self._with_real_spelling(view)) != view:
                     self._latest = msgspec.json.encode(spelled)
-                self._pause_until = time.monotonic() + max(_PAUSE_S, cost * _PAUSE_TIMES)
+                self._pause_until = time.monotonic() + max(_MIN_PAUSE_S, cost * _PAUSE_FACTOR)
             return self._latest
 
     async def _catch_up(self) -> None:
+        """Bring the day's timeline up to date with the hub's journal of events."""
         upto = self._hub.state.seq
         if upto != self._day.seq:
             await asyncio.to_thread(self._day.catch_up, self._journal_path, upto)
 
     async def location(self, worktree: str) -> Location | None:
-        """Find where a worktree is. None if it is not in the overview."""
+        """Return the location of a worktree, or None if the worktree is not in the overview."""
         if worktree not in self._details.locations:
             await self.snapshot()
         return self._details.locations.get(worktree)
@@ -183,26 +200,35 @@ class Overview:
         return self._details.locations
 
     async def _read_details(self, *, at_once: bool) -> None:
-        """Read in one thread at a time, so that a disk which hangs leaves the details stale and the rest live."""
+        """Refresh the details that have to be read from the checkouts. ``at_once`` skips the pause between reads.
+
+        Only one thread reads at a time. If a disk hangs, the details go stale, but the rest of the overview stays
+        current.
+        """
         if self._reading is None:
             if not at_once and time.monotonic() < self._read_after:
                 return
             entries = [entry for entry in self._hub.state.worktrees.values() if not is_scratch(entry)]
             self._reading = asyncio.ensure_future(in_own_thread(self._timed_read, entries, at_once))
-            await asyncio.wait([self._reading], timeout=_PATIENCE_S)
+            await asyncio.wait([self._reading], timeout=_DETAILS_TIMEOUT_S)
         if self._reading.done():
             reading, self._reading = self._reading, None
             self._details, cost = reading.result()
-            self._read_after = time.monotonic() + cost * _PAUSE_TIMES_FOR_DETAILS
+            self._read_after = time.monotonic() + cost * _DETAILS_PAUSE_FACTOR
             conflicting = conflict_items.by_worktree(self._checkouts.predicted)
             for worktree, details in self._details.checkouts.items():
+                # The hub keeps the edit history of a viewed worktree up to date. Do not cause that work for a dormant
+                # worktree just because it appears in the overview.
                 if details.branch and details.branch.is_unused and not details.work:
-                    continue  # a view must not keep dormant worktrees awake
+                    continue
                 if details.matters or self._details.locations[worktree].root in conflicting:
                     self._checkouts.note_viewed(worktree, time.time())
 
     def _timed_read(self, entries: list[WorktreeRegistered], at_once: bool) -> tuple[Details, float]:
-        """In processor time, so that waiting for a slow checkout does not lengthen the pause for all."""
+        """Read the details, and return them with the processor time that this took.
+
+        Elapsed time would include waiting for one slow checkout, and would lengthen the pause for all checkouts.
+        """
         began = time.thread_time()
         return self._reader.read(entries, at_once=at_once), time.thread_time() - began
 

@@ -1,6 +1,7 @@
-"""Who is blocked by whom, in the live view and on the page.
+"""Work out which agent is blocked by which, for the live view and the web page.
 
-Besides the running waits, a refused claim or edit counts for a few minutes, until its agent does something else.
+An agent is blocked while it waits for another agent's claim. After a refused claim or edit, it also counts as blocked
+for a few minutes, or until it does something else.
 """
 
 from __future__ import annotations
@@ -21,25 +22,30 @@ _AFTER_REFUSAL_S = 600.0
 def current(
     hub: Hub, leases: LeaseCache, checkouts: CheckoutMemory, day: DayTimeline, waiters: Waiters
 ) -> list[RunningWait]:
-    """List the running waits and the recent refusals. Drops the refusals that no longer count from ``day``."""
+    """List the running waits and the recent refusals. Remove from ``day`` the refusals that no longer count."""
     now = hub.now()
-    found = waiters.current()
-    waiting = {wait.agent for wait in found}
+    blocked = waiters.current()
+    waiting_agents = {wait.agent for wait in blocked}
     for (agent, task), wait in list(day.waits.items()):
         claim = hub.state.live(task, now) or leases.get(task, now)
         is_held = claim is not None and claim.owner == wait.owner
-        # A wait replaces the refusal before it, so that a waiter which is killed leaves nothing behind.
-        is_replaced = agent in waiting or waiters.may_have_waited_since(agent, wait.at)
+        # If the agent started to wait after the refusal, the wait replaces the refusal. Otherwise the old refusal would
+        # show up again when the waiting process is killed.
+        is_replaced = agent in waiting_agents or waiters.may_have_waited_since(agent, wait.at)
         if not is_held or is_replaced or _has_moved_on(agent, wait, checkouts, now):
             del day.waits[agent, task]
             continue
         since = int(wait.at + clock_ahead(hub))
-        found.append(RunningWait(agent=agent, holder=wait.owner, paths=wait.paths, since=since, worktree=wait.worktree))
-    return found
+        blocked.append(
+            RunningWait(agent=agent, holder=wait.owner, paths=wait.paths, since=since, worktree=wait.worktree)
+        )
+    return blocked
 
 
 def _has_moved_on(agent: str, wait: Wait, checkouts: CheckoutMemory, now: float) -> bool:
+    """Return true if the refusal is too old to count, or the agent has edited a file in that worktree since."""
     if wait.at < now - _AFTER_REFUSAL_S:
         return True
+    # Convert from the hub's lease clock to the wall clock.
     refused_at = wait.at + time.time() - now
     return bool(checkouts.activity(("", wait.worktree)).edited_since(agent, refused_at, made_until=refused_at))

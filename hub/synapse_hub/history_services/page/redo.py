@@ -1,4 +1,4 @@
-"""Reverse the undo that the page names."""
+"""Handle the web page's Redo button, which brings back the changes that an undo removed."""
 
 from __future__ import annotations
 
@@ -15,7 +15,10 @@ from synapse_hub.history_services.undoing import Undoing
 
 
 def run(undoing: Undoing, repository: str, undo_id: str) -> ActionReply:
-    """Reverse an undo of ``repository``. Not for the event loop. Raises: Rejected, SynapseError."""
+    """Reverse an undo in ``repository``. This blocks, so do not call it on the event loop.
+
+    Raises: Rejected, SynapseError.
+    """
     with review.history_of(os.environ, repository) as store:
         undos = {undo.id: undo for undo in standing_undos.find(store)} if store else {}
     if undo_id not in undos:
@@ -35,6 +38,7 @@ def run(undoing: Undoing, repository: str, undo_id: str) -> ActionReply:
 
 
 def _staging_again(root: str, unstaged: Sequence[str]) -> list[tuple[str, str]]:
+    """Return a labelled ``git add`` command for the files in ``unstaged``, if there are any."""
     if not unstaged:
         return []
     words = ["git", "-C", root, "--literal-pathspecs", "add", "--", *unstaged]

@@ -1,4 +1,7 @@
-"""Turn a click into the request for an undo, if what the page showed still holds."""
+"""Turn a click on the web page's Undo button into an undo request. Start at `find`.
+
+The files may have changed since the page showed them. In that case the click is rejected as `Stale`.
+"""
 
 from __future__ import annotations
 
@@ -19,9 +22,13 @@ class Stale(Exception):
 
 
 class Click(NamedTuple):
-    """``version``: of the file at ``path``, or without one of the whole diff. ``hunk``: an index into the file's.
+    """A click on Undo, for a whole diff, one file or one hunk.
 
-    ``yes``: see `ActionReply`.
+    Attributes:
+        shown: the changes that the page was showing.
+        version: the version of the file at ``path``, or of the whole diff if ``path`` is None.
+        hunk: an index into that file's hunks, or None for all of them.
+        yes: if the click confirms a question, the token that came with the question (`ActionReply.yes`).
     """
 
     shown: ShownChanges
@@ -31,14 +38,19 @@ class Click(NamedTuple):
     yes: str
 
     def check_version(self) -> None:
-        """Raises: Stale, SynapseError."""
+        """Check that the clicked diff or file is still as the page showed it. Raises: Stale, SynapseError."""
         versions = shown_changes.versions(os.environ, self.shown)
         if self.version not in (versions.whole, *versions.of_files.values()):
             raise Stale
 
 
 class UndoTarget(NamedTuple):
-    """``root``: the checkout to change. ``other_roots``: the turn has changed those too."""
+    """The undo that a click asks for.
+
+    Attributes:
+        root: the checkout to change.
+        other_roots: further checkouts that the agent changed in the same turn (its work on one prompt).
+    """
 
     root: str
     request: UndoRequest
@@ -47,7 +59,10 @@ class UndoTarget(NamedTuple):
     other_roots: tuple[str, ...] = ()
 
     def is_exceeded_by(self, change: Offer) -> bool:
-        """Is ``change`` more than the clicked hunk? The other half of a move is."""
+        """Return true if ``change`` reaches beyond the clicked hunk.
+
+        For example, if the hunk removes lines that were moved, the undo also includes the hunk that adds them.
+        """
         if self.file is None or self.hunk is None:
             return False
         (lines,) = self.request.lines
@@ -61,19 +76,19 @@ class UndoTarget(NamedTuple):
 
 
 def find(click: Click) -> UndoTarget:
-    """Raises: Stale, Rejected, SynapseError."""
+    """Work out which undo a click asks for. Raises: Stale, Rejected, SynapseError."""
     shown = click.shown
     request = UndoRequest(shown.writer, turn=shown.turn)
     if click.path is None:
         versions = shown_changes.versions(os.environ, shown)
         if click.version != versions.whole:
             raise Stale
-        roots = [_existing(root, shown) for root, _ in versions.of_files] or [shown.root]
+        roots = [_existing_root(root, shown) for root, _ in versions.of_files] or [shown.root]
         first, *others = dict.fromkeys(roots)
         return UndoTarget(first, request, other_roots=tuple(others))
     file = _shown_file(click)
-    root = _existing(repo_paths.from_wire(file.root), shown)
-    # A name such as [id].tsx would match other files too.
+    root = _existing_root(repo_paths.from_wire(file.root), shown)
+    # Escape the paths, because a name such as [id].tsx is also a pattern that matches other files.
     request = request._replace(pathspecs=[glob.escape(repo_paths.from_wire(path)) for path in file.paths])
     if click.hunk is None:
         return UndoTarget(root, request, file)
@@ -93,6 +108,9 @@ def _shown_file(click: Click) -> ShownFile:
     raise Stale
 
 
-def _existing(root: str, shown: ShownChanges) -> str:
-    """The changes of a removed worktree may have landed in the one that is shown."""
+def _existing_root(root: str, shown: ShownChanges) -> str:
+    """Return ``root``, or the checkout that the page shows if the worktree at ``root`` has been removed.
+
+    The changes of a removed worktree may have been merged into the checkout that is shown.
+    """
     return root if os.path.lexists(f"{root}/.git") else shown.root

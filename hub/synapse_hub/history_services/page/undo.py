@@ -1,4 +1,11 @@
-"""Undo what was clicked, or ask what the command would ask on a terminal."""
+"""Handle the web page's Undo button.
+
+If the undo needs confirmation, the reply has the question that ``synapse-git undo`` would ask on a terminal. Each
+possible answer comes with a token. The page sends the click again with the chosen token in ``Click.yes``.
+
+A "plan" is the result of a dry run. A "turn" is an agent's work on one prompt. `ways_on` finds the alternatives to an
+undo that cannot run as requested.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +38,7 @@ _STALE = ActionReply(
 
 
 def run(undoing: Undoing, click: Click) -> ActionReply:
-    """Undo what was clicked, or return a question or a refusal. It blocks. Raises: Rejected, SynapseError."""
+    """Undo what was clicked, or return a question or a refusal. This blocks. Raises: Rejected, SynapseError."""
     try:
         return _run(undoing, click, targets.find(click))
     except Stale:
@@ -41,28 +48,34 @@ def run(undoing: Undoing, click: Click) -> ActionReply:
 def _run(undoing: Undoing, click: Click, target: UndoTarget) -> ActionReply:
     attempt = partial(undoing.undo, target.root)
     undo_if_unchanged = partial(attempt, check=lambda _: click.check_version())
+    # If `accepts` rejects the plan, nothing is written, and the outcome is only that plan.
     outcome = undo_if_unchanged(target.request, accepts=partial(_needs_no_question, target))
     is_nothing_here = ways_on.is_complete(outcome) and not ways_on.changed_paths(outcome)
-    if is_nothing_here and target.other_roots:  # each click undoes one checkout
+    # A turn may have changed several checkouts, and each click undoes one of them. If this checkout has nothing left to
+    # undo, go on to the next.
+    if is_nothing_here and target.other_roots:
         return _run(undoing, click, target._replace(root=target.other_roots[0], other_roots=target.other_roots[1:]))
     with review.opened_work(os.environ, target.root, click.shown.root) as work:
         if work is None:
             raise CheckoutError("the edit history has gone. To see why: synapse-git doctor")
         if outcome.done:
             return wording.result(work, target, target.request, outcome)
-        reply, ways = _hindrance(work, target, outcome, attempt)
-        if not ways:
+        reply, options = _explain_and_offer(work, target, outcome, attempt)
+        if not options:
             return reply
-        reply, ways = _with_guesses(reply, ways, attempt)
+        reply, options = _warn_about_guessed_files(reply, options, attempt)
         if not click.yes:
-            return _as_question(reply, ways, target.root)
-        way = next((offered for offered in ways if _token(offered) == click.yes), None)
-        if way is None:
+            return _as_question(reply, options, target.root)
+        option = next((offered for offered in options if _token(offered) == click.yes), None)
+        if option is None:
             raise Stale
-        outcome = undo_if_unchanged(way.request, accepts=lambda plan: _token(way._replace(plan=plan)) == click.yes)
-        if outcome.preview:  # the yes was for something else
+        outcome = undo_if_unchanged(
+            option.request, accepts=lambda plan: _token(option._replace(plan=plan)) == click.yes
+        )
+        # `accepts` rejected the plan: the undo would now differ from the one that the user confirmed.
+        if outcome.preview:
             raise Stale
-        return wording.result(work, target, way.request, outcome)
+        return wording.result(work, target, option.request, outcome)
 
 
 def _would_work(plan: UndoResult) -> bool:
@@ -70,16 +83,18 @@ def _would_work(plan: UndoResult) -> bool:
 
 
 def _needs_no_question(target: UndoTarget, plan: UndoResult) -> bool:
-    takes_persons_files = target.request.writer == YOU and target.hunk is None
-    takes_other_hunks = any(map(target.is_exceeded_by, plan.changes))
-    may_take_a_save = bool(ways_on.guessed_paths(plan)) and target.hunk is None
-    return _would_work(plan) and not (takes_persons_files or takes_other_hunks or may_take_a_save)
+    """Return true if the planned undo would work, and may run without asking the user."""
+    undoes_users_files = target.request.writer == YOU and target.hunk is None
+    undoes_other_hunks = any(map(target.is_exceeded_by, plan.changes))
+    # A file that changed while an agent's command ran is only guessed to be the agent's. The user may have saved it.
+    may_undo_users_save = bool(ways_on.guessed_paths(plan)) and target.hunk is None
+    return _would_work(plan) and not (undoes_users_files or undoes_other_hunks or may_undo_users_save)
 
 
-def _hindrance(
+def _explain_and_offer(
     work: Work, target: UndoTarget, plan: UndoResult, attempt: Attempt
 ) -> tuple[ActionReply, list[UndoOption]]:
-    """Why the click was not enough, and the undos to offer. A plain yes means the first."""
+    """Explain why the undo did not run, and list the undos to offer. The first is the default answer."""
     request = target.request
     if _would_work(plan) and target.hunk:
         return wording.tied_changes(plan), [UndoOption(request, "Undo them together?", "", plan)]
@@ -90,31 +105,33 @@ def _hindrance(
     if _would_work(plan):
         return ActionReply("refused", "Some of this may be yours"), [UndoOption(request, "Undo all of it?", "", plan)]
     if plan.left or not request.turn:
-        found = ways_on.find(work, request, plan, attempt)
-        ways = [way for way in (wording.undo_to_confirm(found), found.alone) if way]
-        return wording.refusal(work, target, plan, found), ways
+        alternatives = ways_on.find(work, request, plan, attempt)
+        options = [option for option in (wording.undo_to_confirm(alternatives), alternatives.alone) if option]
+        return wording.refusal(work, target, plan, alternatives), options
     turn = turn_review.find(work.store, request.writer, request.turn)
     why = absence.explain(work, turn, request.pathspecs)
     reply = ActionReply("refused", "Nothing to undo", [f"As for {reasons.quoted(turn)}, {why}."])
-    if earlier := _turn_before(work, target, turn, attempt):
+    if earlier := _offer_earlier_turn(work, target, turn, attempt):
         return reply, [earlier]
     return reply, []
 
 
-def _with_guesses(reply: ActionReply, ways: list[UndoOption], attempt: Attempt) -> tuple[ActionReply, list[UndoOption]]:
-    """If a yes would take files that the person may have saved, say so, and offer to keep them."""
-    first, *others = ways
+def _warn_about_guessed_files(
+    reply: ActionReply, options: list[UndoOption], attempt: Attempt
+) -> tuple[ActionReply, list[UndoOption]]:
+    """Warn if the default undo includes files that the user may have saved, and offer to keep those files."""
+    first, *others = options
     guessed = ways_on.guessed_paths(first.plan)
     if not guessed:
-        return reply, ways
+        return reply, options
     reply = replace(reply, details=[*reply.details, reasons.about_guesses(guessed, first.request.writer)])
     if not first.request.force and (keeping := ways_on.keeping_guesses(first.request, attempt)):
         return reply, [first, keeping, *others]
-    return reply, ways
+    return reply, options
 
 
-def _turn_before(work: Work, target: UndoTarget, turn: Turn, attempt: Attempt) -> UndoOption | None:
-    """If ``turn`` only answered, the person may mean the last one that changed something."""
+def _offer_earlier_turn(work: Work, target: UndoTarget, turn: Turn, attempt: Attempt) -> UndoOption | None:
+    """If ``turn`` changed no files, offer to undo the last turn that did. The user may have meant that turn."""
     with closing(TurnStates(work)) as states:
         if states.of(turn) is not TurnState.NO_CHANGES:
             return None
@@ -126,31 +143,36 @@ def _turn_before(work: Work, target: UndoTarget, turn: Turn, attempt: Attempt) -
     name = reasons.quoted(earlier, request.writer)
     if _would_work(plan):
         return UndoOption(request, f"Undo {name} instead?", "", plan)
-    if way := wording.undo_to_confirm(ways_on.find(work, request, plan, attempt)):
-        return way._replace(question=f"The one before is {name}. {way.question}")
+    if option := wording.undo_to_confirm(ways_on.find(work, request, plan, attempt)):
+        return option._replace(question=f"The one before is {name}. {option.question}")
     return None
 
 
-def _patch(way: UndoOption) -> bytes:
-    return way.plan.preview.patch if way.plan.preview else b""
+def _patch(option: UndoOption) -> bytes:
+    return option.plan.preview.patch if option.plan.preview else b""
 
 
-def _token(way: UndoOption) -> str:
-    return hashlib.sha256(ascii((way.question, ways_on.changed_paths(way.plan))).encode() + _patch(way)).hexdigest()
+def _token(option: UndoOption) -> str:
+    """Hash an option's question, files and patch, so that a confirmation is valid only for that exact undo."""
+    return hashlib.sha256(
+        ascii((option.question, ways_on.changed_paths(option.plan))).encode() + _patch(option)
+    ).hexdigest()
 
 
-def _preview(way: UndoOption, root: str) -> Diff:
-    return shown_changes.with_files(review.Patches({root: _patch(way)}).as_diff(), root)
+def _preview(option: UndoOption, root: str) -> Diff:
+    return shown_changes.with_files(review.Patches({root: _patch(option)}).as_diff(), root)
 
 
-def _as_question(reply: ActionReply, ways: list[UndoOption], root: str) -> ActionReply:
-    first, *others = ways
+def _as_question(reply: ActionReply, options: list[UndoOption], root: str) -> ActionReply:
+    first, *others = options
     return replace(
         reply,
         result="question",
         question=first.question,
         preview=_preview(first, root),
         yes=_token(first),
-        others=[OtherAnswer(way.question.removesuffix("?"), _preview(way, root), _token(way)) for way in others],
-        needs_reading=ways[-1].request.force,
+        others=[
+            OtherAnswer(option.question.removesuffix("?"), _preview(option, root), _token(option)) for option in others
+        ],
+        needs_reading=options[-1].request.force,
     )

@@ -1,4 +1,8 @@
-"""What the page says about an undo. The reasons and the questions are those of the command."""
+"""Write the texts that the web page shows about an undo.
+
+The reasons and questions are the same as those of ``synapse-git undo``. A "turn" is an agent's work on one prompt. The
+lines "at stake" are those that depend on the changes to be undone.
+"""
 
 from __future__ import annotations
 
@@ -15,14 +19,17 @@ from synapse_git.protocol.actions import ActionReply
 from synapse_hub.history_services.page.targets import UndoTarget
 
 _MAX_REASONS = 6
-_MAX_STAKES = 12
+_MAX_LINES_AT_STAKE = 12
 
 
 def result(work: Work, target: UndoTarget, request: UndoRequest, outcome: UndoResult) -> ActionReply:
-    """Describe what an undo did. ``request``: the one that ran, which after a question is not that of ``target``."""
+    """Describe what an undo did.
+
+    ``request`` is the request that ran. If the user has answered a question, it can differ from ``target.request``.
+    """
     if not outcome.done:
         return ActionReply("refused", "Nothing was undone", _reasons(request, outcome))
-    what = _changes(work, request, outcome)
+    what = _name_changes(work, request, outcome)
     if outcome.changes:
         text, details = f"Undid the change at {_places(outcome)}", [f"It was a part of {what}."]
     elif request.pathspecs:
@@ -40,14 +47,14 @@ def result(work: Work, target: UndoTarget, request: UndoRequest, outcome: UndoRe
 def refusal(work: Work, target: UndoTarget, plan: UndoResult, found: UndoOptions) -> ActionReply:
     """Explain what is in the way of an undo, for a refusal or above a question."""
     request = target.request
-    what = _changes(work, request, plan)
+    what = _name_changes(work, request, plan)
     if target.file:
         what = f"this part of {what}"
     if ways_on.is_too_large(plan):
         command = _command(target, "undo", request.writer, *map(str, plan.turns), "--dry-run")
         listing = ("Nothing was changed. To list the folders:", command)
         return ActionReply("refused", f"Cannot undo {what}", [reasons.TOO_LARGE], commands=[listing])
-    stakes = [(_place(line.path, line.line), line.text) for line in found.at_stake[:_MAX_STAKES]]
+    stakes = [(_place(line.path, line.line), line.text) for line in found.at_stake[:_MAX_LINES_AT_STAKE]]
     if more := len(found.at_stake) - len(stakes):
         stakes.append((f"and {more} more", ""))
     commands = []
@@ -66,9 +73,10 @@ def refusal(work: Work, target: UndoTarget, plan: UndoResult, found: UndoOptions
 
 
 def undo_to_confirm(found: UndoOptions) -> UndoOption | None:
-    """Choose the undo that a yes runs.
+    """Return the undo to run if the user confirms the question, or None if there is none to offer.
 
-    A first step would undo another agent's changes, and not those that were clicked.
+    Options marked ``is_first_step`` are skipped. They undo another agent's changes to clear the way, and not the
+    changes that were clicked.
     """
     return next((way for way in found.ways if not way.is_first_step), None)
 
@@ -83,7 +91,8 @@ def files(paths: Sequence[str]) -> str:
     return texts.few([*map(repo_paths.show, paths)])
 
 
-def _changes(work: Work, request: UndoRequest, outcome: UndoResult) -> str:
+def _name_changes(work: Work, request: UndoRequest, outcome: UndoResult) -> str:
+    """Return a phrase that names the changes: the turns that made them, or else their author."""
     if outcome.turns:
         turns = [turn_review.find(work.store, request.writer, number) for number in outcome.turns]
         return reasons.all_quoted(turns, request.writer)
@@ -93,9 +102,10 @@ def _changes(work: Work, request: UndoRequest, outcome: UndoResult) -> str:
 
 
 def _remarks(target: UndoTarget, request: UndoRequest, outcome: UndoResult) -> list[str]:
-    """All that the person might not expect of an undo that has worked."""
+    """List what the user might not expect about a successful undo, such as changes that were left in place."""
     remarks = [f"Not undone: {reason}" for reason in _reasons(request, outcome)]
-    # After the undo of one hunk, this command would take the file's other hunks too.
+    # Offer a command for the changes that were left because they may be the user's. Do not offer it after the undo of
+    # one hunk (`outcome.changes`), because it would undo the file's other hunks too.
     if request.turn and not outcome.changes and any(place.why == "doubtful" for place in outcome.left):
         words = ["undo", request.writer, "--turn", str(request.turn), "--with-doubtful"]
         if request.pathspecs:
@@ -118,11 +128,12 @@ def _remarks(target: UndoTarget, request: UndoRequest, outcome: UndoResult) -> l
 
 
 def _reasons(request: UndoRequest, outcome: UndoResult) -> list[str]:
-    """One row for each reason, with its places."""
+    """Explain why changes cannot be undone. Each row gives one reason, and the files and lines it applies to."""
     places_by_reason: dict[str, list[str]] = {}
     dependents = set()
     for left in outcome.left:
-        if left.why == "built_on":  # one edit often depends on a change in several ways, and the first says enough
+        # One edit often depends on a change in several ways. Reporting the first is enough.
+        if left.why == "built_on":
             dependent = left.path, *left.writers, *left.turns
             if dependent in dependents:
                 continue

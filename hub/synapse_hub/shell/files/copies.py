@@ -1,4 +1,8 @@
-"""Which files ``cp``, ``mv``, ``install``, ``ln`` and ``rsync`` replace or remove."""
+"""Predict which files ``cp``, ``mv``, ``install``, ``ln`` and ``rsync`` would replace or remove.
+
+Each public function takes the program's arguments and working directory. An argument is None, and a path is '', if its
+value cannot be known before the command runs.
+"""
 
 from __future__ import annotations
 
@@ -12,16 +16,24 @@ from synapse_hub.shell.model.disk import Disk
 from synapse_hub.shell.model.limits import Limit
 from synapse_hub.shell.model.options import Arguments, all_values, arguments
 
-_TARGETED = "S t suffix target-directory"
-_RSYNC_VALUED = (
+# These two list the options that take a value.
+_OPTIONS_WITH_VALUE = "S t suffix target-directory"
+_RSYNC_OPTIONS_WITH_VALUE = (
     "e f B T M rsh exclude include filter exclude-from include-from files-from chmod chown backup-dir suffix "
     "link-dest compare-dest copy-dest log-file out-format port timeout bwlimit max-size min-size rsync-path"
 )
+# With one of these options, we do not work out which files rsync changes.
 _RSYNC_SELECTING = ("f", "F", "C", "R", "filter", "include", "exclude-from", "include-from", "files-from", "relative")
 
 
 class _Pair(NamedTuple):
-    """One operand: as typed, its absolute path, and the path that it gets. Both paths are '' if unknown."""
+    """One source of a copy or move, and its destination.
+
+    Attributes:
+        word: the source as it is written in the command.
+        source: the absolute path of the source, or '' if unknown.
+        target: the absolute path that the source is copied or moved to, or '' if unknown.
+    """
 
     word: str
     source: str
@@ -29,7 +41,7 @@ class _Pair(NamedTuple):
 
 
 def copy(words: list[Word], directory: str, disk: Disk) -> Iterator[FileChange]:
-    given = arguments(words, _TARGETED)
+    given = arguments(words, _OPTIONS_WITH_VALUE)
     recursive = given.has("r", "R", "a", "recursive", "archive")
     keeps_existing = _keeps_existing(given)
     for pair in _pairs(given, directory, disk, parents=given.has("parents")):
@@ -42,7 +54,7 @@ def copy(words: list[Word], directory: str, disk: Disk) -> Iterator[FileChange]:
 
 
 def move(words: list[Word], directory: str, disk: Disk) -> Iterator[FileChange]:
-    given = arguments(words, _TARGETED)
+    given = arguments(words, _OPTIONS_WITH_VALUE)
     keeps_existing = _keeps_existing(given)
     for pair in _pairs(given, directory, disk):
         if not (keeps_existing and disk.exists(pair.target)):
@@ -51,32 +63,35 @@ def move(words: list[Word], directory: str, disk: Disk) -> Iterator[FileChange]:
 
 
 def install(words: list[Word], directory: str, disk: Disk) -> Iterator[FileChange]:
-    given = arguments(words, f"{_TARGETED} g m o group mode owner")
+    given = arguments(words, f"{_OPTIONS_WITH_VALUE} g m o group mode owner")
     if not given.has("d", "directory"):
         for pair in _pairs(given, directory, disk):
             yield FileChange("overwrites", pair.target, source=pair.source)
 
 
 def link(words: list[Word], directory: str, disk: Disk) -> Iterator[FileChange]:
-    given = arguments(words, _TARGETED)
+    given = arguments(words, _OPTIONS_WITH_VALUE)
     if len(given.operands) == 1 and not given.has("t", "target-directory"):
         given.operands.append(".")
     if given.operands and given.has("n", "h", "no-dereference"):
         last = disk.path(directory, given.operands[-1])
-        given.options.update(["T"] if disk.is_link(last) else [])
+        # With `-n`, a link to a directory is replaced rather than entered. `-T` has the same effect.
+        if disk.is_link(last):
+            given.options.add("T")
     for pair in _pairs(given, directory, disk):
         if given.has("f", "force") or not disk.exists(pair.target):
-            # An old link is replaced, and not written through.
+            # If the target is already a link, `ln` replaces that link. The file that it points to is unchanged.
             yield FileChange("removes" if disk.is_link(pair.target) else "overwrites", pair.target)
             if given.has("s", "symbolic") and pair.target and pair.word:
                 leads_to = pair.source if given.has("r", "relative") else pair.word
                 disk.add_link(pair.target, joined(os.path.dirname(pair.target), leads_to))
-            elif pair.target and pair.source and pair.source != pair.target:  # a write goes through a hard link too
+            elif pair.target and pair.source and pair.source != pair.target:
+                # Writing to a hard link changes the source too, so record it like a symbolic link.
                 disk.add_link(pair.target, pair.source)
 
 
 def rsync(words: list[Word], directory: str, disk: Disk) -> Iterator[FileChange]:
-    given = arguments(words, _RSYNC_VALUED)
+    given = arguments(words, _RSYNC_OPTIONS_WITH_VALUE)
     if given.has("n", "dry-run", "list-only") or len(given.operands) < 2 or _is_remote(given.operands[-1]):
         return
     *sources, last = given.operands
@@ -91,22 +106,23 @@ def rsync(words: list[Word], directory: str, disk: Disk) -> Iterator[FileChange]
             yield UNKNOWN_CHANGE
             continue
         name = "" if word.endswith(("/", "/.")) or word in (".", "..") else os.path.basename(source)
-        into = disk.is_directory(source) or disk.is_directory(target) or (last or "").endswith("/")
-        skips = _excluder([*map(str, excluded)], target, disk)
-        yield from _synced(given, source, joined(target, name) if into else target, disk, skips)
+        copies_into_directory = disk.is_directory(source) or disk.is_directory(target) or (last or "").endswith("/")
+        is_excluded = _excluder([*map(str, excluded)], target, disk)
+        yield from _synced(given, source, joined(target, name) if copies_into_directory else target, disk, is_excluded)
 
 
 def _synced(
-    given: Arguments, source: str, target: str, disk: Disk, skips: Callable[[str], bool]
+    given: Arguments, source: str, target: str, disk: Disk, is_excluded: Callable[[str], bool]
 ) -> Iterator[FileChange]:
+    """Yield the changes that rsync makes for one source. ``is_excluded`` applies the ``--exclude`` patterns."""
     if disk.is_directory(source) and not given.has("r", "a", "recursive", "archive"):
         return
-    for change in _copied(source, target, disk, recursive=True, skips=skips):
+    for change in _copied(source, target, disk, recursive=True, skips=is_excluded):
         if not (given.has("ignore-existing") and disk.exists(change.path)):
             yield change
     if any(option.startswith("del") and option != "delay-updates" for option in given.options):
-        spares = (lambda _: False) if "delete-excluded" in given.options else skips
-        yield from _extraneous(source, target, disk, skips, spares)
+        is_protected = (lambda _: False) if "delete-excluded" in given.options else is_excluded
+        yield from _extraneous(source, target, disk, is_excluded, is_protected)
     if given.has("remove-source-files"):
         yield FileChange("removes", source, moved_to=target)
 
@@ -116,7 +132,7 @@ def _is_remote(word: Word) -> bool:
 
 
 def _excluder(patterns: Sequence[str], top: str, disk: Disk) -> Callable[[str], bool]:
-    """Tells whether one of rsync's ``--exclude`` patterns matches a path below ``top``."""
+    """Return a function that tests a path below ``top`` against rsync's ``--exclude`` patterns."""
 
     def skips(path: str) -> bool:
         inner = path.removeprefix(top)
@@ -134,18 +150,18 @@ def _excluder(patterns: Sequence[str], top: str, disk: Disk) -> Callable[[str], 
 
 
 def _extraneous(
-    source: str, target: str, disk: Disk, skips: Callable[[str], bool], spares: Callable[[str], bool]
+    source: str, target: str, disk: Disk, is_excluded: Callable[[str], bool], is_protected: Callable[[str], bool]
 ) -> Iterator[FileChange]:
-    """What ``--delete`` removes: the entries below ``target`` that are not copied from ``source``."""
+    """Yield what ``--delete`` removes: the entries below ``target`` that are not copied from ``source``."""
     for name in disk.names(target):
         origin = os.path.join(source, name)
         path = os.path.join(target, name)
-        if spares(path):
+        if is_protected(path):
             continue
-        if skips(path) or not disk.exists(origin):
+        if is_excluded(path) or not disk.exists(origin):
             yield FileChange("removes", path, named=False)
         elif disk.is_directory(path) and not disk.is_link(path):
-            yield from _extraneous(origin, path, disk, skips, spares)
+            yield from _extraneous(origin, path, disk, is_excluded, is_protected)
 
 
 def _keeps_existing(given: Arguments) -> bool:
@@ -153,14 +169,16 @@ def _keeps_existing(given: Arguments) -> bool:
 
 
 def _pairs(given: Arguments, directory: str, disk: Disk, *, parents: bool = False) -> Iterator[_Pair]:
+    """Pair each source operand with its destination. ``parents`` is true for ``cp --parents``."""
     sources = [*given.operands]
-    into = given.value("t", "target-directory")
-    if into == "" and len(sources) < 2:
+    target_option = given.value("t", "target-directory")
+    # A single unknown word may expand to both a source and a destination.
+    if target_option == "" and len(sources) < 2:
         yield from [_Pair("", "", "")] if None in sources else []
         return
-    last = sources.pop() if into == "" else into
-    target = disk.path(directory, last)
-    is_directory = into != "" or len(sources) > 1 or (bool(target) and disk.is_directory(target))
+    destination = sources.pop() if target_option == "" else target_option
+    target = disk.path(directory, destination)
+    is_directory = target_option != "" or len(sources) > 1 or (bool(target) and disk.is_directory(target))
     if given.has("T", "no-target-directory"):
         is_directory = False
     for word in sources:
@@ -177,14 +195,18 @@ def _pairs(given: Arguments, directory: str, disk: Disk, *, parents: bool = Fals
 def _copied(
     source: str, target: str, disk: Disk, *, recursive: bool, skips: Callable[[str], bool] = lambda _: False
 ) -> Iterator[FileChange]:
-    """A directory is merged into one that exists, so only the files that both have are replaced."""
+    """Yield the changes from copying ``source`` to ``target``, without the paths for which ``skips`` is true.
+
+    A directory is merged into an existing directory, so only the files that are in both are replaced.
+    """
     pending = [(source, target)]
     while pending:
         origin, path = pending.pop()
         if not (recursive and disk.is_directory(path)):
             yield FileChange("overwrites", path, source=origin, named=path == target)
             continue
-        if not origin or not os.path.isdir(origin):  # a directory that the line is about to fill
+        # The source is not a directory on disk yet. The command line may be about to create it, with unknown files.
+        if not origin or not os.path.isdir(origin):
             yield UNKNOWN_CHANGE
         if origin and (path == target or not disk.is_link(origin)):
             entries = ((os.path.join(origin, name), os.path.join(path, name)) for name in disk.names(origin))

@@ -1,4 +1,9 @@
-"""The table of programs that change the files that they are given."""
+"""Predict the file changes of programs such as ``rm``, ``tee`` and ``sed -i`` from their arguments.
+
+`PROGRAMS` has a rule for each program, and `changes_of` applies it. An argument is None, and a path is '', if its value
+cannot be known before the command runs. `Disk` simulates the file system as the command line's earlier commands leave
+it. The string passed to `arguments` lists the options that take a value.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +20,7 @@ from synapse_hub.shell.model.options import arguments
 
 _Rule = Callable[[list[Word], str, Disk], Iterable[FileChange]]
 _DEVICE = re.compile(r"/dev/(null|zero|tty|std(in|out|err)|fd/\d+)")
-# A copy remembers this many of the files that its source was made from.
+# For a copied file, remember at most this many of the files that its source was made from.
 _MAX_ORIGINS = 100
 SED_VALUED = "e f l i= expression file line-length"
 AWK_VALUED = "F v f i e"
@@ -23,32 +28,43 @@ CURL_VALUED = "o A b c C d D e E F H K m r T u U w x X y Y z output output-dir"
 
 
 def changes_of(words: list[Word], directory: str, disk: Disk, patterns: frozenset[str]) -> tuple[FileChange, ...]:
-    """What the program does to files. ``disk`` learns of those that it makes."""
+    """Return the changes that a command makes to files, and record them in ``disk``.
+
+    ``patterns`` has the words that came from a wildcard or a search. Files reached that way are not marked as
+    ``named``.
+    """
     if words[:2] == ["git", "mv"]:
         _note_git_move(words[2:], directory, disk)
     rule = PROGRAMS.get(program_of(words))
     if rule is None or "--help" in words[1:2]:
         return ()
-    found: list[FileChange] = []
+    changes: list[FileChange] = []
     try:
-        found.extend(rule(words[1:], directory, disk))
+        changes.extend(rule(words[1:], directory, disk))
     except OutOfTime:
-        found.append(UNKNOWN_CHANGE)
+        changes.append(UNKNOWN_CHANGE)
     matched = {disk.path(directory, word) for word in patterns}
-    found = [one._replace(named=False) if {one.path, one.source} & matched else one for one in found]
-    return recorded(found, disk)
+    changes = [change._replace(named=False) if {change.path, change.source} & matched else change for change in changes]
+    return recorded(changes, disk)
 
 
 def _note_git_move(words: list[Word], directory: str, disk: Disk) -> None:
-    """Let a later search find the files. The move itself is judged with Git's other verbs."""
+    """Record a ``git mv`` in ``disk``, so that a later search in the same line finds the moved files.
+
+    The move is not reported as a change here. It is checked together with the other Git commands.
+    """
     for change in copies.move(words, directory, disk):
         if change.path and change.moved_to:
             disk.add_move(change.moved_to, change.path)
 
 
 def recorded(changes: Iterable[FileChange], disk: Disk) -> tuple[FileChange, ...]:
-    """Tell ``disk`` of the changes. A replaced file counts as edited if it has a backup or is its own source."""
-    found: dict[FileChange, None] = {}
+    """Record the changes in ``disk``, and return them without duplicates or writes to devices.
+
+    Overwriting a file is reported as an edit if the line has made a backup of the file, or if the new content was made
+    from the file itself.
+    """
+    unique_changes: dict[FileChange, None] = {}
     for change in changes:
         if _DEVICE.fullmatch(change.path):
             continue
@@ -65,17 +81,19 @@ def recorded(changes: Iterable[FileChange], disk: Disk) -> tuple[FileChange, ...
                 disk.add_copy(change.path, change.source)
             if change.kind == "overwrites":
                 disk.made_from[change.path] = frozenset([change.source, *islice(origins, _MAX_ORIGINS)])
+            # A copy whose name only adds a suffix, as in `cp .env .env.bak`, is a backup.
             if change.source and change.path.startswith(change.source) and "/" not in change.path[len(change.source) :]:
                 disk.add_backup(change.source, change.path)
             if (change.path in origins or disk.has_backup(change.path)) and not disk.is_directory(change.path):
                 change = change._replace(kind="edits")
-        found[change] = None
-    return tuple(found)
+        unique_changes[change] = None
+    return tuple(unique_changes)
 
 
 def _written(
     kind: Literal["edits", "overwrites"], words: Iterable[Word], directory: str, disk: Disk
 ) -> Iterator[FileChange]:
+    """Return a change of this kind for each word that names a file."""
     return (FileChange(kind, disk.followed(disk.path(directory, word))) for word in words if word not in ("", "-"))
 
 
@@ -141,7 +159,7 @@ def _mkdir(words: list[Word], directory: str, disk: Disk) -> list[FileChange]:
 
 
 def _in_place(files: list[Word], suffix: Word, directory: str, disk: Disk) -> Iterator[FileChange]:
-    """``suffix``: of the backup copies, '' for none."""
+    """Yield the changes of an in-place edit such as ``sed -i``. ``suffix`` is that of the backups, '' for none."""
     for change in _written("edits", files, directory, disk):
         if not change.path:
             yield change
@@ -156,7 +174,8 @@ def _in_place(files: list[Word], suffix: Word, directory: str, disk: Disk) -> It
 def _sed(words: list[Word], directory: str, disk: Disk) -> Iterator[FileChange]:
     given = arguments(words, SED_VALUED)
     if given.has("i", "in-place"):
-        operands = [word for word in given.operands if word != ""]  # BSD's sed takes the suffix as a word: -i ''
+        # BSD sed takes the backup suffix as a separate word, as in `-i ''`. That empty word is not a file.
+        operands = [word for word in given.operands if word != ""]
         files = operands if given.has("e", "f", "expression", "file") else operands[1:]
         yield from _in_place(files, given.value("i", "in-place"), directory, disk)
 

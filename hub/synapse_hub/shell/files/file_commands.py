@@ -1,4 +1,4 @@
-"""What a whole command line writes, for the edit history."""
+"""Summarise a whole command line for the edit history: what it may write, and what to call it."""
 
 from __future__ import annotations
 
@@ -11,24 +11,30 @@ from synapse_hub.shell.model.command import ShellCommand
 
 __all__ = ["Writes", "describe", "may_detach", "may_write"]
 
+# Matches `nohup`, `setsid`, `disown`, and an `&` that starts a background job (not `&&`, `2>&1`, `&>` or `|&`).
 _DETACHING = re.compile(r"(?<![&>|<])&(?![&>])|\b(nohup|setsid|disown)\b")
-# Each match has one of these. A plain search for them is many times faster.
+# Every match of `_DETACHING` contains one of these. Searching for them first is many times faster than the regex.
 _DETACHING_WORDS = ("&", "nohup", "setsid", "disown")
 
 
 def may_write(commands: Sequence[ShellCommand]) -> Writes:
-    """Which files the commands may change besides those that they name."""
-    found = set(map(writes_besides, commands))
-    return "anything" if "anything" in found else "untracked" if "untracked" in found else "nothing"
+    """Return which files the commands may change, besides the files that they name."""
+    writes = set(map(writes_besides, commands))
+    if "anything" in writes:
+        return "anything"
+    return "untracked" if "untracked" in writes else "nothing"
 
 
 def may_detach(line: str) -> bool:
-    """May something that the command line starts go on after it?"""
+    """Return true if the command line may start a process that keeps running after the line has finished."""
     return any(word in line for word in _DETACHING_WORDS) and bool(_DETACHING.search(line))
 
 
 def describe(commands: Sequence[ShellCommand]) -> str:
-    """A few words for a report. Arguments are left out, since they may hold secrets."""
-    doing = [one for one in commands if one.program and not only_reads(one)]
-    names = [" ".join(filter(None, (one.program, git_verb(one)))) for one in doing]
+    """Name up to three commands that may write files, for a report, as in ``git commit, make``.
+
+    Arguments are left out, since they may contain secrets.
+    """
+    writing = [command for command in commands if command.program and not only_reads(command)]
+    names = [" ".join(filter(None, (command.program, git_verb(command)))) for command in writing]
     return texts.safe(", ".join([*dict.fromkeys(names)][:3]), most=60) or "a command"

@@ -1,4 +1,7 @@
-"""Commands that install a project's dependencies. They write manifests, lock files and ignored files, and no source."""
+"""Recognise commands that install a project's dependencies, such as ``npm install``.
+
+Such commands write manifests, lock files and ignored files, but no source code.
+"""
 
 from __future__ import annotations
 
@@ -6,7 +9,7 @@ from synapse_git.base import package_managers
 from synapse_hub.shell.model.command import ShellCommand
 from synapse_hub.shell.model.options import arguments
 
-_VALUED = "C F w prefix filter workspace cwd dir directory project"
+_OPTIONS_WITH_VALUE = "C F w prefix filter workspace cwd dir directory project"
 
 
 def is_install(command: ShellCommand) -> bool:
@@ -18,7 +21,9 @@ def is_install(command: ShellCommand) -> bool:
     manager = package_managers.of_program(program)
     if manager is None:
         return False
-    operands = [word or "?" for word in arguments(words, _VALUED, leading=True).operands[:2]]
+    operands = [word or "?" for word in arguments(words, _OPTIONS_WITH_VALUE, leading=True).operands[:2]]
     if not operands:
+        # Without a subcommand, these two programs install the dependencies.
         return program in ("yarn", "bundle")
+    # `manager.verbs` joins a two-word subcommand with a plus, as in `mod+tidy`.
     return not {operands[0], "+".join(operands)}.isdisjoint(manager.verbs.split())

@@ -1,4 +1,8 @@
-"""Which checkout a command makes. Later Git commands there do not concern the repository around it."""
+"""Detect a command that creates a new checkout.
+
+In ``git init tmp && cd tmp && git clean -f``, the ``git clean`` acts on the new repository. It must not be treated as a
+command in the repository that surrounds ``tmp``.
+"""
 
 from __future__ import annotations
 
@@ -9,19 +13,22 @@ from synapse_hub.shell.git import forge_commands
 from synapse_hub.shell.model.command import ShellCommand, Word, joined
 from synapse_hub.shell.model.options import arguments
 
-_VALUED = (
+_OPTIONS_WITH_VALUE = (
     "b B o c u j branch origin config depth reference template separate-git-dir filter jobs initial-branch "
     "object-format ref-format shallow-since reason"
 )
 
 
 def made_checkout(command: ShellCommand) -> str:
-    """The top of the checkout that ``git init``, ``clone``, ``worktree add`` or ``gh`` makes, '' if there is none."""
+    """Return the root of the checkout that the command creates, or '' if it creates none.
+
+    This covers ``git init``, ``git clone``, ``git worktree add`` and ``gh``.
+    """
     if command.program != "git":
         return forge_commands.new_worktree(command)
-    own = arguments(command.words[1:], GIT_VALUED, leading=True)
+    git_arguments = arguments(command.words[1:], GIT_VALUED, leading=True)
     target: Word
-    match arguments(own.operands, _VALUED).operands:
+    match arguments(git_arguments.operands, _OPTIONS_WITH_VALUE).operands:
         case ["init"]:
             target = "."
         case ["init", target] | ["clone", _, target] | ["worktree", "add", target, *_]:
@@ -30,13 +37,14 @@ def made_checkout(command: ShellCommand) -> str:
             target = os.path.basename(url.rstrip("/")).removesuffix(".git")
         case _:
             return ""
-    start = own.value("C")
+    start = git_arguments.value("C")
     if not target or start is None:
         return ""
     path = joined(os.path.join(command.directory, start), target)
     if not os.path.isabs(path) or os.path.lexists(f"{path}/.git"):
         return ""
-    # A new repository in a directory with files could discard them.
+    # If the directory already has files, later commands in the new repository could discard them. So such a directory
+    # does not count as a new checkout.
     try:
         return "" if os.listdir(path) else path
     except OSError:
