@@ -1,7 +1,11 @@
-"""Which files a program may write besides those that the parser has found.
+"""Classify programs by the files that they may write, beyond the changes that the shell parser has found.
 
-A person's save during a command may be the agent's change, unless the command cannot have written that file. So the
-programs that read, wait or test are listed here, and every other one may write anything.
+If a file changes while an agent's command runs, either the command wrote it or the user saved it in an editor. The
+agent can be ruled out only if its command cannot have written that file. So this module lists the programs that only
+read, wait or run checks. Every other program may write anything. Start at `writes_besides`.
+
+A "verb" is a subcommand, such as ``status`` in ``git status``. A word is None if its value cannot be known before the
+command runs.
 """
 
 from __future__ import annotations
@@ -21,9 +25,11 @@ Writes = Literal["nothing", "untracked", "anything"]
 
 
 def _names(text: str) -> frozenset[str]:
+    """Split a list of names at spaces. A plus stands for a space within a name, as in ``stash+list``."""
     return frozenset(name.replace("+", " ") for name in text.split())
 
 
+# Git's global options that take a value.
 GIT_VALUED = "C c git-dir work-tree namespace config-env"
 # These write no file, whatever their arguments are.
 READERS = _names(
@@ -36,7 +42,7 @@ READERS = _names(
     "ulimit umask uname uniq unset uptime wait wait-on wc whereis which whoami xxd yes zcat"
 )
 SIGNALLERS = _names("fuser kill killall pkill")
-# These start commands that the parser lists by themselves.
+# These programs start other commands, which the parser lists separately.
 _STARTERS = ("eval", "xargs")
 # Subcommands that write no file in a checkout. A plus joins two words.
 _READING_VERBS = {
@@ -64,7 +70,7 @@ _READING_VERBS = {
     "systemctl": _names("is-active list-units show status"),
     "uv": _names("pip+check pip+freeze pip+list pip+show python+list"),
 }
-# Of these programs, only the subcommands with one of these words write.
+# For these programs, a subcommand writes files only if it contains one of these words.
 _WRITING_VERBS = {
     **dict.fromkeys(("gh", "glab"), _names("checkout co clone download sync merge fork develop")),
     "synapse-git": _names("recover with undo commit split prepare land install uninstall apply run export"),
@@ -83,19 +89,24 @@ _STATIC_CHECK = re.compile(r"(.*[_.:-])?(lint|typecheck|vet|clippy)([:._-].*)?")
 # Formatters and compilers, which only check with one of these options.
 _FORMATTERS = _names("black cargo dotnet gofmt isort mix prettier ruff rustfmt terraform tsc vue-tsc")
 _CHECK_OPTIONS = _names("--check --check-only --diff --list-different --noEmit --verify-no-changes -check")
-# Given files, these write only those. The plain words may stand beside the files, and take no value.
+# When given files, these formatters write only those files.
 _FILE_FORMATTERS = _names("autopep8 biome black clang-format eslint gofmt isort prettier rubocop ruff stylelint yapf")
-_PLAIN_WORDS = _names("check format lint -a -i -q -w --fix --in-place --quiet --silent --unsafe-fixes --write")
+# Subcommands and options that may appear next to those files, and that take no value.
+_FORMATTER_FLAGS = _names("check format lint -a -i -q -w --fix --in-place --quiet --silent --unsafe-fixes --write")
+# Options that make a checker rewrite files, such as `--fix` or `--update-snapshots`.
 _FIXING = re.compile(r"-[uwaA]|--(fix|write|update|apply|bless|auto-?correct|(inline-)?snapshot|force-regen|accept).*")
 _INTERPRETER = re.compile(r"(python|pypy|node|ruby|php|bash|sh|zsh)[\d.]*")
 TASK_RUNNERS = _names(
     "bazel bun cargo composer deno dotnet flutter go gradle gradlew just make manage.py mix mvn mvnw npm nx pnpm rails "
     "rake ruff sbt swift task turbo yarn zig"
 )
-_RUNNER_VALUED = "C f F p w prefix filter workspace cwd dir directory"
+_RUNNER_OPTIONS_WITH_VALUE = "C f F p w prefix filter workspace cwd dir directory"
+# Matches task names such as `test`, `test:unit` and `ci-lint`.
 _CHECK_TASK = re.compile(r"(.*[_.:-])?(t|tests?|nextest|spec|check|typecheck|verify|vet|clippy|lint)([:._-].*)?")
 _WRITING_TASK = re.compile(r"fix|update|format|fmt|gen|snap|write|bless|make|create|setup|seed")
+# Finds sed's commands and flags that write a file or run a program, as in `s/a/b/w out.txt`.
 _SED_WRITES = re.compile(r"(^|[;{}/\d$\n])[gpiI]*+[ \t]*+[wWe](\s|$)")
+# Finds an awk script's `system` calls, pipes and redirections, as in `print > "out.txt"`.
 _AWK_WRITES = re.compile(r"system|\|\s*(\"|getline)|\bprintf?\b[^;}]*>")
 # Files that are sourced to set variables.
 _PROFILE = re.compile(r"activate|\.?env(\.\w+)?|nvm\.sh|\.(bashrc|zshrc|profile|bash_profile)")
@@ -103,7 +114,7 @@ _SYSTEM_DIRECTORIES = ("", "/bin", "/usr/bin", "/usr/local/bin", "/opt/homebrew/
 
 
 def writes_besides(command: ShellCommand) -> Writes:
-    """What it may write besides its `ShellCommand.changes`."""
+    """Return which files the command may write, besides those in its `ShellCommand.changes`."""
     if any(not change.path for change in command.changes):
         return "anything"
     if not command.words or _writes_only_changes(command) or private_copies.stays_inside(command):
@@ -112,20 +123,23 @@ def writes_besides(command: ShellCommand) -> Writes:
 
 
 def formatted_files(command: ShellCommand) -> list[str]:
-    """The absolute paths that a formatter is given. Empty for another program, or if it may write other files too."""
+    """Return the absolute paths of the files that are passed to a formatter.
+
+    The list is empty if the program is not a formatter, or if it may write other files too.
+    """
     if command.program not in _FILE_FORMATTERS or None in command.words:
         return []
-    paths = [joined(command.directory, word) for word in command.words[1:] if word and word not in _PLAIN_WORDS]
+    paths = [joined(command.directory, word) for word in command.words[1:] if word and word not in _FORMATTER_FLAGS]
     return paths if all(os.path.isabs(path) and os.path.isfile(path) for path in paths) else []
 
 
 def is_fixing_checker(command: ShellCommand) -> bool:
-    """Is it a linter or a test runner with an option that makes it write, such as ``rubocop -a`` or ``jest -u``?"""
+    """Return true for a linter or test runner that is told to write files, as in ``rubocop -a`` or ``jest -u``."""
     return command.program in _CHECKERS and any(_FIXING.fullmatch(word or "") for word in command.words)
 
 
 def runs_tests(command: ShellCommand) -> bool:
-    """Does it run tests, with or without an option that updates their snapshots?"""
+    """Return true if the command runs tests, with or without an option that updates their snapshots."""
     words = [word for word in command.words if not _FIXING.fullmatch(word or "")]
     if words[:2] == ["cargo", "insta"]:
         return True
@@ -141,18 +155,18 @@ def runs_tests(command: ShellCommand) -> bool:
 
 
 def only_reads(command: ShellCommand) -> bool:
-    """Does it change no file in a checkout?"""
+    """Return true if the command changes no file in a checkout."""
     return not command.changes and writes_besides(command) == "nothing"
 
 
 def git_verb(command: ShellCommand) -> str:
-    """'' for another program, or if it is unknown."""
+    """Return the subcommand of a Git command. Return '' for another program, or if the subcommand is unknown."""
     operands = arguments(command.words[1:], GIT_VALUED, leading=True).operands if command.program == "git" else []
     return (operands[0] or "") if operands else ""
 
 
 def only_starts_branch(command: ShellCommand) -> bool:
-    """Is it a ``git checkout -b`` or ``git switch -c`` at HEAD? That writes no file."""
+    """Return true for a ``git checkout -b`` or ``git switch -c`` that starts at HEAD, and so writes no file."""
     if git_verb(command) not in ("checkout", "switch"):
         return False
     given = arguments(after_git_verb(command), "b c")
@@ -164,13 +178,13 @@ def after_git_verb(command: ShellCommand) -> list[Word]:
 
 
 def _writes_only_changes(command: ShellCommand) -> bool:
-    """Is it known to write no file besides its `ShellCommand.changes`?"""
+    """Return true if the command is known to write no file besides those in its `ShellCommand.changes`."""
     program = command.program
     words = command.words[1:]
     if words in (["--version"], ["--help"]) and program:
         return True
     if os.path.dirname(command.words[0] or "") not in _SYSTEM_DIRECTORIES and program != "synapse-git":
-        return False  # somebody's own program of that name
+        return False  # a path such as ./bin/cat may be a different program with the same name
     if program in READERS or program in _STARTERS:
         return True
     if program in ("source", "."):
@@ -178,6 +192,7 @@ def _writes_only_changes(command: ShellCommand) -> bool:
     if program.startswith("python"):
         return _python_only_reads(words)
     if program in SHELLS:
+        # The parser lists the commands of an inline or piped script separately. A script file may do anything.
         script = script_of(command.words)
         return script.from_input or script.text is not None
     if program in _READING_VERBS:
@@ -188,7 +203,7 @@ def _writes_only_changes(command: ShellCommand) -> bool:
 
 
 def _python_only_reads(words: list[Word]) -> bool:
-    # A second file would be written.
+    # If `json.tool` gets a second file, it writes its output there.
     prints_json = words[:2] == ["-m", "json.tool"] and len(words) < 4 and None not in words
     return prints_json or words == ["-V"] or words[:2] == ["-m", "http.server"]
 
@@ -202,14 +217,15 @@ def _has_reading_verb(program: str, words: list[Word]) -> bool:
 
 
 def _may_have_writing_verb(command: ShellCommand) -> bool:
-    if forge_step(command):  # it switches or deletes a local branch
+    # A `gh` or `glab` command that switches or deletes a local branch counts as writing.
+    if forge_step(command):
         return True
     words = command.words[1:]
     return None in words[:2] or not _WRITING_VERBS[command.program].isdisjoint(words[:3])
 
 
 def _is_plain_file_program(program: str, words: list[Word]) -> bool:
-    """Is it in the table of changes, and runs no script that writes other files?"""
+    """Return true if the parser knows the program's file changes, and it runs no script that writes other files."""
     if program == "find":
         return not any(word and word.startswith(("-fprint", "-fls")) for word in words) and None not in words[1:]
     if program in ("sed", "gsed"):
@@ -227,7 +243,7 @@ def _is_plain_file_program(program: str, words: list[Word]) -> bool:
 
 
 def _only_checks(words: list[Word]) -> bool:
-    """Is it a run of tests, a linter or a type checker, without an option that fixes or updates?"""
+    """Return true if the command runs tests, a linter or a type checker, with no option that fixes or updates."""
     if words[0] is None or any(_FIXING.fullmatch(word or "") for word in words):
         return False
     program = os.path.basename(words[0])
@@ -243,7 +259,10 @@ def _only_checks(words: list[Word]) -> bool:
 
 
 def _interpreter_only_checks(words: list[Word]) -> bool:
-    """Do these arguments make an interpreter test or check by itself, or run a script or module that does?"""
+    """Return true if these arguments make an interpreter only run tests or checks.
+
+    It can do so itself, as in ``node --test``, or through a script or module, as in ``python -m pytest``.
+    """
     given = arguments(words, "W X r I o", leading=True)
     inline = given.has("c", "e", "p")
     script = os.path.basename(given.operands[0] or "") if given.operands else ""
@@ -252,7 +271,7 @@ def _interpreter_only_checks(words: list[Word]) -> bool:
 
 
 def _runs_only_check_tasks(runner: str, words: list[Word]) -> bool:
-    operands = arguments(words, _RUNNER_VALUED).operands
+    operands = arguments(words, _RUNNER_OPTIONS_WITH_VALUE).operands
     tasks = [word or "" for word in operands if word not in ("run", "run-script")]
     if runner in ("make", "gradle", "gradlew", "mvn", "mvnw"):  # these run every target
         targets = [task for task in tasks if "=" not in task and task != "clean"]

@@ -1,4 +1,8 @@
-"""Find the diff that a command applies in reverse. That discards changes, as ``git restore`` does."""
+"""Detect a command line that discards changes by applying a diff in reverse.
+
+``git diff | git apply -R`` discards uncommitted changes, just as ``git restore`` does. `source_of` finds the command
+that prints the diff, and `effects` works out what is discarded.
+"""
 
 from __future__ import annotations
 
@@ -14,16 +18,20 @@ from synapse_hub.shell.model.effects import UNKNOWN_PATHSPEC, Discards, Effect, 
 from synapse_hub.shell.model.options import all_values, arguments
 
 _GIT_DIFFS = ("diff", "diff-files", "diff-index")
-_DIFF_VALUED = "U= S G O I M= C= B= l output"
+_DIFF_OPTIONS_WITH_VALUE = "U= S G O I M= C= B= l output"
 _SUMMARIES = {"stat", "numstat", "shortstat", "summary", "check", "name-only", "name-status", "quiet"}
+# File names that stand for a pipe. The parser expands `<(…)` to /dev/fd/63.
 _STREAMS = ("-", "/dev/stdin", "/dev/fd/63")
 
 
 class Application(NamedTuple):
     """A command that applies a patch to the files in ``directory``.
 
-    ``files``: the absolute paths that it may read the patch from. ``strip``: how many components it drops from the
-    patch's paths. ``only``, ``excluded``: the files that it limits itself to, and those that it skips.
+    Attributes:
+        files: the absolute paths that the patch may be read from.
+        strip: how many leading components are dropped from the paths in the patch.
+        only: if not empty, only these files are patched.
+        excluded: the files that are skipped.
     """
 
     directory: str
@@ -35,15 +43,15 @@ class Application(NamedTuple):
 
 
 def application(command: ShellCommand) -> Application | None:
-    """Read a ``git apply`` or a ``patch``. None for another program, or if it changes no file."""
+    """Parse a ``git apply`` or ``patch`` command. Return None for another program, or if no file is changed."""
     if command.program in ("patch", "gpatch"):
-        return _of_patch(command)
+        return _parse_patch(command)
     if "apply" in command.words and git_verb(command) == "apply":
-        return _of_git_apply(command)
+        return _parse_git_apply(command)
     return None
 
 
-def _of_git_apply(command: ShellCommand) -> Application | None:
+def _parse_git_apply(command: ShellCommand) -> Application | None:
     words, directory = after_git_verb(command), invocation(command).directory
     given = arguments(words, "p C include exclude directory whitespace")
     only_reports = not _SUMMARIES.isdisjoint(given.options) and not given.has("apply")
@@ -59,7 +67,7 @@ def _of_git_apply(command: ShellCommand) -> Application | None:
     )
 
 
-def _of_patch(command: ShellCommand) -> Application | None:
+def _parse_patch(command: ShellCommand) -> Application | None:
     given = arguments(command.words[1:], "p i d o r F B D V Y z strip input directory output")
     start = given.value("d", "directory")
     if given.has("dry-run", "C", "o", "output") or start is None or not command.directory:
@@ -71,7 +79,7 @@ def _of_patch(command: ShellCommand) -> Application | None:
         directory,
         given.has("R", "reverse"),
         _patch_files(command, directory, [given.value("i", "input"), *given.operands[1:]]),
-        _number(given.value("p", "strip"), default=-1),  # by default, only the last component stays
+        _number(given.value("p", "strip"), default=-1),  # without -p, `patch` keeps only the last component
         only=tuple(filter(None, given.operands[:1])),
     )
 
@@ -81,41 +89,48 @@ def _number(word: Word, *, default: int) -> int:
 
 
 def _patch_files(command: ShellCommand, directory: str, named: Sequence[Word]) -> tuple[str, ...]:
+    """Return the paths that the patch may be read from: the ``named`` files, or else those of standard input."""
     if files := [joined(directory, word) for word in named if word and word not in _STREAMS]:
         return tuple(files)
     return tuple(joined(command.directory, text) for text in command.input if "\n" not in text)
 
 
 def source_of(command: ShellCommand, earlier: Sequence[ShellCommand]) -> ShellCommand | None:
-    """Find the command of the line whose diff ``command`` applies, through a pipe, a file or a variable."""
+    """Return the earlier command whose diff ``command`` applies, through a pipe, a file or a variable."""
     applied = application(command)
     if applied is None or any("\n" in text for text in command.input):
         return None
     for index in reversed(range(len(earlier))):
         writer = earlier[index]
         if any(change.path in applied.files for change in writer.changes):
-            # A redirection is listed before its command, which may be the last of a pipeline.
+            # For `git diff >a.patch`, the parser lists the redirection first and `git diff` after it. So include the
+            # next command, which may also be the last stage of a pipeline.
             return _last_diff(earlier[: index + 2], writer.input)
     diff = _last_diff(earlier, command.input)
-    if diff and applied.files and not command.input:  # it names a file that no redirection has written
+    # The patch comes from a file that no redirection has written. The diff is its source only if it has `--output`.
+    if diff and applied.files and not command.input:
         return diff if any(str(word).startswith("--output") for word in diff.words) else None
     return diff
 
 
-def _last_diff(commands: Sequence[ShellCommand], typed: Sequence[str]) -> ShellCommand | None:
-    """``typed``: the input of the command that reads it. If that is known, it has the words of the diff."""
-    is_known = bool({*typed} - {*_STREAMS, "%s", "%s\\n"})
+def _last_diff(commands: Sequence[ShellCommand], reader_input: Sequence[str]) -> ShellCommand | None:
+    """Return the last of ``commands`` that prints a diff which can be the patch.
+
+    ``reader_input`` is the `ShellCommand.input` of the command that reads the diff. If the diff is piped in, that input
+    includes the diff command's arguments. So if the input is known, only a command with those arguments matches.
+    """
+    is_known = bool({*reader_input} - {*_STREAMS, "%s", "%s\\n"})
     for command in reversed(commands):
-        if _prints_diff(command) and (not is_known or all(word in typed for word in command.words[1:] if word)):
+        if _prints_diff(command) and (not is_known or all(word in reader_input for word in command.words[1:] if word)):
             return command
     return None
 
 
 def shown_stash(command: ShellCommand) -> str:
-    """The revision of the entry that a ``git stash show`` prints; '' for another command or an unknown entry."""
+    """Return the stash entry that a ``git stash show`` prints, or '' for another command or an unknown entry."""
     if git_verb(command) != "stash":
         return ""
-    match arguments(after_git_verb(command), _DIFF_VALUED).operands:
+    match arguments(after_git_verb(command), _DIFF_OPTIONS_WITH_VALUE).operands:
         case ["show"]:
             return "refs/stash"
         case ["show", str(entry)]:
@@ -124,20 +139,20 @@ def shown_stash(command: ShellCommand) -> str:
 
 
 def _prints_diff(command: ShellCommand) -> bool:
-    is_ours = command.program == "synapse-git" and command.words[1:2] == ["diff"]
-    if not (is_ours or command.program == "diff" or git_verb(command) in _GIT_DIFFS or shown_stash(command)):
+    is_synapse_diff = command.program == "synapse-git" and command.words[1:2] == ["diff"]
+    if not (is_synapse_diff or command.program == "diff" or git_verb(command) in _GIT_DIFFS or shown_stash(command)):
         return False
-    given = arguments(command.words[1:], _DIFF_VALUED)
+    given = arguments(command.words[1:], _DIFF_OPTIONS_WITH_VALUE)
     return _SUMMARIES.isdisjoint(given.options) or "p" in given.options
 
 
 def effects(command: ShellCommand) -> Iterator[Effect]:
-    """What a command discards by reversing the output of an earlier ``git diff`` or ``diff``."""
+    """Yield what the command discards by reversing the output of an earlier ``git diff`` or ``diff``."""
     diff, applied = command.applies, application(command)
     if diff is None or applied is None:
         return
     if git_verb(diff) in _GIT_DIFFS:
-        yield from _of_git_diff(diff, applied)
+        yield from _discards_of_git_diff(diff, applied)
     elif diff.program == "diff" and applied.is_reverse:
         match arguments(diff.words[1:], "U C L x label").operands:
             case [str(old), str(new)]:
@@ -146,16 +161,17 @@ def effects(command: ShellCommand) -> Iterator[Effect]:
                 yield Writes(joined(applied.directory, target), source=source)
 
 
-def _of_git_diff(diff: ShellCommand, applied: Application) -> Iterator[Discards]:
+def _discards_of_git_diff(diff: ShellCommand, applied: Application) -> Iterator[Discards]:
     directory, words = invocation(diff).directory, after_git_verb(diff)
-    given = arguments(words, _DIFF_VALUED)
+    given = arguments(words, _DIFF_OPTIONS_WITH_VALUE)
+    # The changes are reversed only if exactly one of the two commands has `-R`.
     if ("R" in given.options) == applied.is_reverse or "no-index" in given.options:
         return
     if not directory or layout.root_around(directory) != layout.root_around(applied.directory):
-        return  # those are the changes of another checkout
+        return  # the diff shows the changes of another checkout
     revisions, paths = _revisions_and_paths(words, directory)
     if len(revisions) > 1 or any(".." in str(revision) or "^!" in str(revision) for revision in revisions):
-        return  # it compares two commits
+        return  # the diff compares two commits
     compared = tuple(_pathspec(path, directory, applied.directory) for path in paths)
     pathspecs = applied.only or compared or (".",)
     is_staged = given.has("cached", "staged")
@@ -168,11 +184,14 @@ def _of_git_diff(diff: ShellCommand, applied: Application) -> Iterator[Discards]
 
 
 def _revisions_and_paths(words: list[Word], directory: str) -> tuple[list[Word], list[Word]]:
-    """Split the operands of ``git diff``. Without ``--``, Git takes only existing files and patterns for paths."""
+    """Split the operands of ``git diff`` into revisions and paths.
+
+    Without ``--``, Git treats an operand as a path only if it is an existing file or a pattern.
+    """
     if "--" in words:
         separator = words.index("--")
-        return arguments(words[:separator], _DIFF_VALUED).operands, words[separator + 1 :]
-    operands = arguments(words, _DIFF_VALUED).operands
+        return arguments(words[:separator], _DIFF_OPTIONS_WITH_VALUE).operands, words[separator + 1 :]
+    operands = arguments(words, _DIFF_OPTIONS_WITH_VALUE).operands
     for index, word in enumerate(operands):
         if word is None or word.startswith(":") or "*" in word or os.path.lexists(joined(directory, word)):
             return operands[:index], operands[index:]
@@ -180,6 +199,7 @@ def _revisions_and_paths(words: list[Word], directory: str) -> tuple[list[Word],
 
 
 def _pathspec(word: Word, typed_in: str, used_in: str) -> str:
+    """Convert a path relative to the directory ``typed_in`` into a pathspec for the directory ``used_in``."""
     if not word:
         return UNKNOWN_PATHSPEC
     return word if word.startswith(":") else os.path.relpath(joined(typed_in, word), used_in)

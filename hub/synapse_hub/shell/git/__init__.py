@@ -1,1 +1,1 @@
-"""The effects of ``git``, ``gh`` and ``glab``, read from their words."""
+"""Work out the effects of ``git``, ``gh`` and ``glab`` commands from their arguments."""

@@ -1,4 +1,8 @@
-"""Read the options of ``git commit`` that advice repeats: all but those that choose the files."""
+"""Extract the options of a ``git commit`` that should be repeated in a suggested command.
+
+When an agent's commit is refused, the refusal suggests another command. That command keeps the agent's message and
+options, except for the options that choose the files.
+"""
 
 from __future__ import annotations
 
@@ -8,11 +12,12 @@ from synapse_git.base.constants import PIPED_MESSAGE
 from synapse_hub.shell.git.git_words import GitWords
 from synapse_hub.shell.model.effects import CommitOptions
 
+# The placeholder to suggest if the real message cannot be repeated.
 ANY_MESSAGE = ("-m", "MESSAGE")
 
 _MESSAGES = ("m", "message", "F", "file")
 _FILE_CHOICES = ("a", "all", "i", "include", "o", "only", "p", "patch", "interactive")
-# Other settings may hold credentials, or turn off the hooks.
+# The `-c` settings that are repeated. Other settings may contain credentials, or turn off the hooks.
 _KEPT_SETTINGS = ("user.", "author.", "committer.", "commit.", "gpg.")
 
 
@@ -33,13 +38,17 @@ def read(words: GitWords) -> CommitOptions:
 
 
 def _word(name: str, value: str) -> str:
+    """Format an option and its value as a single word."""
     if len(name) == 1:
         return f"-{name}{value}"
     return f"--{name}={value}" if value else f"--{name}"
 
 
 def _message(words: GitWords) -> tuple[str, ...]:
-    """A placeholder stands for a message that comes from a pipe, has several lines, or is known only to the shell."""
+    """Return the options that give the commit message.
+
+    Return `ANY_MESSAGE` if the message comes from a pipe, has several lines, or is unknown until the command runs.
+    """
     if words.has("F", "file"):
         path = os.path.join(words.directory, words.value("F", "file"))
         is_piped = path.startswith(("/dev/fd/", "/dev/stdin", "/proc/")) or f"/{PIPED_MESSAGE}" in path

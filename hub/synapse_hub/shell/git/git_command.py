@@ -1,4 +1,12 @@
-"""The effects of Git's commands, read from their words. Git is not asked."""
+"""Translate a Git command into its effects, using only its arguments. Git is never run.
+
+An effect is something that could harm another agent's work, such as `Discards` for ``git reset --hard``. The effects
+are defined in `model.effects`. If the answer depends on the repository, a conditional effect such as `IfPath` leaves
+the decision to a later step.
+
+Start at `git_step`. `_VERBS` has a function for each "verb" (Git subcommand). An operand is None if its value cannot be
+known before the command runs.
+"""
 
 from __future__ import annotations
 
@@ -48,7 +56,7 @@ from synapse_hub.shell.model.effects import (
 
 Effects = Iterator[Effect]
 
-# Commands of Git's own that hurt nobody. An alias cannot have one of these names.
+# Built-in Git commands that cannot harm anybody's work. An alias cannot have one of these names.
 _HARMLESS = (
     "archive blame bundle cat-file check-ignore cherry clone commit-tree count-objects describe diff diff-files "
     "diff-index diff-tree for-each-ref format-patch fsck gc grep hash-object help init log ls-files ls-remote ls-tree "
@@ -56,42 +64,45 @@ _HARMLESS = (
     "show-ref status var version write-tree"
 )
 HARMLESS_VERBS = frozenset(_HARMLESS.split())
-_HERE = ("HEAD", "@")
+_HEAD_NAMES = ("HEAD", "@")
 _STRATEGIES = ("s", "X", "strategy", "strategy-option")
 
 
 def git_step(command: ShellCommand) -> Step:
-    called = invocation(command)
-    if called.verb == "" or called.verb in HARMLESS_VERBS:
-        return Step(f"git {called.verb}", called.directory, ())
-    if called.verb is None or called.elsewhere:
-        return Step("git", called.directory, (Unknown(may_discard=called.verb is None),))
-    if called.verb not in _VERBS:
-        alias = RunsAlias(called.verb, tuple(called.arguments), tuple(called.options))
-        return Step(f"git {called.verb}", called.directory, (alias,))
-    words = GitWords(called, command.patterns)
-    effects = () if words.has("h", "help") else (*_settings(called), *_VERBS[called.verb](words))
+    """Return the effects of a Git command, with its name and the directory in which it acts."""
+    git_call = invocation(command)
+    if git_call.verb == "" or git_call.verb in HARMLESS_VERBS:
+        return Step(f"git {git_call.verb}", git_call.directory, ())
+    if git_call.verb is None or git_call.elsewhere:
+        return Step("git", git_call.directory, (Unknown(may_discard=git_call.verb is None),))
+    if git_call.verb not in _VERBS:
+        alias = RunsAlias(git_call.verb, tuple(git_call.arguments), tuple(git_call.options))
+        return Step(f"git {git_call.verb}", git_call.directory, (alias,))
+    words = GitWords(git_call, command.patterns)
+    effects = () if words.has("h", "help") else (*_settings(git_call), *_VERBS[git_call.verb](words))
     if not words.are_spelled_out():
-        effects = tuple(map(_wholesale, effects))
-    if command.env.get("GIT_INDEX_FILE", "") != "":  # a private index is the agent's own business
+        effects = tuple(map(_not_spelled_out, effects))
+    # With its own index file, the command does not touch the index that other agents use.
+    if command.env.get("GIT_INDEX_FILE", "") != "":
         effects = tuple(effect for effect in effects if not isinstance(effect, Stages | Unstages | Commits))
-    return Step(words.name, called.directory, effects, words=tuple(command.words))
+    return Step(words.name, git_call.directory, effects, words=tuple(command.words))
 
 
-def _wholesale(effect: Effect) -> Effect:
+def _not_spelled_out(effect: Effect) -> Effect:
+    """Mark an effect whose paths came from a wildcard or another command's output, and were not spelled out."""
     match effect:
         case Discards() | Cleans():
             return replace(effect, spelled_out=False)
         case IfTurnedOff(key, then):
-            return IfTurnedOff(key, _wholesale(then))
+            return IfTurnedOff(key, _not_spelled_out(then))
         case IfPath(word, then, otherwise):
-            return IfPath(word, tuple(map(_wholesale, then)), tuple(map(_wholesale, otherwise)))
+            return IfPath(word, tuple(map(_not_spelled_out, then)), tuple(map(_not_spelled_out, otherwise)))
         case _:
             return effect
 
 
-def _settings(called: GitCommand) -> Effects:
-    for key, value in called.settings.items():
+def _settings(git_call: GitCommand) -> Effects:
+    for key, value in git_call.settings.items():
         yield Configures(key, value, "command")
 
 
@@ -126,15 +137,15 @@ def _restore(words: GitWords) -> Effects:
     staged = words.has("S", "staged")
     if staged and not words.has("W", "worktree"):
         yield Unstages(words.pathspecs())
-        if words.has("s", "source") and words.value("s", "source") not in _HERE:
+        if words.has("s", "source") and words.value("s", "source") not in _HEAD_NAMES:
             yield Stages()
     elif words.pathspecs():
-        source = words.has("s", "source", "ours", "theirs", "m", "merge") or staged
+        is_from_commit = words.has("s", "source", "ours", "theirs", "m", "merge") or staged
         options = _restore_options(words, words.all_values("s", "source"), staged=staged)
         revision = words.value("s", "source") if words.has("s", "source") else "HEAD"
         yield Discards(
             words.pathspecs(),
-            source="commit" if source else "index",
+            source="commit" if is_from_commit else "index",
             submodules=words.submodules(),
             options=options,
             revision=revision or UNKNOWN_REVISION,
@@ -142,7 +153,7 @@ def _restore(words: GitWords) -> Effects:
 
 
 def _restore_options(words: GitWords, sources: Sequence[str | None] = (), *, staged: bool = False) -> tuple[str, ...]:
-    """The options with which ``git restore`` takes the same version, and writes it to the same places."""
+    """Return the options that make ``git restore`` take the same version and write it to the same places."""
     options = [f"--source={source or 'COMMIT'}" for source in sources]
     for spellings in (("ours", "2"), ("theirs", "3"), ("merge", "m"), ("patch", "p")):
         if words.has(*spellings):
@@ -154,13 +165,14 @@ def _restore_options(words: GitWords, sources: Sequence[str | None] = (), *, sta
 
 def _reset(words: GitWords) -> Effects:
     target = words.revision(0) if words.before_separator else ""
-    rewinds = (Rewinds(target, words.has("hard", "merge", "keep")),) if target and target not in _HERE else ()
+    rewinds = (Rewinds(target, words.has("hard", "merge", "keep")),) if target and target not in _HEAD_NAMES else ()
     if words.has("hard", "merge", "keep", "soft"):
         if words.has("hard"):
             yield Discards(submodules=words.submodules(), revision=target or "HEAD")
         elif words.has("merge"):
             yield GivesUp("staged")
-        if not words.has("merge"):  # that is an abort, which is judged by what it discards
+        # `git reset --merge` aborts the merge on purpose. It is judged only by the changes that it discards.
+        if not words.has("merge"):
             yield ForgetsMerge()
         yield from rewinds
     elif words.separated and words.pathspecs(words.before_separator):
@@ -169,6 +181,7 @@ def _reset(words: GitWords) -> Effects:
         yield Unstages()
         yield ForgetsMerge()
     else:
+        # In `git reset NAME`, only the repository can tell whether NAME is a path or a revision.
         as_revision: tuple[Effect, ...] = (Unstages(), ForgetsMerge(), *rewinds)
         if words.pathspecs(1):
             as_revision = (Unstages(words.pathspecs(1)),)
@@ -178,7 +191,9 @@ def _reset(words: GitWords) -> Effects:
 def _clean(words: GitWords) -> Effects:
     if words.has("n", "dry-run"):
         return
-    options = [f"-{letter}" for letter in "dxX" if words.has(letter)] + ["-f"] * words.count("f", "force")
+    options = [f"-{letter}" for letter in "dxX" if words.has(letter)]
+    # Keep the number of `-f` options, because a second one also removes nested repositories.
+    options += ["-f"] * words.count("f", "force")
     excluded = [f"--exclude={pattern}" for pattern in words.all_values("e", "exclude") if pattern]
     cleans = Cleans((*options, *excluded, "--", *words.pathspecs()))
     may_be_forced = words.has("f", "force", "i", "interactive") or None in words.operands[: words.before_separator]
@@ -220,9 +235,13 @@ def _move(words: GitWords) -> Effects:
         yield Unknown(may_discard=words.has("f", "force"))
         return
     *sources, target = (joined(words.directory, path or "") for path in words.operands)
-    into = os.path.isdir(target)
-    new_names = tuple(os.path.join(target, os.path.basename(source)) if into else target for source in sources)
-    yield Removes(tuple(sources), moved_to=target if into else os.path.dirname(target), new_names=new_names)
+    is_into_directory = os.path.isdir(target)
+    new_names = tuple(
+        os.path.join(target, os.path.basename(source)) if is_into_directory else target for source in sources
+    )
+    yield Removes(
+        tuple(sources), moved_to=target if is_into_directory else os.path.dirname(target), new_names=new_names
+    )
     for new_name in new_names:
         yield Writes(new_name, not words.has("f", "force"))
     yield Stages(named=(*sources, target))
@@ -287,10 +306,10 @@ def _stash_options(words: GitWords) -> tuple[str, ...]:
 
 
 def _reflog(words: GitWords) -> Effects:
-    """The stash is a reflog."""
-    of_stash = any(word and word.removeprefix("refs/").startswith("stash") for word in words.operands)
-    of_all = words.has("all") and (words.has("expire") or words.revision(0) == "drop")
-    if words.revision(0) in ("expire", "delete", "drop") and (of_stash or of_all):
+    """Detect a ``git reflog`` command that deletes stash entries. Git stores the stash as a reflog."""
+    names_stash = any(word and word.removeprefix("refs/").startswith("stash") for word in words.operands)
+    affects_all_refs = words.has("all") and (words.has("expire") or words.revision(0) == "drop")
+    if words.revision(0) in ("expire", "delete", "drop") and (names_stash or affects_all_refs):
         yield TakesStash("stash@{0}", "clear")
 
 
@@ -314,25 +333,30 @@ def _submodule(words: GitWords) -> Effects:
 
 
 def _checkout(words: GitWords) -> Effects:
+    """Yield the effects of ``git checkout``, which either switches branches or restores files."""
     submodules = words.submodules()
     from_index = not words.has("ours", "theirs", "m", "merge", "2", "3")
-    files = Discards(
+    restore_files = Discards(
         words.pathspecs(),
         source="index" if from_index else "commit",
         submodules=submodules,
         options=_restore_options(words),
     )
-    with_source = _restore_options(words, words.operands[:1], staged=True)
-    overwrites = Discards(words.pathspecs(1), submodules=submodules, options=with_source, revision=words.revision(0))
-    of_commit = (overwrites, Stages())
+    options_with_source = _restore_options(words, words.operands[:1], staged=True)
+    overwrites = Discards(
+        words.pathspecs(1), submodules=submodules, options=options_with_source, revision=words.revision(0)
+    )
+    restore_from_commit = (overwrites, Stages())
     if words.has("b", "B", "orphan", "detach"):
         yield from _switch(words)
     elif words.separated and words.pathspecs(words.before_separator):
-        yield from of_commit if words.before_separator else (files,)
+        yield from restore_from_commit if words.before_separator else (restore_files,)
     elif words.has("p", "patch", "pathspec-from-file") and not words.operands:
         yield Discards(source="index")
     elif words.operands:
-        yield IfPath(words.revision(0), (files,), of_commit if words.pathspecs(1) else tuple(_switch(words)))
+        yield IfPath(
+            words.revision(0), (restore_files,), restore_from_commit if words.pathspecs(1) else tuple(_switch(words))
+        )
     else:
         yield from _switch(words)
 
@@ -342,14 +366,15 @@ def _switch(words: GitWords) -> Effects:
     if words.has("f", "force", "discard-changes"):
         yield Discards(submodules=words.submodules(), revision=start or "HEAD")
     if branch := words.value("B", "C", "force-create"):
-        yield MovesBranch(branch, start or "HEAD", unchecked=True)  # Git checks other worktrees only since 2.44
+        # Before version 2.44, Git does not check whether another worktree has this branch checked out.
+        yield MovesBranch(branch, start or "HEAD", unchecked=True)
     merges = words.has("m", "merge", "conflict")
     if words.has("b", "B", "c", "C", "create", "force-create"):
         name = words.value("b", "B", "c", "C", "create", "force-create")
         yield MovesHead("new branch", start or "HEAD", name or "", merges)
     elif words.has("orphan", "detach", "d"):
         yield MovesHead("switch", merges=merges, start=start or "HEAD")
-    elif start and start not in _HERE:
+    elif start and start not in _HEAD_NAMES:
         yield MovesHead("switch", start, merges=merges)
     else:
         yield ForgetsMerge()
@@ -368,6 +393,7 @@ def _bisect(words: GitWords) -> Effects:
 
 
 def _in_progress(words: GitWords) -> Effects:
+    """Yield the effects of ``--abort``, ``--skip`` or ``--quit`` on an operation in progress, such as a rebase."""
     if words.has("abort", "skip"):
         yield GivesUp("tracked", rewinds=words.has("abort")) if words.verb == "rebase" else GivesUp("staged")
         yield Requires("operation")
@@ -377,20 +403,25 @@ def _in_progress(words: GitWords) -> Effects:
 
 
 def _autostash(words: GitWords, key: str, stash: Discards) -> Effects:
+    """Yield ``stash`` if the command autostashes. Without an explicit option, the Git setting ``key`` decides."""
     if words.has("autostash"):
         yield stash
     elif not words.has("no-autostash"):
         yield IfConfigured(key, stash)
 
 
-def _stash_around(words: GitWords, revision: str, *, is_plain: bool) -> Discards:
-    """``is_plain``: the result is what a merge of ``revision`` gives, unless a strategy is chosen."""
+def _autostash_effect(words: GitWords, revision: str, *, is_plain: bool) -> Discards:
+    """Describe an autostash, which removes the uncommitted changes and reapplies them after the operation.
+
+    ``is_plain`` means that the operation gives the same files as a merge of ``revision``, unless a merge strategy is
+    chosen. In any other case, we do not know what the changes are reapplied to.
+    """
     is_known = is_plain and not words.has(*_STRATEGIES)
     return Discards(source="stash", reapplied_after=revision if is_known else UNKNOWN_REVISION)
 
 
-def _until_commit(words: GitWords, stash: Discards) -> Discards:
-    """If a merge makes no commit, Git keeps its autostash until somebody does."""
+def _kept_until_commit(words: GitWords, stash: Discards) -> Discards:
+    """Adjust an autostash for a merge that makes no commit. Git then keeps the stash until somebody commits."""
     return replace(stash, reapplied_after=UNKNOWN_REVISION) if words.has("squash", "no-commit") else stash
 
 
@@ -400,7 +431,7 @@ def _rebase(words: GitWords) -> Effects:
     else:
         is_plain = len(words.operands) < 2 and not words.has("i", "interactive", "onto", "root", "x", "exec")
         upstream = words.revision(0) or "@{upstream}"
-        stash = _stash_around(words, upstream, is_plain=is_plain)
+        stash = _autostash_effect(words, upstream, is_plain=is_plain)
         yield from _autostash(words, "rebase.autostash", stash)
         start = words.value("onto") if words.has("onto", "root", "keep-base") else upstream
         replays = (upstream, words.revision(1)) if words.revision(1) else None
@@ -415,7 +446,7 @@ def _pull(words: GitWords) -> Effects:
         return
     source = f"{words.revision(0)}/{words.revision(1)}" if words.revision(1) else "@{upstream}"
     is_plain = len(words.operands) <= 2 and words.value("rebase") not in ("i", "interactive")
-    stash = _until_commit(words, _stash_around(words, source, is_plain=is_plain))
+    stash = _kept_until_commit(words, _autostash_effect(words, source, is_plain=is_plain))
     if not words.has("autostash", "no-autostash"):
         yield IfConfigured("pull.autostash", stash)
     rebases = _pull_rebases(words)
@@ -430,7 +461,7 @@ def _pull(words: GitWords) -> Effects:
 
 
 def _pull_rebases(words: GitWords) -> bool | None:
-    """Do the options ask for a rebase? The last one counts. None leaves it to the settings."""
+    """Return whether the options ask for a rebase, or None if Git's settings decide. The last option wins."""
     for option, value in reversed(words.given):
         if option in ("r", "rebase", "no-rebase"):
             return option != "no-rebase" and value not in ("false", "no", "off", "0")
@@ -438,21 +469,28 @@ def _pull_rebases(words: GitWords) -> bool | None:
 
 
 def _merge(words: GitWords) -> Effects:
+    """Yield the effects of ``git merge``, ``git cherry-pick`` or ``git revert``."""
     if words.has("continue", "skip", "abort", "quit"):
         yield from _in_progress(words)
         return
     revisions = tuple(word or UNKNOWN_REVISION for word in words.operands) or ("@{upstream}",)
-    brings = UNKNOWN_REVISION
+    merged_revision = UNKNOWN_REVISION
     if words.verb == "merge":
-        stash = _stash_around(words, revisions[0], is_plain=len(revisions) == 1)
-        brings = stash.reapplied_after
-        yield from _autostash(words, "merge.autostash", _until_commit(words, stash))
+        stash = _autostash_effect(words, revisions[0], is_plain=len(revisions) == 1)
+        merged_revision = stash.reapplied_after
+        yield from _autostash(words, "merge.autostash", _kept_until_commit(words, stash))
     mainline = "" if words.verb == "merge" else words.value("m", "mainline")
-    usual = not words.has(*_STRATEGIES, "ff-only")
+    may_conflict = not words.has(*_STRATEGIES, "ff-only")
     parent = int(mainline) if mainline.isdecimal() else 1
     only_stages = words.has("squash", "no-commit") or (words.verb != "merge" and words.has("n"))
     yield Merges(
-        words.verb, revisions, parent, usual, brings, commits=not only_stages, may_fast_forward=not words.has("no-ff")
+        words.verb,
+        revisions,
+        parent,
+        may_conflict,
+        merged_revision,
+        commits=not only_stages,
+        may_fast_forward=not words.has("no-ff"),
     )
 
 
@@ -504,7 +542,7 @@ def _refs(words: GitWords) -> Effects:
         case "create":
             yield Keeps(words.revision(2), ref)
         case "rename" if ref.startswith("refs/heads/"):
-            # Unlike `git branch -m`, it leaves each worktree on the old name.
+            # Unlike `git branch -m`, this leaves each worktree's HEAD pointing at the old name.
             yield Rewrites(ref.removeprefix("refs/heads/"), kept=ref)
             yield MovesHead("rename", ref.removeprefix("refs/heads/"))
         case "rename":
@@ -538,15 +576,15 @@ def _replay(words: GitWords) -> Effects:
 
 
 def _alias_in_older_git(words: GitWords) -> RunsAlias:
-    """Before Git had this command, its name was free for an alias."""
+    """Treat an unrecognised use of a recent Git command as an alias. In older Git, an alias can have its name."""
     return RunsAlias(words.verb, tuple(words.arguments))
 
 
 def _set_ref(ref: str, to: str) -> Effects:
-    """An empty ``to`` deletes it."""
+    """Yield the effects of pointing ``ref`` at the revision ``to``. An empty ``to`` deletes the ref."""
     if ref == "refs/stash":
         yield TakesStash("stash@{0}", "clear")
-    elif ref in _HERE:
+    elif ref in _HEAD_NAMES:
         yield Rewinds(to or UNKNOWN_REVISION)
     elif ref.startswith("refs/heads/"):
         yield MovesBranch(ref.removeprefix("refs/heads/"), to, unchecked=True)
@@ -563,7 +601,7 @@ def _push(words: GitWords) -> Effects:
     forced = words.has("f", "force", "force-with-lease", "mirror")
     for refspec in [word or "HEAD" for word in words.operands[1:]] or ["HEAD:"]:
         source, colon, branch = refspec.removeprefix("+").partition(":")
-        branch = (branch if colon or source in _HERE else source).removeprefix("refs/heads/")
+        branch = (branch if colon or source in _HEAD_NAMES else source).removeprefix("refs/heads/")
         source = "" if words.has("d", "delete") else source
         if forced or refspec.startswith("+") or not source:
             yield MovesBranch(branch, source) if remote == "." else ForcePushes(remote, source, branch)
@@ -571,7 +609,7 @@ def _push(words: GitWords) -> Effects:
 
 
 def _refspecs(words: GitWords) -> tuple[str, ...]:
-    """The refspecs of a push, with those that its options stand for."""
+    """Return the refspecs of a push, including those implied by options such as ``--all``."""
     prefix = ":" if words.has("d", "delete") else ""
     refspecs = [prefix + (word or UNKNOWN_REVISION) for word in words.operands[1:]]
     if words.has("all", "branches"):
@@ -615,8 +653,9 @@ def _config(words: GitWords) -> Effects:
         return
     value = None if removes else operands[1]
     key = (operands[0] or "").lower()
-    written = "" if words.has("f", "file") else next(filter(words.has, ("global", "system", "worktree")), "local")
-    yield Configures(key, value, "worktree" if words.has("worktree") else "shared", unsets=removes, file=written)
+    named_scope = next(filter(words.has, ("global", "system", "worktree")), "local")
+    config_scope = "" if words.has("f", "file") else named_scope
+    yield Configures(key, value, "worktree" if words.has("worktree") else "shared", unsets=removes, file=config_scope)
 
 
 _VERBS: dict[str, Callable[[GitWords], Effects]] = {

@@ -1,4 +1,8 @@
-"""Take the words of a Git command apart as Git does: its own options, the verb, and abbreviated long options."""
+"""Parse a Git command line as Git does, including abbreviated long options.
+
+`invocation` splits off Git's global options and the "verb" (the subcommand). `GitWords` then parses the verb's
+arguments. A word is None if its value cannot be known before the command runs, as with a variable from the environment.
+"""
 
 from __future__ import annotations
 
@@ -11,13 +15,14 @@ from synapse_hub.shell.model.command import ShellCommand, joined
 from synapse_hub.shell.model.effects import UNKNOWN_PATHSPEC, UNKNOWN_REVISION
 from synapse_hub.shell.model.limits import MAX_PATH_CHARACTERS
 
-_VALUED_GIT_OPTIONS = ("-C", "-c", "--git-dir", "--work-tree", "--namespace", "--config-env", "--super-prefix")
+_GLOBAL_OPTIONS_WITH_VALUE = ("-C", "-c", "--git-dir", "--work-tree", "--namespace", "--config-env", "--super-prefix")
 _STRATEGY = "X= strategy= strategy-option="
 _PROGRESS = "continue skip abort quit"
 _PICK = f"m= S? mainline= {_STRATEGY} {_PROGRESS}"
 _BY_HISTORY = "merged= no-merged= contains= no-contains="
 _ADD = "dry-run patch interactive edit intent-to-add refresh all update chmod= pathspec-from-file="
-# By verb, the options that matter here. ``name=`` takes a value, ``name?`` only one that is attached to it.
+# For each verb, the options that we need to recognise. `name=` takes a value. `name?` takes a value only if it is in
+# the same word, as in `-uno`.
 _OPTIONS = {
     "add": _ADD,
     "am": _PROGRESS,
@@ -63,9 +68,12 @@ _WITH_SUBCOMMANDS = ("stash", "submodule", "worktree", "bisect", "config", "hist
 
 
 class GitCommand(NamedTuple):
-    """``git OPTIONS VERB ARGUMENTS``. ``verb`` is '' if there is none, and None if only the shell knows it.
+    """A command of the form ``git OPTIONS VERB ARGUMENTS``.
 
-    ``settings``: those of ``-c``; ``elsewhere``: it uses a git dir that is not the checkout's.
+    Attributes:
+        verb: '' if there is none, and None if it is unknown.
+        settings: the configuration that is set for this command, as with ``-c``.
+        elsewhere: true if the command uses a git dir other than the checkout's own.
     """
 
     directory: str
@@ -77,6 +85,7 @@ class GitCommand(NamedTuple):
 
 
 def invocation(command: ShellCommand) -> GitCommand:
+    """Split a Git command into its parts, and work out the directory in which it acts."""
     rest = deque(command.words[1:])
     directory = command.directory
     options: list[str | None] = []
@@ -84,45 +93,52 @@ def invocation(command: ShellCommand) -> GitCommand:
     for variable, key in command.env.items():
         if key and variable.startswith("GIT_CONFIG_KEY_"):
             settings[key.lower()] = command.env.get(variable.replace("KEY", "VALUE"))
-    places: dict[str, str] = {}
+    path_options: dict[str, str] = {}
     while rest and (word := rest[0]) and word.startswith("-"):
         name, equals, attached = word.partition("=")
-        taken = [rest.popleft()]
+        option_words = [rest.popleft()]
         value: str | None = attached
-        if name in _VALUED_GIT_OPTIONS and not equals and rest:
+        if name in _GLOBAL_OPTIONS_WITH_VALUE and not equals and rest:
             value = rest.popleft()
-            taken.append(value)
+            option_words.append(value)
         if name == "-C":
             directory = _within(directory, value)
         elif name in ("--git-dir", "--work-tree"):
-            places[name] = _within(directory, value)
+            path_options[name] = _within(directory, value)
         else:
-            options += taken
+            options += option_words
         if name in ("-c", "--config-env") and value:
-            key, given, setting = value.partition("=")
-            settings[key.lower()] = None if name != "-c" else setting if given else "true"
+            key, has_value, setting = value.partition("=")
+            if name == "-c":
+                settings[key.lower()] = setting if has_value else "true"
+            else:
+                settings[key.lower()] = None
     for option, variable in (("--git-dir", "GIT_DIR"), ("--work-tree", "GIT_WORK_TREE")):
         if command.env.get(variable, "") != "":
-            places.setdefault(option, _within(directory, command.env[variable]))
-    files = places.get("--work-tree", directory)
-    git_dir = places.get("--git-dir", f"{directory}/.git")
-    elsewhere = bool(places) and git_dir != f"{files}/.git"
-    files = files if command.existing(files) else ""
+            path_options.setdefault(option, _within(directory, command.env[variable]))
+    work_tree = path_options.get("--work-tree", directory)
+    git_dir = path_options.get("--git-dir", f"{directory}/.git")
+    elsewhere = bool(path_options) and git_dir != f"{work_tree}/.git"
+    work_tree = work_tree if command.existing(work_tree) else ""
     verb = rest.popleft() if rest else ""
-    return GitCommand(files, options, verb, [*rest], settings, elsewhere)
+    return GitCommand(work_tree, options, verb, [*rest], settings, elsewhere)
 
 
 def _within(directory: str, path: str | None) -> str:
+    """Resolve ``path`` against ``directory``. Return '' if the result is unknown or too long."""
     if path is None or not (directory or path.startswith("/")) or len(directory + path) > MAX_PATH_CHARACTERS:
         return ""
     return joined(directory, path)
 
 
 class GitWords:
-    """The arguments of one verb. ``operands``: None for one that only the shell knows.
+    """The parsed arguments of one Git verb.
 
-    ``before_separator``: how many of them stand before ``--``, or all if it is not ``separated``.
-    ``given``: the options in their order, each with its value.
+    Attributes:
+        given: the options in order, each as a name and a value.
+        operands: the other arguments, with None for each unknown one.
+        separated: true if the arguments include ``--``.
+        before_separator: the number of operands before ``--``, or of all operands if there is no ``--``.
     """
 
     def __init__(self, called: GitCommand, patterns: Collection[str]) -> None:
@@ -144,10 +160,12 @@ class GitWords:
 
     @property
     def name(self) -> str:
-        """What a refusal calls the command."""
+        """The command's name for use in a refusal, such as ``git stash pop`` or ``git rebase --abort``."""
         ending = [f"--{option}" for option in ("abort", "skip", "quit") if self.has(option)]
-        named = self.verb != "config" and self.subcommand.isalpha() and self.subcommand not in ("push", "save")
-        return " ".join(["git", self.verb, *([self.subcommand] if named else ending[:1])])
+        shows_subcommand = (
+            self.verb != "config" and self.subcommand.isalpha() and self.subcommand not in ("push", "save")
+        )
+        return " ".join(["git", self.verb, *([self.subcommand] if shows_subcommand else ending[:1])])
 
     def has(self, *options: str) -> bool:
         return not self.options.isdisjoint(options)
@@ -159,47 +177,50 @@ class GitWords:
         return [value for name, value in self.given if name in options]
 
     def value(self, *options: str) -> str:
-        """The last one given; '' if there is none, or only the shell knows it."""
+        """Return the last value given for any of these options, or '' if there is none or it is unknown."""
         return next(reversed(self.all_values(*options)), "") or ""
 
     def revision(self, index: int) -> str:
-        """That operand, '' if there are fewer."""
+        """Return the operand at ``index``. Return `UNKNOWN_REVISION` if it is unknown, and '' if it is missing."""
         return (self.operands[index] or UNKNOWN_REVISION) if index < len(self.operands) else ""
 
     def revision_range(self) -> tuple[str, ...]:
-        """The operands and the options that select refs, in their order, as arguments for ``git rev-list``.
+        """Return the operands and options that select refs, in order, as arguments for ``git rev-list``.
 
-        Words that only the shell knows are left out. ``A..B`` becomes ``^A B``, so that B counts even if A is missing.
+        Unknown words are left out. ``A..B`` becomes ``^A B``, so that B still counts if A does not exist.
         """
         known = _OPTIONS.get(self.verb, "").split()
-        found: list[str] = []
+        selectors: list[str] = []
         rest = iter(self.arguments)
         for word in filter(None, rest):
             if word == "--":
                 break
             if word.startswith("--"):
-                typed, equals, value = word[2:].partition("=")
-                name = _expanded(typed, known)
+                prefix, equals, value = word[2:].partition("=")
+                name = _full_option_name(prefix, known)
                 if f"{name}=" in known and not equals:
                     value = next(rest, "") or ""
                 if name in _REF_SELECTORS:
-                    found.append(f"--{name}={value}" if value else f"--{name}")
+                    selectors.append(f"--{name}={value}" if value else f"--{name}")
             elif not word.startswith("-"):
-                found += _range_ends(word)
-        return tuple(found)
+                selectors += _range_ends(word)
+        return tuple(selectors)
 
     def pathspecs(self, start: int = 0) -> tuple[str, ...]:
-        """The operands from ``start`` on. `UNKNOWN_PATHSPEC` stands for what only the shell or a file knows."""
+        """Return the operands from index ``start`` on, as pathspecs.
+
+        `UNKNOWN_PATHSPEC` stands for an unknown word, and for the contents of a ``--pathspec-from-file`` file.
+        """
         prefix = ":(literal)" if self._literal else ""
         given = tuple(prefix + word if word else UNKNOWN_PATHSPEC for word in self.operands[start:])
         return (*given, UNKNOWN_PATHSPEC) if self.has("pathspec-from-file") else given
 
     def are_spelled_out(self) -> bool:
-        """Did no operand come from a wildcard of the shell or from a listing?"""
+        """Return true if no operand came from a shell wildcard or from another command's output."""
         return not any(word in self._patterns for word in self.operands if word)
 
     def named_files(self) -> tuple[str, ...]:
-        """What is called by its own name, and not with a directory or by a wildcard; absolute."""
+        """Return the absolute paths of the operands, except for directories and the matches of shell wildcards."""
         words = [word for word in self.operands if word and word not in self._patterns and self.directory]
         return tuple(path for word in words if not os.path.isdir(path := joined(self.directory, word)))
 
@@ -210,7 +231,10 @@ class GitWords:
 def _split(
     words: Sequence[str | None], known: Sequence[str]
 ) -> tuple[list[tuple[str, str | None]], list[str | None], int | None]:
-    """The options with their values, the operands, and how many of those stand before ``--``."""
+    """Return the options with their values, the operands, and the number of operands before ``--``.
+
+    That number is None if there is no ``--``. ``known`` lists the verb's options in the notation of `_OPTIONS`.
+    """
     options: list[tuple[str, str | None]] = []
     operands: list[str | None] = []
     rest = iter(words)
@@ -220,8 +244,8 @@ def _split(
         if word is None or not word.startswith("-") or word == "-":
             operands.append(word)
         elif word.startswith("--"):
-            typed, equals, value = word[2:].partition("=")
-            name = _expanded(typed, known)
+            prefix, equals, value = word[2:].partition("=")
+            name = _full_option_name(prefix, known)
             options.append((name, next(rest, "") if f"{name}=" in known and not equals else value))
         else:
             for end, letter in enumerate(word[1:], 2):
@@ -233,14 +257,15 @@ def _split(
 
 
 def _range_ends(word: str) -> list[str]:
+    """Turn the range ``A..B`` into ``^A`` and ``B``. Any other word stays as it is."""
     base, dots, tip = word.partition("..")
     if not dots or tip.startswith((".", "-")):
         return [word]
     return [f"^{base or 'HEAD'}", tip or "HEAD"]
 
 
-def _expanded(typed: str, known: Sequence[str]) -> str:
-    """Git takes any prefix that fits one long option alone."""
-    names = [name for one in known if len(name := one.rstrip("=?")) > 1]
-    fitting = [name for name in names if name.startswith(typed)]
-    return typed if typed in names or len(fitting) != 1 else fitting[0]
+def _full_option_name(prefix: str, known: Sequence[str]) -> str:
+    """Expand an abbreviated long option. Git accepts any prefix that matches exactly one option."""
+    names = [name for option in known if len(name := option.rstrip("=?")) > 1]
+    matches = [name for name in names if name.startswith(prefix)]
+    return prefix if prefix in names or len(matches) != 1 else matches[0]

@@ -1,6 +1,10 @@
-"""Decide the tests by which a loop picks among listed items, such as ``[ "$w" != "$main" ]`` and ``case $w in``.
+"""Evaluate the shell tests with which a loop selects items, such as ``[ "$w" != "$main" ]`` or ``case $w in``.
 
-Only an item of a listing or a wildcard is compared. Other values may be made up, as that of ``mktemp`` is.
+A loop may list all worktrees, skip one, and remove the rest. To predict what it removes, the test has to be evaluated.
+A result of None means that the answer is unknown.
+
+Only "items" are compared: values that came from a wildcard or from a command that lists things. Other values may be
+inventions of the parser, such as the file name that it assumes for ``mktemp``.
 """
 
 from __future__ import annotations
@@ -26,7 +30,12 @@ _SourceWord = list[Node]
 
 @dataclass(frozen=True)
 class Items:
-    """The texts that may be compared: the ``listed`` ones, and parts of those that loops are at, such as a basename."""
+    """The texts that are safe to compare.
+
+    Attributes:
+        listed: the values that came from wildcards and listings.
+        current: the items that the enclosing loops are processing. Parts of these, such as a basename, count too.
+    """
 
     listed: Container[str]
     current: Sequence[str]
@@ -35,12 +44,15 @@ class Items:
         return isinstance(text, str) and (text in self.listed or self.is_current(text))
 
     def is_current(self, text: str) -> bool:
-        """Is ``text`` a part of the item that a loop is at?"""
+        """Return true if ``text`` is part of an item that an enclosing loop is processing."""
         return bool(text) and any(text in item for item in self.current)
 
 
 def holds(test: Node, shell: Shell, items: Items, disk: Disk) -> bool | None:
-    """Evaluate a ``[ … ]`` or ``[[ … ]]`` that has an operator, and run its substitutions. None if it is unknown."""
+    """Evaluate a ``[ … ]`` or ``[[ … ]]`` that has an operator. Return None if the result is unknown.
+
+    The command substitutions in the test are simulated too.
+    """
     bracket = test.children[0].type
     words = _words_of(test)
     if test.has_error or bracket not in ("[", "[[") or len(words) > _MAX_WORDS:
@@ -50,10 +62,14 @@ def holds(test: Node, shell: Shell, items: Items, disk: Disk) -> bool | None:
 
 
 def _words_of(enclosed: Node) -> list[_SourceWord]:
-    """The words between two brackets. Tree-sitter's own grouping gets the precedence of ``!`` and ``-a`` wrong."""
+    """Return the words between two brackets, as a flat list.
+
+    Tree-sitter's expression tree is not used, because it gets the precedence of ``!`` and ``-a`` wrong.
+    """
     words = []
     nodes = _flattened(enclosed.children[1:-1])
-    for _, group in groupby(nodes, lambda node: node.type in ("&&", "||")):  # these need no space around them
+    # `&&` and `||` need no spaces around them, so they must not be joined with the adjacent nodes into one word.
+    for _, group in groupby(nodes, lambda node: node.type in ("&&", "||")):
         words += syntax.adjacent([*group])
     return words
 
@@ -68,7 +84,7 @@ def _flattened(nodes: Sequence[Node]) -> Iterator[Node]:
 
 @dataclass(frozen=True)
 class _Test:
-    """Evaluates the words of one test, to None where that is unknown. ``is_double``: it is a ``[[ … ]]``."""
+    """Evaluates one test, to None if the result is unknown. ``is_double`` is true for ``[[ … ]]``."""
 
     shell: Shell
     items: Items
@@ -77,11 +93,13 @@ class _Test:
 
     def evaluate(self, words: list[_SourceWord]) -> bool | None:
         texts = ["".join(map(text_of, word)) for word in words]
-        either, both = ("||", "&&") if self.is_double else ("-o", "-a")
-        for operator, decisive in ((either, True), (both, False)):
+        or_operator, and_operator = ("||", "&&") if self.is_double else ("-o", "-a")
+        # Split at "or" first, since it has the lowest precedence. One true side decides an "or", and one false side
+        # decides an "and", even if the other side is unknown.
+        for operator, decisive in ((or_operator, True), (and_operator, False)):
             if operator in texts:
-                at = texts.index(operator)
-                sides = self.evaluate(words[:at]), self.evaluate(words[at + 1 :])
+                index = texts.index(operator)
+                sides = self.evaluate(words[:index]), self.evaluate(words[index + 1 :])
                 if decisive in sides:
                     return decisive
                 return None if None in sides else not decisive
@@ -93,7 +111,7 @@ class _Test:
             case [_, "=" | "==" | "!=" | "=~" as operator, _]:
                 return self._compare(words[0], operator, words[2])
         for word in words:
-            expansion.value(word, self.shell)  # runs its substitutions
+            expansion.value(word, self.shell)  # called only to simulate the word's command substitutions
         return None
 
     def _compare(self, left: _SourceWord, operator: str, right: _SourceWord) -> bool | None:
@@ -120,17 +138,18 @@ class _Test:
 
 
 def negation(succeeds: bool | None) -> bool | None:
-    """Apply the shell's ``!``. What is unknown stays so."""
+    """Apply the shell's ``!``. An unknown result (None) stays unknown."""
     return None if succeeds is None else not succeeds
 
 
 def chosen_case(statement: Node, shell: Shell, items: Items) -> list[Node] | None:
-    """The statements that a ``case`` runs. None if they are unknown."""
+    """Return the statements that a ``case`` runs, or None if they are unknown."""
     subject = statement.children_by_field_name("value")
     falls_through = ";&" in text_of(statement)
     if statement.has_error or falls_through or not subject:
         return None
-    if not {*text_of(subject[0])}.isdisjoint("(`"):  # the caller runs substitutions
+    # Give up if the subject may contain a command substitution. The caller simulates those.
+    if not {*text_of(subject[0])}.isdisjoint("(`"):
         return None
     item = expansion.value(subject, shell)
     if item is None or item not in items:

@@ -1,4 +1,9 @@
-"""Expand a word as the shell does: quotes, variables, substitutions, braces, the tilde, splitting and wildcards."""
+"""Expand a word as the shell would, without running anything.
+
+This handles quotes, variables, command substitutions, braces, the tilde, word splitting and wildcards. Start at
+`words`. A word is first cut into `_Piece` objects that remember how they were quoted, and the later steps work on
+those. A result is None if it cannot be known before the command runs.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +25,10 @@ _MAX_TRIMMED_CHARACTERS = 1000
 _MAX_VALUE_CHARACTERS = 32_000_000
 _SUBSTITUTIONS = ("command_substitution", "process_substitution")
 _NESTED = (*_SUBSTITUTIONS, "expansion", "arithmetic_expansion")
+# Matches `$name`, a special parameter such as `$1` or `$@`, or a command in backticks.
 _DOLLAR = rb"\$(?P<name>[A-Za-z_]\w*|[0-9@*#?$!-])|`(?P<backticks>(?:[^`\\]|\\.)*+)`"
+# Three lexers: for text outside quotes, inside double quotes, and in a here-document. Each matches one token, and the
+# name of the matching group is the token's kind. `nested` is the start of a construct such as `$(…)` or `${…}`.
 _UNQUOTED = re.compile(
     rb"\\(?P<escaped>.)|'(?P<single>[^']*)'|\$'(?P<ansi>(?:[^'\\]|\\.)*+)'|(?P<quote>\$?\")|(?P<nested>[$<>]\(|\$\{)|"
     + _DOLLAR
@@ -31,29 +39,39 @@ _QUOTED = re.compile(
     rb"\\(?P<escaped>[\"\\$`\n])|(?P<quote>\")|(?P<nested>\$[({])|" + _DOLLAR + rb"|(?P<text>[^\\\"$`]+|.)", re.DOTALL
 )
 _DOCUMENT = re.compile(rb"\\(?P<escaped>[\\$`\n])|(?P<nested>\$[({])|" + _DOLLAR + rb"|(?P<text>[^\\$`]+|.)", re.DOTALL)
-# Between $' and ': text, and the escapes that mean the same to the shell and to Python.
+# Matches the content of $'…' if all its escapes mean the same to the shell and to Python.
 _ANSI_C = re.compile(r"(?:[^\\]|\\(?:[abfnrtv\\'\"]|x[1-7][0-9a-fA-F]|1[0-7]{2}))*+")
+# Matches forms such as `${name}`, `${name[@]}`, `${name:-default}` and `${name%.txt}`.
 _PARAMETER = re.compile(r"\$\{(\w+|[@*])(\[[@*]\])?(?:(:?[-?]|%%?|##?)([^$`'\"\\]*))?\}")
+# Matches `{a,b}` or `{1..3}`.
 _BRACES = re.compile(r"\{([^{},]*+,[^{}]*+|-?\d{1,9}\.\.-?\d{1,9})\}")
 
 
 class Shell(Protocol):
-    """What expansion needs of the shell. Each method returns None for what is unknown."""
+    """The shell operations that expansion needs. Each method returns None if the answer is unknown."""
 
     budget: Budget
 
     def variable(self, name: str) -> Sequence[Word] | None:
-        """The elements of a variable; a plain one has one."""
+        """Return the elements of a variable. A variable that is not an array has one element."""
 
     def substitute(self, script: Node | str) -> str | None:
         """Run a command substitution, and return its output."""
 
     def matches(self, pattern: str) -> list[str] | None:
-        """The files that a wildcard matches."""
+        """Return the files that a wildcard matches."""
 
 
 class _Piece(NamedTuple):
-    """``bare`` text is subject to braces, a ``value`` to splitting, and both to wildcards. A ``gap`` ends a word."""
+    """A part of a word. Its kind decides which expansions still apply to it.
+
+    Kinds:
+        bare: unquoted text. Braces and wildcards are expanded.
+        quoted: text that stays as it is.
+        value: the unquoted value of a variable or substitution. It is split into words, and wildcards are expanded.
+        gap: the boundary between two elements of an array. It ends a word.
+        unknown: a value that cannot be known in advance.
+    """
 
     text: str
     kind: Literal["bare", "quoted", "value", "gap", "unknown"]
@@ -64,22 +82,25 @@ _GAP = _Piece("", "gap")
 
 
 def words(nodes: Sequence[Node], shell: Shell) -> list[Word]:
-    """The words that one word of the source stands for."""
+    """Expand one word of the source into any number of words."""
     pieces = list(_pieces(nodes, shell, _UNQUOTED))
     alternatives = None if _UNKNOWN in pieces else _braces(pieces, shell.budget)
     if alternatives is None:
         return [None]
-    fields = (field for one in alternatives for field in _split(_tilde(one, shell), shell.budget))
+    fields = (field for alternative in alternatives for field in _split(_tilde(alternative, shell), shell.budget))
     return [word for field in fields for word in _wildcards(field, shell)]
 
 
 def value(nodes: Sequence[Node], shell: Shell) -> Word:
-    """The value of an assignment or a here-string, which is neither split nor matched against files."""
+    """Expand the value of an assignment or a here-string. Word splitting and wildcards do not apply there."""
     return _joined(_tilde(list(_pieces(nodes, shell, _UNQUOTED)), shell))
 
 
 def matches_pattern(text: str, nodes: Sequence[Node], shell: Shell) -> bool | None:
-    """Match ``text`` against a pattern of ``case`` or ``[[``. None if that has more than text, ``*`` and ``?``."""
+    """Return whether ``text`` matches a pattern of ``case`` or ``[[``.
+
+    Return None if the pattern has anything other than literal text, ``*`` and ``?``.
+    """
     parts = []
     for piece in _tilde(list(_pieces(nodes, shell, _UNQUOTED)), shell):
         if piece.kind == "quoted":
@@ -93,7 +114,10 @@ def matches_pattern(text: str, nodes: Sequence[Node], shell: Shell) -> bool | No
 
 
 def regular_expression(nodes: Sequence[Node], shell: Shell) -> Word:
-    """The right side of ``=~``. None if it quotes an operator, which Bash then takes as text and Zsh does not."""
+    """Expand the right side of ``=~``.
+
+    Return None if a regex operator is quoted. Bash treats such an operator as literal text, but Zsh does not.
+    """
     pieces = list(_pieces(nodes, shell, _UNQUOTED))
     if any(piece.kind == "quoted" and regex.literal(piece.text) != piece.text for piece in pieces):
         return None
@@ -101,12 +125,12 @@ def regular_expression(nodes: Sequence[Node], shell: Shell) -> Word:
 
 
 def document(body: Node, shell: Shell) -> Word:
-    """The text of a here-document whose delimiter is not quoted."""
+    """Expand the text of a here-document whose delimiter is not quoted."""
     return _joined(list(_pieces([body], shell, _DOCUMENT)))
 
 
 def unescaped(text: str) -> Word:
-    """``text`` with its backslash escapes replaced."""
+    """Replace the backslash escapes in ``text``. Return None if it has an unsupported escape."""
     return text.encode("ascii", "backslashreplace").decode("unicode_escape") if _ANSI_C.fullmatch(text) else None
 
 
@@ -117,30 +141,36 @@ def _joined(pieces: Sequence[_Piece]) -> Word:
 
 
 def _pieces(nodes: Sequence[Node], shell: Shell, outer: re.Pattern[bytes]) -> Iterator[_Piece]:
-    """Tree-sitter is unreliable inside words, so it is only asked where a nested construct ends."""
+    """Cut a word into pieces, and expand its variables and substitutions. ``outer`` is the lexer to start with.
+
+    Tree-sitter is unreliable inside words. So it is used only to find where a nested construct such as ``$(…)`` ends.
+    """
     source = b"".join(node.text or b"" for node in nodes)
     start = nodes[0].start_byte
     lexer = outer
-    at = 0
-    while found := lexer.match(source, at):
-        kind = found.lastgroup or ""
+    position = 0
+    while token := lexer.match(source, position):
+        kind = token.lastgroup or ""
         quoted = lexer is not _UNQUOTED
-        at = found.end()
+        position = token.end()
         if kind == "quote":
             lexer = outer if quoted else _QUOTED
-            if not quoted and not source.startswith((b'$@"', b'${@}"'), at):
+            # `""` is an empty word, so an opening quote adds an empty piece. But `"$@"` without parameters is no word
+            # at all.
+            if not quoted and not source.startswith((b'$@"', b'${@}"'), position):
                 yield _Piece("", "quoted")
         elif kind != "nested":
-            yield from _token(kind, found[kind].decode("utf-8", "replace"), shell, quoted=quoted)
-        elif nested := _nested_at(nodes, start + found.start()):
+            yield from _token(kind, token[kind].decode("utf-8", "replace"), shell, quoted=quoted)
+        elif nested := _nested_at(nodes, start + token.start()):
             shell.budget.spend()
-            at = max(at, nested.end_byte - start)
+            position = max(position, nested.end_byte - start)
             yield from _values(_nested(nested, shell), quoted=quoted)
         else:
             yield _UNKNOWN
 
 
 def _token(kind: str, text: str, shell: Shell, *, quoted: bool) -> Iterator[_Piece]:
+    # `$@` and `$*` give all parameters. Any other `$name` gives only the first element of an array.
     if kind == "name":
         yield from _values(shell.variable(text) if text in "@*" else _first(shell.variable(text)), quoted=quoted)
     elif kind == "backticks":
@@ -152,8 +182,9 @@ def _token(kind: str, text: str, shell: Shell, *, quoted: bool) -> Iterator[_Pie
 
 
 def _values(values: Sequence[Word] | None, *, quoted: bool) -> Iterator[_Piece]:
-    for at, text in enumerate([None] if values is None else values):
-        if at:
+    """Yield a piece for each value, with gaps between them."""
+    for index, text in enumerate([None] if values is None else values):
+        if index:
             yield _GAP
         yield _UNKNOWN if text is None else _Piece(text.replace("\0", ""), "quoted" if quoted else "value")
 
@@ -163,6 +194,7 @@ def _first(values: Sequence[Word] | None) -> list[Word]:
 
 
 def _nested_at(nodes: Sequence[Node], offset: int) -> Node | None:
+    """Return the node of the substitution or expansion that starts at this byte offset, if there is one."""
     word = nodes[bisect_right(nodes, offset, key=lambda node: node.end_byte)]
     node = word.descendant_for_byte_range(offset, offset + 1)
     if node and node.type not in _NESTED:
@@ -171,22 +203,23 @@ def _nested_at(nodes: Sequence[Node], offset: int) -> Node | None:
 
 
 def _nested(node: Node, shell: Shell) -> Sequence[Word] | None:
+    """Return the values of a construct such as ``$(…)``, ``<(…)`` or ``${…}``."""
     if node.type in _SUBSTITUTIONS:
         output = shell.substitute(node)
         return [output] if node.type == "command_substitution" else ["/dev/fd/63"]
-    found = _PARAMETER.fullmatch((node.text or b"").decode("utf-8", "replace").lstrip())
-    if not found:
+    parameter = _PARAMETER.fullmatch((node.text or b"").decode("utf-8", "replace").lstrip())
+    if not parameter:
         run_substitutions(node, shell)
         return None
-    name, every, operator, operand = found.groups()
-    values = shell.variable(name) if every or name in "@*" else _first(shell.variable(name))
+    name, all_elements, operator, operand = parameter.groups()
+    values = shell.variable(name) if all_elements or name in "@*" else _first(shell.variable(name))
     if values is None or not operator:
         return values
     return [None if text is None else _modified(text, operator, operand, shell.budget) for text in values]
 
 
 def run_substitutions(node: Node, shell: Shell) -> None:
-    """Run the commands inside a construct whose own value is of no interest."""
+    """Simulate the command substitutions inside a construct whose own value is not needed."""
     for part in node.named_children:
         if part.type in _SUBSTITUTIONS:
             shell.substitute(part)
@@ -195,13 +228,15 @@ def run_substitutions(node: Node, shell: Shell) -> None:
 
 
 def _modified(text: str, operator: str, operand: str, budget: Budget) -> Word:
-    """``${name:-default}``, ``${name:?}``, ``${name%suffix}`` and ``${name#prefix}``."""
+    """Apply the operator of ``${name:-default}``, ``${name:?}``, ``${name%suffix}`` or ``${name#prefix}``."""
     if operator[-1] in "-?":
         return text or (operand if operator == ":-" else None)
     if len(text) > _MAX_TRIMMED_CHARACTERS:
         return None
     Limit.WILDCARD.check(len(operand))
-    budget.spend(characters=len(text) ** 2 // 10)  # each length is tried
+    # The loop below tries every length, so its cost is quadratic.
+    budget.spend(characters=len(text) ** 2 // 10)
+    # `##` and `%%` remove the longest match, while `#` and `%` remove the shortest.
     lengths = range(len(text), -1, -1) if len(operator) == 2 else range(len(text) + 1)
     for length in lengths:
         if operator[0] == "#" and fnmatchcase(text[:length], operand):
@@ -212,26 +247,32 @@ def _modified(text: str, operator: str, operand: str, budget: Budget) -> Word:
 
 
 def _braces(pieces: list[_Piece], budget: Budget) -> list[list[_Piece]] | None:
-    """The alternatives of ``{a,b}`` and ``{1..3}``; None if there are too many."""
+    """Expand ``{a,b}`` and ``{1..3}`` into their alternatives. Return None if there are too many."""
     if not any(piece.kind == "bare" and "{" in piece.text for piece in pieces):
         return [pieces]
-    # Other pieces take no part. They are replaced by their index between two NULs, which bare text never has.
-    pending = ["".join(piece.text if piece.kind == "bare" else f"\0{at}\0" for at, piece in enumerate(pieces))]
+    # Only bare text is expanded. Replace every other piece with its index between two NUL characters, which bare text
+    # never contains. `_restored` puts those pieces back.
+    pending = ["".join(piece.text if piece.kind == "bare" else f"\0{index}\0" for index, piece in enumerate(pieces))]
     done: dict[str, None] = {}
     for _ in range(2 * _MAX_BRACE_WORDS):
         if not pending:
             return [_restored(text, pieces) for text in done]
         text = pending.pop()
-        if found := _BRACES.search(text):
-            choices = _choices(found[1])
-            budget.spend(words=len(choices), characters=len(choices) * (len(text) - len(found[0])))
-            pending += (text[: found.start()] + choice + text[found.end() :] for choice in reversed(choices))
+        if braces := _BRACES.search(text):
+            choices = _choices(braces[1])
+            budget.spend(words=len(choices), characters=len(choices) * (len(text) - len(braces[0])))
+            pending += (text[: braces.start()] + choice + text[braces.end() :] for choice in reversed(choices))
         else:
             done[text] = None
     return None
 
 
 def _choices(inner: str) -> list[str]:
+    """Return the alternatives for the text between two braces.
+
+    >>> _choices("08..10")
+    ['08', '09', '10']
+    """
     if "," in inner:
         return inner.split(",")
     ends = inner.split("..")
@@ -243,7 +284,7 @@ def _choices(inner: str) -> list[str]:
 
 def _restored(text: str, pieces: list[_Piece]) -> list[_Piece]:
     parts = enumerate(text.split("\0"))
-    return [pieces[int(part)] if at % 2 else _Piece(part, "bare") for at, part in parts if part]
+    return [pieces[int(part)] if index % 2 else _Piece(part, "bare") for index, part in parts if part]
 
 
 def _tilde(pieces: list[_Piece], shell: Shell) -> list[_Piece]:
@@ -255,12 +296,13 @@ def _tilde(pieces: list[_Piece], shell: Shell) -> list[_Piece]:
 
 
 def _split(pieces: list[_Piece], budget: Budget) -> Iterator[list[_Piece]]:
+    """Split the pieces into words ("fields") at gaps, and at whitespace in unquoted values."""
     field: list[_Piece] = []
     for piece in pieces:
         parts = re.split(r"[ \t\n]+", piece.text) if piece.kind == "value" else [piece.text]
         budget.spend(words=len(parts) - 1)
-        for at, part in enumerate(parts):
-            if field and (at or piece == _GAP):
+        for index, part in enumerate(parts):
+            if field and (index or piece == _GAP):
                 yield field
                 field = []
             if part or piece.kind in ("quoted", "unknown"):
@@ -270,8 +312,9 @@ def _split(pieces: list[_Piece], budget: Budget) -> Iterator[list[_Piece]]:
 
 
 def _wildcards(field: list[_Piece], shell: Shell) -> Sequence[Word]:
+    """Return the files that a word matches. A word that has no wildcard, or matches nothing, stays as it is."""
     text = _joined(field)
     if text is None or not any(piece.kind != "quoted" and glob.has_magic(piece.text) for piece in field):
         return [text]
-    found = shell.matches("".join(glob.escape(piece.text) if piece.kind == "quoted" else piece.text for piece in field))
-    return [None] if found is None else found or [text]
+    paths = shell.matches("".join(glob.escape(piece.text) if piece.kind == "quoted" else piece.text for piece in field))
+    return [None] if paths is None else paths or [text]

@@ -1,4 +1,8 @@
-"""The state of one shell: its directory, variables and functions, and the builtins that change them."""
+"""Track the state of one simulated shell: its working directory, variables and functions.
+
+The builtins that change this state, such as ``cd`` and ``shift``, are simulated here too. A value is None if it cannot
+be known before the command line runs.
+"""
 
 from __future__ import annotations
 
@@ -13,14 +17,20 @@ from synapse_hub.shell.model.disk import Disk
 from synapse_hub.shell.model.limits import MAX_PATH_CHARACTERS, Limit
 from synapse_hub.shell.model.options import arguments
 
+# The positional parameters (`$1`, `$2`, …) are stored as an array variable of this name.
 _PARAMETERS = "@"
 
 
 @dataclass
 class ShellScope:
-    """``directory``: '' if unknown. ``variables``: the elements of those that are known; a plain one has one.
+    """The state of a shell at one point in a command line.
 
-    ``on_exit``: the script of an EXIT trap. ``dotglob``: wildcards match hidden files.
+    Attributes:
+        directory: the working directory, or '' if it is unknown.
+        variables: the elements of each known variable. A variable that is not an array has one element.
+        pushed: the directory stack of ``pushd``.
+        on_exit: the script of the EXIT trap, or '' if there is none.
+        dotglob: true if wildcards match hidden files.
     """
 
     directory: str
@@ -35,16 +45,19 @@ class ShellScope:
         return replace(self, variables=dict(self.variables))
 
     def check_size(self) -> None:
-        """Each subshell copies the scope. Raises: TooComplex."""
+        """Limit the number of variables and functions, because each subshell copies the scope. Raises: TooComplex."""
         Limit.NAMES.check(max(len(self.variables), len(self.exported)) + len(self.functions))
 
     def child(self, directory: str, env: Mapping[str, Word], parameters: Sequence[Word]) -> ShellScope:
-        """The scope of a new shell process."""
+        """Return the scope of a new shell process that this shell starts."""
         variables = {"HOME": self.variables.get("HOME", (None,)), **{name: (text,) for name, text in env.items()}}
         return ShellScope(directory, {**variables, _PARAMETERS: tuple(parameters)}, frozenset(env), self.functions)
 
     def merge(self, other: ShellScope) -> None:
-        """Either this scope or ``other`` holds from here on, so forget what they disagree about."""
+        """Forget the values on which this scope and ``other`` disagree.
+
+        Call this after a branch, when either of the two scopes could be the real one.
+        """
         if self.directory != other.directory:
             self.directory = ""
         self.variables = {name: known for name, known in self.variables.items() if other.variables.get(name) == known}
@@ -65,10 +78,11 @@ class ShellScope:
         return {name: next(iter(self.variables.get(name, ())), None) for name in self.exported}
 
     def change_directory(self, words: list[Word], disk: Disk) -> bool | None:
-        """``cd``, ``pushd`` or ``popd``. Returns whether it succeeds, None if that is not known."""
+        """Simulate ``cd``, ``pushd`` or ``popd``. Return whether it succeeds, or None if that is unknown."""
         program = words[0]
         given = arguments(words[1:], "")
-        target = given.operands[0] if given.operands else self._text("HOME") if program == "cd" else None
+        default_target = self._text("HOME") if program == "cd" else None
+        target = given.operands[0] if given.operands else default_target
         if program == "popd":
             target = self.pushed[-1] if self.pushed else None
             self.pushed = self.pushed[:-1]
@@ -79,6 +93,7 @@ class ShellScope:
         if len(path) > MAX_PATH_CHARACTERS:
             return False
         exists = bool(path) and disk.is_directory(path)
+        # A missing directory is a certain failure only if no earlier command may have created it.
         if path and not exists and not disk.uncertain:
             return False
         if program == "pushd":
@@ -88,7 +103,7 @@ class ShellScope:
         return exists or None
 
     def run_builtin(self, words: list[Word]) -> None:
-        """Follow the other builtins that change the scope."""
+        """Simulate builtins such as ``shift``, ``set`` and ``trap``, which change the scope. Ignore other commands."""
         match words:
             case ["shift", *count]:
                 parameters = self.variables.pop(_PARAMETERS, (None,))

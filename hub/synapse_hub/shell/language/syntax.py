@@ -1,4 +1,7 @@
-"""Parse shell source with tree-sitter, and give lists and pipelines the shape that the shell gives them."""
+"""Parse shell source with tree-sitter, and work around the places where it disagrees with the shell.
+
+`parse` returns the syntax tree. `pipelines` regroups a statement's commands and redirections as the shell would.
+"""
 
 from __future__ import annotations
 
@@ -13,18 +16,25 @@ from synapse_hub.shell.model.command import TooComplex
 
 _LANGUAGE = Language(tree_sitter_bash.language())
 _CHUNK_BYTES = 8192
-# Processor time, so that a busy machine does not make an ordinary command too complex.
+# This limit counts processor time, so that an ordinary command is not rejected just because the machine is busy.
 _MAX_PARSE_CPU_S = 3.0
-# Characters without a meaning in a word. There are several, so that delimiters of here-documents stay distinct.
+# Maps each non-ASCII byte to a character that has no special meaning in a word. Several characters are used, so that
+# different here-document delimiters stay distinct.
 _TO_ASCII = bytes(range(128)) + (b"._%+@^" * 22)[:128]
+# Matches a line such as `cat <<END &&`.
 _OPERATOR_BEFORE_DOCUMENT = re.compile(rb"<<[^\n]{1,500}?(?P<operator>&&|\|\|)[ \t]*\n")
-# Each costs another parse.
+# How many such lines are repaired. Each repair costs another parse.
 _MAX_CONTINUED_DOCUMENTS = 8
 REDIRECTS = ("file_redirect", "heredoc_redirect", "herestring_redirect")
 
 
 class Stage(NamedTuple):
-    """One part of a pipeline. ``node`` is None for redirections alone. ``words``: arguments after a redirection."""
+    """One command of a pipeline.
+
+    Attributes:
+        node: the command, or None if the stage has only redirections.
+        words: the arguments that follow a redirection, such as ``b`` in ``echo a >log b``.
+    """
 
     node: Node | None
     redirects: list[Node]
@@ -32,41 +42,49 @@ class Stage(NamedTuple):
 
 
 class Pipeline(NamedTuple):
-    """``operator``: ``&&`` or ``||`` before it, '' for the first of a list."""
+    """One pipeline of a list. ``operator`` is the ``&&`` or ``||`` before it, or '' for the first pipeline."""
 
     operator: str
     stages: list[Stage]
 
 
 def parse(text: str) -> Node:
-    """The grammar's scanner calls ``isdigit`` on code points, and crashes on high ones. So it only sees ASCII."""
+    """Parse shell source, and return the root of its syntax tree."""
     original = text.encode("utf-8", "replace")
+    # The grammar's scanner calls `isdigit` on code points, and crashes on high ones. So give it only ASCII.
     source = bytearray(original.translate(_TO_ASCII))
     root = _parse(source)
     for _ in range(_MAX_CONTINUED_DOCUMENTS):
         if not _end_list_before_document(root, source):
             break
         root = _parse(source)
-    source[:] = original  # nodes read their text from this buffer
+    # Nodes read their text from this buffer, so put the original text back.
+    source[:] = original
     return root
 
 
 def _end_list_before_document(root: Node, source: bytearray) -> bool:
-    """Blank out the first ``&&`` or ``||`` that ends the line of a here-document. False if there is none.
+    """Blank out the first ``&&`` or ``||`` that ends a line such as ``cat <<END &&``. Return false if none does.
 
-    The shell goes on with that list after the document, but tree-sitter takes the document's first line for the next
-    command. Without the operator, the document is whole, and the command after it counts as one that always runs.
+    The shell continues such a list after the here-document. But tree-sitter mistakes the document's first line for the
+    next command. Without the operator, the document is parsed whole. The command after it is then treated as if it
+    always runs.
     """
-    for found in _OPERATOR_BEFORE_DOCUMENT.finditer(bytes(source)):
-        token = root.descendant_for_byte_range(found.start(), found.start() + 2)
-        if token and token.type in ("<<", "<<-"):  # and not text in a string or another document
-            source[found.start("operator") : found.end("operator")] = b"  "
+    for match in _OPERATOR_BEFORE_DOCUMENT.finditer(bytes(source)):
+        token = root.descendant_for_byte_range(match.start(), match.start() + 2)
+        # Check that the `<<` is a real operator, and not text inside a string or another here-document.
+        if token and token.type in ("<<", "<<-"):
+            source[match.start("operator") : match.end("operator")] = b"  "
             return True
     return False
 
 
 def _parse(source: bytearray) -> Node:
-    """The parser holds the GIL and is quadratic on some input. In chunks, it yields and can be stopped."""
+    """Run tree-sitter on ``source``, with a time limit for long input.
+
+    The parser holds the GIL, and takes quadratic time on some input. Feeding it in chunks lets other threads run, and
+    makes it possible to stop the parser.
+    """
     if len(source) <= _CHUNK_BYTES:
         return Parser(_LANGUAGE).parse(source).root_node
     deadline = time.thread_time() + _MAX_PARSE_CPU_S
@@ -77,7 +95,8 @@ def _parse(source: bytearray) -> Node:
     tree = Parser(_LANGUAGE).parse(chunk)
     if time.thread_time() > deadline:
         raise TooComplex("the command takes too long to read. Split it, or quote its here-document: <<'END'")
-    # With the first tree this parses nothing again, and gives nodes that can read their text.
+    # Parse once more from the buffer, to get nodes that can read their text. Passing the first tree avoids redoing the
+    # work.
     return Parser(_LANGUAGE).parse(source, tree).root_node
 
 
@@ -90,18 +109,20 @@ def operator_of(redirect: Node) -> str:
 
 
 def pipelines(statement: Node) -> list[Pipeline]:
-    """The pipelines of an and-or list, in order.
+    """Return the pipelines of a list that is joined by ``&&`` and ``||``, in order.
 
-    Tree-sitter hangs the last command's redirections on the whole list, and the rest of a here-document's line below
-    that here-document. Long lists are deep trees, so this does not recurse.
+    This corrects two things in tree-sitter's tree. In ``a && b >log``, it attaches the redirection to the whole list
+    instead of ``b``. In ``cat <<END | wc``, it puts the rest of the line inside the here-document's node.
+
+    A long list gives a deep tree, so this function does not use recursion.
     """
-    found = [Pipeline("", [])]
+    result = [Pipeline("", [])]
     pending = [statement]
     while pending:
         node = pending.pop()
-        stages = found[-1].stages
+        stages = result[-1].stages
         if node.type in ("&&", "||"):
-            found.append(Pipeline(node.type, []))
+            result.append(Pipeline(node.type, []))
         elif node.type in ("list", "pipeline", "redirected_statement"):
             pending += reversed(node.children)
         elif node.type in REDIRECTS:
@@ -113,22 +134,24 @@ def pipelines(statement: Node) -> list[Pipeline]:
             for part in node.children if node.type == "command" else ():
                 if part.type in REDIRECTS:
                     _attach(stages[-1], part)
-    return found
+    return result
 
 
 def _attach(stage: Stage, redirect: Node) -> list[Node]:
-    """Add a redirection to its stage. Returns what follows a here-document on its line."""
+    """Add a redirection to its stage. For a here-document, return the nodes that follow on the same line."""
     stage.redirects.append(redirect)
     if redirect.type == "file_redirect":
         targets = adjacent(redirect.children_by_field_name("destination"))
         closes = operator_of(redirect).endswith("-")
+        # The first word is the redirection's target, and further words are arguments. `>&-` closes a file descriptor,
+        # and has no target.
         stage.words.extend(node for group in targets[0 if closes else 1 :] for node in group)
     if redirect.type != "heredoc_redirect":
         return []
     words = redirect.children_by_field_name("argument")
     stage.words.extend(words)
-    own = ("heredoc_start", "heredoc_body", "heredoc_end", "file_descriptor")
-    return [part for part in redirect.children if part.type not in own and part not in words]
+    document_parts = ("heredoc_start", "heredoc_body", "heredoc_end", "file_descriptor")
+    return [part for part in redirect.children if part.type not in document_parts and part not in words]
 
 
 def adjacent(nodes: list[Node]) -> list[list[Node]]:

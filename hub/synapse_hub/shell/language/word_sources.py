@@ -1,4 +1,8 @@
-"""Track from which commands of a line an unknown word may come: by a pipe, a substitution or a variable."""
+"""Track which commands' output may end up in a word, through a pipe, a substitution or a variable.
+
+In ``pid=$(pgrep node); kill $pid``, the value of ``$pid`` may be unknown. Its "source" is still known to be the
+``pgrep``.
+"""
 
 from __future__ import annotations
 
@@ -14,13 +18,16 @@ _VARIABLE = re.compile(r"\$\{?(\w+)")
 
 
 class WordSources:
-    """A set of sources has one bit for each command, by its `Order.number`."""
+    """Remembers the sources of each variable in one command line.
+
+    A set of sources is a bit mask. A command's bit is its index in the line, `Order.number`.
+    """
 
     def __init__(self) -> None:
         self._variables: dict[str, int] = {}
 
     def of(self, commands: Sequence[ShellCommand], words: Iterable[Node] = ()) -> int:
-        """Collect ``commands``, their own sources, and those of the variables in ``words``."""
+        """Return the bit mask of ``commands``, their sources, and the sources of the variables in ``words``."""
         sources = 0
         for command in commands:
             if command.words:

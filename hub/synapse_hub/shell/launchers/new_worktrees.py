@@ -1,4 +1,11 @@
-"""Where the command of ``synapse-git new`` runs, and what it can reach from a worktree that does not exist yet."""
+"""Predict the effects of a command that ``synapse-git new`` runs in the worktree that it creates.
+
+The command is checked before that worktree exists. It cannot harm anybody's files there, but it can change what all
+worktrees share, such as branches and the stash. Such effects are checked in the "original": the checkout in which
+``new`` runs.
+
+`enter` works out where the worktree will be, and `seen_from_original` translates the effects.
+"""
 
 from __future__ import annotations
 
@@ -36,7 +43,10 @@ from synapse_hub.shell.model.limits import Limit
 
 
 class IntoWorktree(NamedTuple):
-    """The change of directory by ``new BRANCH --at AT --from START``. ``at`` is '' without that option."""
+    """The change of directory that ``synapse-git new BRANCH --at AT --from START`` makes.
+
+    ``at`` is '' if ``--at`` is not given.
+    """
 
     branch: Word
     at: Word
@@ -45,7 +55,10 @@ class IntoWorktree(NamedTuple):
 
 
 def enter(directory: str, move: IntoWorktree, disk: Disk) -> str:
-    """The top of the worktree, '' if it is unknown. ``directory``: where ``new`` runs."""
+    """Return the root of the worktree that ``new`` uses when it runs in ``directory``, or '' if that is unknown.
+
+    A worktree that does not exist yet is added to the simulated ``disk``.
+    """
     if not directory or (move.reuse and not move.branch):
         return ""
     root = made_from(directory, disk) or layout.root_around(directory)
@@ -57,7 +70,7 @@ def enter(directory: str, move: IntoWorktree, disk: Disk) -> str:
             return existing
         path = disk.path(directory, move.at) or location.beside(root, branch)
         if os.path.lexists(path) and os.listdir(path):
-            return ""  # `new` refuses it
+            return ""  # `new` refuses a directory that is not empty
     except OSError:
         return ""
     disk.add(path, directory=True)
@@ -65,24 +78,25 @@ def enter(directory: str, move: IntoWorktree, disk: Disk) -> str:
     Limit.NEW_CHECKOUTS.check(len(disk.new_checkouts))
     disk.originals[path] = root
     disk.starts[path] = move.start or UNKNOWN_REVISION
-    disk.uncertain = True  # the worktree has files, so a `cd` or a `test` there may succeed
+    # The worktree will have files that we do not know, so a `cd` or a `test` there may succeed.
+    disk.uncertain = True
     return path
 
 
 def made_from(directory: str, disk: Disk) -> str:
-    """The checkout from which the line makes the worktree around ``directory``; '' for none."""
+    """If ``directory`` is in a worktree that the command line creates, return the original checkout, or else ''."""
     return disk.originals.get(repo_paths.innermost(disk.originals, directory), "")
 
 
 def with_origin(command: ShellCommand, disk: Disk) -> ShellCommand:
-    """Add where its worktree comes from, if the line makes that."""
+    """If the command runs in a worktree that the line creates, add that worktree's original and start revision."""
     if top := repo_paths.innermost(disk.originals, command.directory):
         return command._replace(made_from=disk.originals[top], head=disk.starts[top])
     return command
 
 
 def of_branch(root: str, branch: str) -> str:
-    """The top of the checkout that has ``branch`` in the repository at ``root``; '' for none."""
+    """Return the root of the worktree that has ``branch`` checked out in the repository at ``root``, or ''."""
     for git_dir in checkout.all_git_dirs(checkout.shared(checkout.at(root))):
         if checkout.branch(git_dir) == branch:
             if os.path.basename(git_dir) == ".git":
@@ -93,22 +107,28 @@ def of_branch(root: str, branch: str) -> str:
 
 
 def seen_from_original(step: Step, command: ShellCommand) -> Step:
-    """Move a step that changes what all worktrees share to a checkout in which that can be looked up."""
-    effects = tuple(_shared(effect, command) for effect in step.effects)
+    """Move a step to the original checkout if it changes something that all worktrees share.
+
+    The new worktree does not exist yet, so the shared state cannot be looked up there.
+    """
+    effects = tuple(_effect_on_original(effect, command) for effect in step.effects)
     if all(isinstance(effect, Unknown) for effect in effects):
         return step
     return Step(step.name, command.made_from, effects)
 
 
 def _in_original(revision: str, command: ShellCommand) -> str:
-    """Spell a revision such as ``HEAD~2`` for the original checkout, whose HEAD may be another commit."""
+    """Rewrite a revision such as ``HEAD~2`` for the original checkout, whose HEAD may be a different commit."""
     if relative := re.fullmatch(r"(?:HEAD|@)([~^].*|)", revision):
         return command.head + relative[1]
     return revision
 
 
-def _shared(effect: Effect, command: ShellCommand) -> Effect:
-    """`Unknown` replaces what concerns only the new worktree's own files or branch."""
+def _effect_on_original(effect: Effect, command: ShellCommand) -> Effect:
+    """Translate an effect for the original checkout.
+
+    Return `Unknown` if the effect concerns only the new worktree's own files or branch.
+    """
     match effect:
         case MovesBranch(to=to):
             return replace(effect, to=_in_original(to, command))
@@ -123,7 +143,8 @@ def _shared(effect: Effect, command: ShellCommand) -> Effect:
         case Lands(names, everything, rebase=False) if names or everything:
             return effect
         case TakesStash(entry, "pop"):
-            return TakesStash(entry, "drop")  # its changes do not come back to the original
+            # The popped changes go to the new worktree. The original only sees the stash entry disappear.
+            return TakesStash(entry, "drop")
         case RemovesWorktree(name) if name.startswith("."):
             return replace(effect, name=joined(command.directory, name))
         case TakesStash(verb="drop" | "clear") | RemovesWorktree() | Requires("clean worktree"):

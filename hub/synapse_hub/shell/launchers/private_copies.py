@@ -1,4 +1,8 @@
-"""Where the guard has the command of ``synapse-git alone`` run: in a made-up directory that is in no checkout."""
+"""Model the private copy of a checkout in which ``synapse-git alone`` runs its command.
+
+The copy does not exist yet when the command is checked. So the command is treated as running in a made-up directory
+that is outside every checkout.
+"""
 
 from __future__ import annotations
 
@@ -6,21 +10,25 @@ from synapse_git.base import layout, repo_paths
 from synapse_hub.shell.model.command import ShellCommand
 from synapse_hub.shell.model.disk import Disk
 
-# The original's absolute path follows it.
+# The made-up directory. The copy of /home/ana/app is /synapse-git-alone/home/ana/app.
 _TOP = "/synapse-git-alone"
 
 
 def enter(directory: str, disk: Disk) -> str:
-    """The copy's counterpart of ``directory``, which may be unknown."""
+    """Return the copy's counterpart of ``directory``, and add it to ``disk``. ``directory`` is '' if unknown."""
     copy = _TOP + directory
     disk.add(copy, directory=True)
     disk.new_checkouts = tuple(dict.fromkeys((*disk.new_checkouts, _TOP)))
-    disk.uncertain = True  # the copy has files, so a `cd` or a `test` there may succeed
+    # The copy will have files that we do not know, so a `cd` or a `test` there may succeed.
+    disk.uncertain = True
     return copy
 
 
 def stays_inside(command: ShellCommand) -> bool:
-    """Does it run in a copy, with nothing in its words, variables or input that leads back?"""
+    """Return true if the command runs in a private copy, and does not refer to the original checkout.
+
+    Its words, environment and input must all be known, and must not contain the original's path.
+    """
     if not repo_paths.covers(_TOP, command.directory):
         return False
     original = layout.root_around(command.directory.removeprefix(_TOP) or "/")
