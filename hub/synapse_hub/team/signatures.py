@@ -1,10 +1,11 @@
-"""Signed requests between hubs: Ed25519 in one form of RFC 9421, with the body's digest by RFC 9530.
+"""Sign and verify requests between hubs. Spec: INV-CK-2
 
-A signature covers the method, the target, the body and every header that means something to a hub. It names who signed,
-for whom and when, and a nonce that counts once. Keys, clock and remembered nonces are arguments. Spec: INV-CK-2
+The signatures are Ed25519, in one fixed form of RFC 9421. The body's digest follows RFC 9530. A signature covers the
+method, the target, the body and every header that a hub acts on. It also states the signer, the recipient, the time,
+and a nonce that is accepted only once. The caller supplies the keys, the time and the remembered nonces.
 
-Only this one form is accepted, because the general library spends most of its time parsing. A test has that library
-verify our signatures.
+This module does not use the general library for RFC 9421, which spends most of its time parsing. It accepts only the
+form that it writes. A test checks that the library can verify our signatures.
 """
 
 from __future__ import annotations
@@ -31,7 +32,8 @@ if TYPE_CHECKING:
 
 _COVERED_HEADERS = ("content-type", "idempotency-key")
 _DIGEST = "content-digest"
-# The nonce begins with the milliseconds of the instant, which RFC 9421 tells in seconds only.
+# Matches, for example, `;created=1700000000;keyid="ana";alg="ed25519";nonce="250-4f2a"`. RFC 9421 gives the time of
+# signing only in whole seconds, so the nonce begins with the milliseconds.
 _PARAMETERS = re.compile(
     r';created=([1-9]\d{0,11});keyid="([\w.-]+)";alg="ed25519";nonce="((\d{3})-[\w-]{1,60})"', re.ASCII
 )
@@ -47,7 +49,7 @@ _TRY_AGAIN = (
 
 
 class SignedRequest(msgspec.Struct):
-    """A request to sign or to check. ``headers``: lower-case names; ``target``: path and query."""
+    """A request to sign or to verify. The names of ``headers`` are lower-case. ``target`` is the path and query."""
 
     method: str
     target: str
@@ -61,7 +63,7 @@ class SignedRequest(msgspec.Struct):
 
 
 class Signer(msgspec.Struct, frozen=True):
-    """Signs this hub's requests. ``hub``: the id under which the others know ``key``."""
+    """Signs this hub's requests. ``hub`` is the id under which the other hubs know ``key``."""
 
     hub: str
     key: Ed25519PrivateKey
@@ -72,8 +74,10 @@ class Signer(msgspec.Struct, frozen=True):
         Raises:
             ValueError: a header holds what cannot be signed.
         """
-        said = f';created={int(now)};keyid="{self.hub}";alg="ed25519";nonce="{int(now % 1 * 1000):03}-{nonce}"'
-        parameters = _parameters(request, said, recipient)
+        signer_parameters = (
+            f';created={int(now)};keyid="{self.hub}";alg="ed25519";nonce="{int(now % 1 * 1000):03}-{nonce}"'
+        )
+        parameters = _parameters(request, signer_parameters, recipient)
         request.headers[_DIGEST] = _digest(request.body)
         signature = self.key.sign(_signed_text(request, parameters))
         request.headers["signature-input"] = "hub=" + parameters
@@ -81,7 +85,10 @@ class Signer(msgspec.Struct, frozen=True):
 
 
 class SeenNonces:
-    """Nonces by the second they were made in, each kept for as long as a copy of its request could be accepted."""
+    """The nonces of accepted requests, grouped by the second in which each request was signed.
+
+    A nonce is kept for as long as a replay of its request could be accepted.
+    """
 
     def __init__(self) -> None:
         self._seen: dict[int, set[tuple[str, str]]] = {}
@@ -94,11 +101,14 @@ class SeenNonces:
         return (hub, nonce) in self._seen.get(created, ())
 
     def forgotten(self, created: int) -> bool:
-        """Have the nonces of that second been dropped? A clock that was set back must not allow a replay."""
+        """Return true if the nonces from the second ``created`` may have been dropped already.
+
+        This uses the latest time ever seen, so that setting the clock back does not allow a replay.
+        """
         return created < self._latest - _WINDOW_S
 
     def remember(self, hub: str, nonce: str, created: int, now: float) -> bool:
-        """Note a nonce that is not `known`. False where there is no room: then its request must be refused."""
+        """Store a nonce that is not `known` yet. Return false if there is no room: the request must then be refused."""
         for second in [second for second in self._seen if second < now - _WINDOW_S]:
             del self._seen[second]
         if len(self) >= MAX_REMEMBERED_NONCES:
@@ -117,36 +127,43 @@ def verify(
     started: float,
     seen: SeenNonces,
 ) -> str | Refusal:
-    """Check a request's signature and time, and return the id of the hub that signed it. Its nonce is used up by that.
+    """Check a request's signature and time, and use up its nonce.
 
-    ``now`` and ``started``, the instant since which nonces are remembered, are Unix seconds of this hub's wall clock.
+    Args:
+        now: the current time on this hub's wall clock, in Unix seconds.
+        started: the time since which this hub has remembered nonces, on the same clock.
 
-    Refuses with NOT_AUTHORISED: unsigned, altered, from a stranger, for another hub, or a copy. EXPIRED: too old, too
-    far ahead, or from before this hub's start. QUOTA_EXCEEDED: too many to remember.
+    Returns:
+        The id of the hub that signed the request, or a refusal with one of these codes:
+        NOT_AUTHORISED if it is unsigned, altered, from an unknown hub, meant for another hub, or a replay.
+        EXPIRED if it is too old, dated too far ahead, or was signed before this hub started.
+        QUOTA_EXCEEDED if there are too many nonces to remember.
     """
-    # Written by `Signer`, so it can be compared as text; anything else is no signature of a hub.
+    # Every hub writes this header with `Signer`, so its start and end can be compared as text. The "|" stands for the
+    # part between them, which varies. A header in any other form does not come from a hub.
     start, end = f"hub={_parameters(request, '|', recipient)}".split("|")
-    given = request.headers.get("signature-input", "")
-    found = _PARAMETERS.fullmatch(given, len(start), len(given) - len(end))
-    if found is None or not given.startswith(start) or not given.endswith(end):
-        return _not_proved("it carries no signature of a hub over all of it")
-    created, hub, nonce, milliseconds = int(found[1]), found[2], found[3], int(found[4])
+    signature_input = request.headers.get("signature-input", "")
+    match = _PARAMETERS.fullmatch(signature_input, len(start), len(signature_input) - len(end))
+    if match is None or not signature_input.startswith(start) or not signature_input.endswith(end):
+        return _authentication_refusal("it carries no signature of a hub over all of it")
+    created, hub, nonce, milliseconds = int(match[1]), match[2], match[3], int(match[4])
     if hub not in keys:
-        return _not_proved(f"no member is called {hub}")
-    if not _matches(request, given.removeprefix("hub="), keys[hub]):
-        return _not_proved(f"it was altered on its way, or {hub} has joined with another key")
-    if refusal := _wrong_time(created, created + milliseconds / 1000, hub, recipient, now, started):
+        return _authentication_refusal(f"no member is called {hub}")
+    if not _matches(request, signature_input.removeprefix("hub="), keys[hub]):
+        return _authentication_refusal(f"it was altered on its way, or {hub} has joined with another key")
+    if refusal := _check_time(created, created + milliseconds / 1000, hub, recipient, now, started):
         return refusal
     if seen.forgotten(created):
         return Refusal("EXPIRED", f"{hub} signed the request before others that {recipient} took since", _TRY_AGAIN)
     if seen.known(hub, nonce, created):
-        return _not_proved("it is a copy of one that was here before")
+        return _authentication_refusal("it is a copy of one that was here before")
     if not seen.remember(hub, nonce, created, now):
         return Refusal("QUOTA_EXCEEDED", "too many requests within a few seconds", "Try again later")
     return hub
 
 
 def _matches(request: SignedRequest, parameters: str, key: Ed25519PublicKey) -> bool:
+    """Return true if the body matches its digest, and the request's signature was made with ``key``."""
     from cryptography.exceptions import InvalidSignature
 
     if request.headers.get(_DIGEST) != _digest(request.body):
@@ -160,21 +177,24 @@ def _matches(request: SignedRequest, parameters: str, key: Ed25519PublicKey) -> 
     return text == f"hub=:{base64.b64encode(signature).decode()}:"
 
 
-def _wrong_time(created: int, signed_at: float, hub: str, me: str, now: float, started: float) -> Refusal | None:
+def _check_time(created: int, signed_at: float, hub: str, me: str, now: float, started: float) -> Refusal | None:
+    """Return a refusal if the request is too old, dated too far ahead, or was signed before this hub started."""
     if created < now - _WINDOW_S:
-        late = f"the request of {hub} was signed {_length(now - created)} ago by the clock of {me}"
+        late = f"the request of {hub} was signed {_format_duration(now - created)} ago by the clock of {me}"
         return Refusal("EXPIRED", f"{late}: it was long on its way, or the clock of {hub} is behind", _TRY_AGAIN)
     if created > now + DEFAULT_MESSAGE_AUTH_FUTURE_SKEW_SECONDS:
-        ahead = f"the clock of {hub} is {_length(created - now)} ahead of that of {me}, and every request is dated"
+        ahead = (
+            f"the clock of {hub} is {_format_duration(created - now)} ahead of that of {me}, and every request is dated"
+        )
         return Refusal("EXPIRED", ahead, "Set the clocks of both machines right: timedatectl")
     if signed_at < started:
         return Refusal("EXPIRED", f"{hub} signed the request before {me} started", _TRY_AGAIN)
     return None
 
 
-def _parameters(request: SignedRequest, said: str, recipient: str) -> str:
+def _parameters(request: SignedRequest, signer_parameters: str, recipient: str) -> str:
     names = " ".join(f'"{name}"' for name in request.covered())
-    return f'({names}){said};tag="synapse for {recipient}"'
+    return f'({names}){signer_parameters};tag="synapse for {recipient}"'
 
 
 def _signed_text(request: SignedRequest, parameters: str) -> bytes:
@@ -191,10 +211,10 @@ def _digest(body: bytes) -> str:
     return f"sha-256=:{base64.b64encode(hashlib.sha256(body).digest()).decode()}:"
 
 
-def _length(seconds: float) -> str:
-    # Below a minute the tenths say whether the limit was near.
+def _format_duration(seconds: float) -> str:
+    # Below a minute, show tenths of a second, so that the reader sees whether the limit was only just missed.
     return f"{seconds:.1f} s" if seconds < 60 else span(seconds)
 
 
-def _not_proved(why: str) -> Refusal:
+def _authentication_refusal(why: str) -> Refusal:
     return Refusal("NOT_AUTHORISED", f"the request does not prove who sent it: {why}", _JOIN_AGAIN)

@@ -1,4 +1,7 @@
-"""``python -I -m synapse_hub.watch``: a hub before 0.6.0 starts this by name, also after its files were upgraded."""
+"""An entry point that only hubs before 0.6.0 use.
+
+Such a hub runs ``python -I -m synapse_hub.watch`` as its watcher process, even after its files have been upgraded.
+"""
 
 from __future__ import annotations
 
@@ -8,5 +11,6 @@ import sys
 from synapse_hub import upgrade
 
 if __name__ == "__main__" and not upgrade.replace_older_parent(os.environ):
-    for _ in sys.stdin.buffer:  # that hub would start another if this one ended first
+    # Stay alive until stdin closes. If this process ended first, the old hub would start another.
+    for _ in sys.stdin.buffer:
         pass

@@ -1,7 +1,8 @@
-"""Stop watching the worktrees that nobody uses, and wake them again.
+"""Stop watching worktrees that nobody uses, and resume when they are needed.
 
-A dormant worktree has no `WatchedCheckout`. Whoever asks the repository for one wakes it, and its first sync scans all
-files. So a check never relies on what was recorded before the worktree fell dormant.
+A worktree that is not watched is "dormant", and has no `WatchedCheckout`. Asking the repository for its
+`WatchedCheckout` wakes the worktree, and the first sync then scans all files. So a check never relies on what was
+recorded before the worktree became dormant. Dormant worktrees are also "inspected" periodically, to find changed files.
 """
 
 from __future__ import annotations
@@ -26,11 +27,12 @@ from synapse_git.repo import checkout, checkout_ids, refs, unused_worktrees
 from synapse_git.repo.git_objects import GitObjects
 from synapse_hub.watch.watched_checkout import WatchedCheckout
 
-# A worktree is watched for this long after it was last named, or had a session, a claim or uncommitted work.
+# A worktree stays watched for this long after it was last requested, or last had a session, a claim or uncommitted
+# changes.
 AWAKE_S = 3600.0
 # Less than an hour, because the inspections of many large worktrees take minutes.
 INSPECT_EVERY_S = 2700.0
-# After each inspection the thread rests, to take a fifth of the time at most.
+# After each inspection the thread sleeps this many times as long, so that it works at most a fifth of the time.
 _REST_FACTOR = 4
 _MAX_REST_S = 3.0
 
@@ -56,7 +58,13 @@ class WatchedRepository(Protocol):
 
 @dataclass
 class _DormantWorktree:
-    """``root`` has its links resolved. ``git_stamp``: the git dir's mtime. ``inspected_at``: a Unix time."""
+    """A worktree that is not being watched.
+
+    Attributes:
+        root: its top directory, with symlinks resolved.
+        git_stamp: the mtime of its git dir.
+        inspected_at: the Unix time of its last inspection.
+    """
 
     root: str
     git_stamp: float
@@ -68,9 +76,10 @@ class _DormantWorktree:
 
 
 class Dormancy:
-    """Knows which worktrees of one repository are dormant. Safe for several threads.
+    """Tracks which worktrees of one repository are dormant. Thread-safe.
 
-    ``lock``: that of the repository's list of checkouts. A worktree leaves one list and enters the other under it.
+    ``lock`` is the lock that guards the repository's list of watched checkouts. It is held while a worktree moves
+    between that list and the list of dormant worktrees.
     """
 
     def __init__(self, repository: WatchedRepository, lock: AbstractContextManager[object]) -> None:
@@ -79,7 +88,7 @@ class Dormancy:
         # By git dir.
         self._dormant: dict[str, _DormantWorktree] = {}
         self._known_git_dirs: set[str] = set()
-        # By root, in monotonic time.
+        # The monotonic time at which each worktree was last used, by root.
         self._used_at: dict[str, float] = {}
         self._closed = threading.Event()
 
@@ -91,19 +100,19 @@ class Dormancy:
         self._used_at[root] = time.monotonic()
 
     def is_inspection_due(self) -> bool:
-        """Takes no lock, and looks at no disk."""
+        """Return true if a dormant worktree is due for inspection. This takes no lock and does no disk I/O."""
         return any(worktree.is_due for worktree in self._dormant.copy().values())
 
     def without_dormant(self, git_dirs: Collection[str]) -> list[str]:
-        """Leave the dormant ones out of all ``git_dirs`` of the repository. It reads only those that are new."""
+        """Return the ``git_dirs`` that are not dormant. Only git dirs that are seen for the first time are read."""
         if not self._known_git_dirs.issuperset(git_dirs):
-            self._sort_new(git_dirs)
+            self._classify_new(git_dirs)
         return [git_dir for git_dir in git_dirs if git_dir not in self._dormant]
 
     # ---- waking ----
 
     def poll_git(self) -> None:
-        """Wake the worktrees in which Git has done something, or that are gone. It costs two `stat`s for each."""
+        """Wake the worktrees that are gone, or in which Git has done something. This costs two `stat`s per worktree."""
         for git_dir, worktree in self._dormant.copy().items():
             if not os.path.lexists(f"{worktree.root}/.git"):
                 self._wake(worktree.root, git_dir)
@@ -112,21 +121,24 @@ class Dormancy:
             if git_stamp == worktree.git_stamp:
                 continue
             worktree.git_stamp = git_stamp
-            if not git_stamp:  # Git has forgotten it
+            # The git dir is gone, so Git has forgotten the worktree. Make its inspection due at once.
+            if not git_stamp:
                 worktree.inspected_at = 0.0
             elif not unused_worktrees.is_unused(git_dir):
                 self.forget(worktree.root, git_dir)
 
     def wake(self, paths: Collection[str], folders: Collection[str] = ()) -> bool:
-        """Wake the worktrees that contain one of ``paths``, or lie in one of ``folders``. Were there any?
+        """Wake the worktrees that contain one of ``paths``, or lie in one of ``folders``.
 
-        Both are absolute, with links resolved. The repository's next sync begins to watch them.
+        Return true if there were any.
+
+        All paths must be absolute, with symlinks resolved. The repository's next sync begins to watch the worktrees.
         """
-        around = {directory for path in paths for directory in repo_paths.upwards(path)}
+        ancestors = {directory for path in paths for directory in repo_paths.upwards(path)}
         prefixes = tuple(os.path.join(folder, "") for folder in folders)
         has_woken = False
         for git_dir, worktree in self._dormant.copy().items():
-            if worktree.root in around or f"{worktree.root}/".startswith(prefixes):
+            if worktree.root in ancestors or f"{worktree.root}/".startswith(prefixes):
                 self.note_use(worktree.root)
                 self._wake(worktree.root, git_dir)
                 has_woken = True
@@ -134,12 +146,13 @@ class Dormancy:
 
     def _wake(self, root: str, git_dir: str) -> None:
         if self._is_deleted_with_files(root, git_dir):
-            # The next sync would not discover it, and records its files as lost only if it has a watcher.
+            # The next sync would not discover a deleted worktree. It records the worktree's files as lost only if a
+            # watcher exists, so create one.
             self._repository.watcher_at(root, git_dir)
         self.forget(root, git_dir)
 
     def _is_deleted_with_files(self, root: str, git_dir: str) -> bool:
-        """Is the worktree gone, while the history still has files of it, such as ``.env``?"""
+        """Return true if the worktree was deleted, but the history still lists files in it, such as ``.env``."""
         if os.path.lexists(f"{root}/.git") or _was_moved(root, git_dir):
             return False
         store = self._repository.store
@@ -147,7 +160,7 @@ class Dormancy:
         return bool(known and store.paths(known.id))
 
     def forget(self, root: str, git_dir: str) -> None:
-        """The worktree is not dormant any more. Its root has changed if it was moved."""
+        """Stop treating the worktree as dormant. Its git dir is matched too, since a move changes its root."""
         with self._lock:
             for known, worktree in self._dormant.copy().items():
                 if known == git_dir or worktree.root == root:
@@ -155,8 +168,11 @@ class Dormancy:
 
     # ---- falling dormant ----
 
-    def _sort_new(self, git_dirs: Collection[str]) -> None:
-        """A worktree that is unused when it is first seen is never watched. Its first inspection is due at once."""
+    def _classify_new(self, git_dirs: Collection[str]) -> None:
+        """Make each newly seen worktree dormant if it is already unused, so that no watch is ever set up for it.
+
+        Its first inspection is due at once.
+        """
         new = [git_dir for git_dir in git_dirs if git_dir not in self._known_git_dirs]
         for git_dir in new:
             git_stamp = files.written_at(git_dir)
@@ -175,9 +191,9 @@ class Dormancy:
                 self._dormant.setdefault(git_dir, worktree)
 
     def retire_unused(self) -> None:
-        """Stop watching the worktrees that have fallen dormant.
+        """Stop watching the worktrees that are no longer used.
 
-        Each is inspected right afterwards, which finds an edit that was made as its watch ended.
+        Each of them is inspected right afterwards, to find any edit that was made just as its watch ended.
         """
         for watched in self._repository.checkouts():
             if watched.recorder.tree.git_dir in self._known_git_dirs:
@@ -200,7 +216,9 @@ class Dormancy:
             return
         for watched in group:
             watched.heartbeat()
-        with self._lock:  # a hook notes its use before it asks for the watcher, so it never gets one that is closing
+        # A hook calls `note_use` before it asks for the watcher. Checking for use under the lock therefore ensures that
+        # a hook never gets a watcher that is being closed.
+        with self._lock:
             if self._is_in_use(top.root):
                 return
             for watched in group:
@@ -211,7 +229,10 @@ class Dormancy:
         return self._used_at.get(root, -math.inf) > time.monotonic() - AWAKE_S
 
     def _has_recorded_work(self, root: str) -> bool:
-        """Work in the stash counts, since only a watched checkout notices that its entry is dropped."""
+        """Return true if the history shows uncommitted changes for the worktree, in its files or in the stash.
+
+        Stashed changes count because only a watched checkout notices when their stash entry is dropped.
+        """
         store = self._repository.store
         known = store.worktree_at(root)
         if known is None:
@@ -219,6 +240,7 @@ class Dormancy:
         return bool(store.paths(known.id, FileSet.NOT_IGNORED)) or known.id in store.stashes_with_work()
 
     def _has_open_call(self, root: str) -> bool:
+        """Return true if an agent's unfinished tool call runs in the worktree."""
         calls = self._repository.calls.open()
         return any(call.scope and os.fsencode(root) in call.scope.roots for call in calls)
 
@@ -241,7 +263,7 @@ class Dormancy:
 
     def _inspect(self, root: str, git_dir: str) -> None:
         store = self._repository.store
-        if _stands_at(root, git_dir):
+        if _is_still_at(root, git_dir):
             if not _confirm_unchanged(store, root, git_dir):
                 self._record(root, git_dir)
             return
@@ -251,7 +273,7 @@ class Dormancy:
             self.forget(root, git_dir)
 
     def _record(self, root: str, git_dir: str) -> None:
-        """Wake the worktree and record it. It is dormant again at once if only ignored files have changed."""
+        """Wake the worktree and record its changes. It becomes dormant again if only ignored files have changed."""
         group = list(self._repository.with_submodules(self._repository.watcher_at(root, git_dir)))
         try:
             for watched in group:
@@ -266,11 +288,12 @@ class Dormancy:
 
 
 def _is_up_to_date(watched: WatchedCheckout) -> bool:
-    """Has it been scanned, and is everything copied and published?"""
+    """Return true if the checkout has been scanned, and all its changes have been copied and published."""
     return bool(watched.synced_at) and not watched.edits and not watched.recorder.due()
 
 
-def _stands_at(root: str, git_dir: str) -> bool:
+def _is_still_at(root: str, git_dir: str) -> bool:
+    """Return true if the worktree that belongs to ``git_dir`` is still at ``root``."""
     with suppress(OSError):
         return os.path.samefile(checkout.at(root), git_dir)
     return False
@@ -283,7 +306,10 @@ def _was_moved(root: str, git_dir: str) -> bool:
 
 
 def _confirm_unchanged(store: Store, root: str, git_dir: str) -> bool:
-    """Is the worktree certainly as the history has it? Then note that, so that its records do not expire."""
+    """Return true if the worktree certainly matches what the history has recorded.
+
+    In that case, also note this in the history, so that the worktree's records do not expire.
+    """
     with closing(GitObjects(checkout.shared(git_dir))) as objects:
         tree = WorkingTree(root, git_dir, objects)
         if tree.submodules():  # a scan does not look into them
@@ -298,6 +324,7 @@ def _confirm_unchanged(store: Store, root: str, git_dir: str) -> bool:
     if known.head not in ("", head) or ignored != states.keys():
         return False
     for path, state in states.items():
+        # A stamp is "settled" if the file was old enough that any later write must change its `stat`.
         if not state.stamp.settled or _changed_ns(tree.full(path)) != state.stamp.changed_ns:
             return False
     store.synced(known.id, head)

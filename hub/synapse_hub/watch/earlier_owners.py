@@ -1,6 +1,7 @@
-"""Take over ``edit-history.json``, in which releases before 0.3 kept one owner for each uncommitted file.
+"""Import who wrote each uncommitted file from ``edit-history.json``, which releases before 0.3 kept.
 
-When the history first sees a file that has not changed since that file was written, all its lines go to that owner.
+That JSON file names one owner for each uncommitted file. When the edit history first sees a file that has not changed
+since the JSON file was saved, it attributes all the file's lines to that owner.
 """
 
 from __future__ import annotations
@@ -17,15 +18,15 @@ from synapse_git.base import repo_paths
 from synapse_git.base.constants import HISTORY_RETENTION_SECONDS
 from synapse_git.history.recording.checkout.reading import Reading
 
-# Before the id of a session that had ended, in the place of a name.
+# An owner that starts with this prefix is not an agent's name, but the id of a session that had ended.
 _ENDED = "\n"
-# The file was written every two seconds.
+# The old releases saved the JSON file every two seconds.
 _SAVED_WITHIN_S = 3.0
 
 
 class EarlierOwners:
     def __init__(self, state: str) -> None:
-        """``state``: the hub's directory. A file that cannot be read leaves every line to the person."""
+        """Load the JSON file from the hub's directory ``state``. If that fails, all lines count as the user's."""
         path = f"{state}/edit-history.json"
         self._histories: dict[str, Mapping[str, Any]] = {}
         self._sessions: dict[str, str] = {}
@@ -40,7 +41,7 @@ class EarlierOwners:
             self._sessions = {_ENDED + one.id: one.name for one in known if one.id}
 
     def owner(self, tree: str, reading: Reading) -> str:
-        """The agent whose file it was in the worktree ``tree``; '' for the person's, or if nothing is known."""
+        """Return the agent that owned this file in the worktree ``tree``, or '' for the user or if unknown."""
         history = self._histories.get(tree)
         if not history or reading.changed_at > self._written_at + _SAVED_WITHIN_S:
             return ""
@@ -56,6 +57,7 @@ def _owner(history: Mapping[str, Any], reading: Reading) -> str:
     for path in (reading.path, repo_paths.fold(reading.path, case=True, compose=True)):
         if path in owners:
             return str(owners[path])
-    # What the last commands wrote was told from their times.
+    # Files written by the most recent commands have no stored owner. Use the agent whose command was running when the
+    # file changed.
     running = (agent for agent, start, end, *_ in history.get("commands", ()) if start <= reading.changed_at <= end)
     return str(next(running, ""))

@@ -1,4 +1,7 @@
-"""The clock with which the kernel stamps files. It advances in ticks, so it is a little behind the precise one."""
+"""Wait for the clock that the kernel uses for file timestamps.
+
+That clock advances in ticks, so it lags a little behind the precise clock.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +15,7 @@ _POLL_S = 0.0003
 
 
 def wait_until_past(at: float) -> None:
-    """Returns once a new write would be stamped later than that Unix time."""
+    """Wait until a new write would get a timestamp later than the Unix time ``at``."""
     give_up_at = time.monotonic() + _MAX_LAG_S
     while time.monotonic() < give_up_at and not (sys.platform == "linux" and time.clock_gettime(_COARSE_CLOCK) > at):
         time.sleep(_POLL_S)

@@ -1,4 +1,4 @@
-"""What the file system reports of a checkout. There is one implementation for Linux, and one for other systems."""
+"""The interface for file system events in a checkout. Linux has one implementation, and other systems another."""
 
 from __future__ import annotations
 
@@ -10,34 +10,44 @@ from synapse_git.history.recording.checkout.working_tree import WorkingTree
 
 
 class FileEvents(Protocol):
-    """``ordered``: `take` has everything that was written before it was called. ``problem``: why events are missing."""
+    """A source of events about changed files in one checkout.
+
+    Attributes:
+        ordered: true if `take` is guaranteed to report everything that was written before it was called.
+        problem: why events are missing, or ''.
+    """
 
     ordered: bool
     problem: str
 
     def wait_for_watches(self, timeout_s: float) -> None:
-        """Wait while the watches are being set, which takes seconds in a large checkout. Until then `take` is None."""
+        """Wait for the watches to be set up, which takes seconds in a large checkout. Until then `take` gives None."""
 
     def is_only_deleting(self) -> bool:
-        """Are many files being deleted right now, with no other change since the last `take`?"""
+        """Return true if many files are being deleted right now, and nothing else has changed since the last `take`."""
 
     def take(self) -> set[str] | None:
-        """The paths that were touched since the last call; None if that is unknown, so that a scan is needed."""
+        """Return the paths touched since the last call, or None if they are unknown and the caller has to scan."""
 
     def is_quiet(self) -> bool:
-        """Is it certain that nothing was written since the last `take`?"""
+        """Return true if it is certain that nothing was written since the last `take`."""
 
     def head_moved(self, head: str) -> None:
-        """A directory that was left out may have tracked files now."""
+        """Handle a move of HEAD, after which an unwatched directory may contain tracked files."""
 
     def rules_changed(self) -> None:
-        """A directory that was left out may not be ignored any more."""
+        """Handle a change of the ignore rules, after which an unwatched directory may no longer be ignored."""
 
     def close(self) -> None: ...
 
 
 def watch(tree: WorkingTree, scratch: str, wake: Callable[[], None]) -> FileEvents:
-    """Start to watch in the background. ``scratch``: a private directory; ``wake`` is called when there is news."""
+    """Start to watch ``tree`` in the background.
+
+    Args:
+        scratch: a private directory for temporary files.
+        wake: called when there are new events, or when the state of the watch has changed.
+    """
     if sys.platform == "linux":
         from synapse_hub.watch.inotify_events import InotifyEvents
 

@@ -1,7 +1,8 @@
-"""File events from watchfiles, which uses FSEvents on macOS.
+"""Get file events from watchfiles, which uses FSEvents on macOS.
 
-A sync point writes a marker file into a watched directory and waits for its event, as Watchman does. FSEvents can
-deliver an earlier event after the marker's, so calls that discard or commit scan as well.
+Events arrive with a delay. To catch up, `MarkerEvents.take` writes a marker file into a watched directory and waits for
+the marker's event, as Watchman does. FSEvents can still deliver an earlier event after the marker's. So for a tool call
+that discards or commits changes, the hub also scans the checkout.
 """
 
 from __future__ import annotations
@@ -30,7 +31,7 @@ _numbers = itertools.count()
 
 
 class MarkerEvents:
-    """See `FileEvents`."""
+    """The implementation of `FileEvents` for systems other than Linux. That protocol documents the public methods."""
 
     ordered = False
 
@@ -40,26 +41,26 @@ class MarkerEvents:
         self._markers = os.path.realpath(scratch)
         self._own_directories = own_directories.beneath(root, os.environ)
         self._wake = wake
-        self._news = threading.Condition()
+        self._condition = threading.Condition()
         self._closed = threading.Event()
         # Ends the present watch. Unless `_closed` is set too, another one begins.
         self._stop = threading.Event()
         self._root_inode = 0
-        self._awaited = ""
+        self._awaited_marker = ""
         self._running = False
         self._touched: set[str] | None = None
         threading.Thread(target=self._run, daemon=True).start()
 
     def wait_for_watches(self, timeout_s: float) -> None:
-        """One watch covers the whole checkout."""
+        """Return at once, because a single watch covers the whole checkout."""
 
     def is_only_deleting(self) -> bool:
-        """The kinds of events are not told apart."""
+        """Return false, because this class does not distinguish deletions from other events."""
         return False
 
     def take(self) -> set[str] | None:
-        """For one thread at a time."""
-        with self._news:
+        """Return the paths touched since the last call, or None if unknown. Call it from one thread at a time."""
+        with self._condition:
             if self._running and inode(self._root) != self._root_inode:
                 self._running = False
                 self._stop.set()
@@ -68,27 +69,28 @@ class MarkerEvents:
         return touched if arrived else None
 
     def is_quiet(self) -> bool:
-        """An event may still be on its way."""
+        """Return false, because an event may always still be on its way."""
         return False
 
     def head_moved(self, head: str) -> None:
-        """No directory is left out."""
+        """Do nothing, because all directories are watched already."""
 
     def rules_changed(self) -> None:
-        """No directory is left out."""
+        """Do nothing, because all directories are watched already."""
 
     def close(self) -> None:
         self._closed.set()
         self._stop.set()
 
     def _send_marker(self) -> bool:
-        self._awaited = f"marker-{os.getpid()}-{next(_numbers)}"
-        marker = f"{self._markers}/{self._awaited}"
+        """Write a marker file and wait for its event. Return true if the event arrived in time."""
+        self._awaited_marker = f"marker-{os.getpid()}-{next(_numbers)}"
+        marker = f"{self._markers}/{self._awaited_marker}"
         try:
             os.close(files.private(marker, os.O_WRONLY | os.O_CREAT))
         except OSError:
             return False
-        arrived = self._news.wait_for(lambda: not self._awaited, _MARKER_WAIT_S)
+        arrived = self._condition.wait_for(lambda: not self._awaited_marker, _MARKER_WAIT_S)
         with suppress(OSError):
             os.unlink(marker)
         return arrived
@@ -103,7 +105,7 @@ class MarkerEvents:
                 return
             try:
                 os.makedirs(self._markers, mode=0o700, exist_ok=True)
-                with self._news:
+                with self._condition:
                     self._root_inode = inode(self._root)
                     self._running, self._touched, self.problem = True, None, ""
                 for batch in watchfiles.watch(
@@ -115,8 +117,8 @@ class MarkerEvents:
                     ignore_permission_denied=True,
                 ):
                     self._receive({path for _, path in batch})
-            except (OSError, RuntimeError, UnicodeError) as error:  # it gives up at a name that is not UTF-8
-                with self._news:
+            except (OSError, RuntimeError, UnicodeError) as error:  # watchfiles fails on a non-UTF-8 name
+                with self._condition:
                     self._running, self._touched, self.problem = False, None, str(error)
                 self._wake()
                 self._closed.wait(_RETRY_S)
@@ -125,29 +127,31 @@ class MarkerEvents:
         reported = inside(self._root, batch)
         paths = {path for path in reported if self._own_directories.isdisjoint(repo_paths.upwards(path))}
         rules_changed = any(os.path.basename(path) == ".gitignore" for path in paths)
-        with self._news:
+        with self._condition:
             if len(paths) > _BURST or rules_changed or "" in paths:
                 self._touched = None
             elif self._touched is not None:
                 self._touched |= paths
-            if self._awaited in map(os.path.basename, batch):
-                self._awaited = ""
-                self._news.notify_all()
+            if self._awaited_marker in map(os.path.basename, batch):
+                self._awaited_marker = ""
+                self._condition.notify_all()
         if paths:
             self._wake()
 
 
 def inside(root: str, reported: Iterable[str]) -> Iterator[str]:
-    """Those of the absolute paths that lie in the checkout at ``root``, as Git calls them; '' for the root itself.
+    """Yield the ``reported`` absolute paths that lie in the checkout at ``root``, in the form that Git uses.
 
-    The ``.git`` of a nested repository stands for its directory, whose files come or go with it.
-    FSEvents spells the root as the disk does, which may differ from ours in letter case and in the form of accents.
+    The root itself is yielded as ''. For the ``.git`` of a nested repository, its parent directory is yielded, because
+    the files in that directory enter or leave the checkout when the ``.git`` disappears or appears.
     """
     depth = root.count("/") + 1
     for full in reported:
         parts = full.split("/")
         if parts[-1] == ".git" and len(parts) > depth + 1:
             del parts[-1]
+        # FSEvents spells the root as it is on disk. That may differ from `root` in letter case and in the Unicode form
+        # of accents.
         if _folded("/".join(parts[:depth])) == _folded(root) and ".git" not in parts[depth:]:
             path = repo_paths.from_bytes(os.fsencode("/".join(parts[depth:])))
             # Git on macOS composes accents, whichever form the file system reports.

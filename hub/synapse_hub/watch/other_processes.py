@@ -1,4 +1,4 @@
-"""What the process table says about an agent's commands and background jobs."""
+"""Find an agent's commands and background jobs in the process table."""
 
 from __future__ import annotations
 
@@ -11,13 +11,17 @@ import psutil
 from synapse_git.base import process_table, processes, repo_paths
 from synapse_git.base.processes import START_PRECISION_S
 
+# A process whose command line contains one of these belongs to synapse-git itself.
 _OWN = ("agent-hook", "synapse_hub", "start_hub.py")
 
 
 class Descendant(NamedTuple):
-    """A process below an agent's. ``start``: see `processes.Process`. Times are Unix seconds, and not exact.
+    """A descendant of an agent's process. Its times are approximate, and in Unix seconds.
 
-    ``parent_began``: 0 for a child of the agent's process.
+    Attributes:
+        start: a token that distinguishes it from a later process with the same PID (see `processes.Process`).
+        began: when it started.
+        parent_began: when its parent started, or 0 if the parent is the agent's process.
     """
 
     pid: int
@@ -31,12 +35,15 @@ class Descendant(NamedTuple):
         return not self.parent_began
 
     def heads_tree_since(self, at: float) -> bool:
-        """Was it started since then, by the agent or by an older process, such as a shell that the agent keeps?"""
+        """Return true if this process is the top of a process tree that was started since the time ``at``.
+
+        Its parent is then the agent or another older process, such as a shell that the agent keeps open.
+        """
         return self.parent_began < at - START_PRECISION_S <= self.began
 
 
 def descendants(agent_pid: int, since: float) -> list[Descendant]:
-    """Those that were started since that Unix time, without our own hooks."""
+    """Return the agent's descendants that were started since the Unix time ``since``, except for our own hooks."""
     below = []
     with suppress(psutil.Error, OSError):
         below = psutil.Process(agent_pid).children(recursive=True)
@@ -60,23 +67,26 @@ def snapshot() -> frozenset[int]:
 
 
 def left_running(before: frozenset[int], root: str, agent_pid: int) -> list[tuple[int, str]]:
-    """PID and start of the processes that are new since ``before``, in the checkout or below the agent."""
-    found = []
+    """Return the PID and start token of each process that has appeared since the snapshot ``before``.
+
+    Only processes that descend from the agent, or whose working directory is in the checkout at ``root``, are included.
+    """
+    running = []
     for pid in snapshot() - before:
         with suppress(psutil.Error, OSError):
             process = psutil.Process(pid)
-            family = [process, *process.parents()]
-            new = [one for one in family if one.pid not in before]
-            if os.getpid() in (one.pid for one in family) or any(map(_is_ours, new)):
+            lineage = [process, *process.parents()]
+            new_in_lineage = [member for member in lineage if member.pid not in before]
+            if os.getpid() in (member.pid for member in lineage) or any(map(_is_ours, new_in_lineage)):
                 continue
-            is_its = agent_pid in (one.pid for one in family) or repo_paths.covers(root, process.cwd())
-            if is_its and (known := processes.look_up(pid)):
-                found.append((pid, known.start))
-    return found
+            is_relevant = agent_pid in (member.pid for member in lineage) or repo_paths.covers(root, process.cwd())
+            if is_relevant and (known := processes.look_up(pid)):
+                running.append((pid, known.start))
+    return running
 
 
 def shell_started_at(pid: int, agent_pid: int) -> float | None:
-    """When the agent started the command that ``pid`` belongs to; None if it is not below the agent."""
+    """Return when the agent started the command that ``pid`` belongs to, or None if the agent did not start it."""
     with suppress(psutil.Error, OSError):
         process = psutil.Process(pid)
         for one in (process, *process.parents()):
@@ -86,7 +96,10 @@ def shell_started_at(pid: int, agent_pid: int) -> float | None:
 
 
 def _started_at(pid: int) -> float:
-    """On Linux psutil's time is up to a second early, since it rounds the boot time down. Raises: psutil.Error."""
+    """Return the Unix time at which the process started. Raises: psutil.Error.
+
+    This avoids psutil's start time. On Linux that is up to a second early, because psutil rounds the boot time down.
+    """
     began = processes.started_at(pid)
     if began is None:
         raise psutil.NoSuchProcess(pid)
