@@ -1,4 +1,8 @@
-"""Look for conflicts in the repositories that are in use or in a team, and hand the results to views and team."""
+"""Predict merge conflicts in the repositories that are in use or belong to a team.
+
+Each such repository gets a "survey" (`SurveyedRepository`), which compares its worktrees and branches in the
+background. This module starts and stops the surveys, and passes their results to the hub's views and to the team.
+"""
 
 from __future__ import annotations
 
@@ -22,14 +26,17 @@ from synapse_hub.watch.surveyed_repository import Findings, SurveyedRepository
 
 # A repository that nobody needs any more is surveyed for this long, so that a repeated `status` finds it cached.
 _LINGER_S = 60.0
-# While no file changes anywhere, only a fetch can bring news. Hooks and `status` do not wait for this poll.
+# While no file changes anywhere, only a fetch can change the result, so the surveys run only this often. Hooks and
+# `status` do not wait for this poll.
 _ASLEEP_POLL_S = 30.0
 
 
 class ConflictWatch:
-    """The `SurveyServices` of all surveys.
+    """Runs the surveys of all repositories, and implements `SurveyServices` for them.
 
-    ``post`` runs a function on the event loop. ``present_in``: the live agents in a worktree, by its root.
+    Args:
+        post: runs a function on the event loop.
+        present_in: returns the live agents in the worktree with the given root.
     """
 
     def __init__(
@@ -53,7 +60,7 @@ class ConflictWatch:
         services.outlines.subscribe(self._wake_teams)
 
     def of(self, common_dir: str) -> SurveyedRepository:
-        """From any thread."""
+        """Return the repository's survey, and start it if necessary. Any thread may call this."""
         with self._lock:
             if common_dir not in self._running:
                 self._running[common_dir] = SurveyedRepository(common_dir, self)
@@ -64,10 +71,11 @@ class ConflictWatch:
     # ---- on the event loop ----
 
     def keep(self, wanted: Collection[str]) -> None:
-        """Have these repositories polled once more, and stop the surveys that nobody needs."""
+        """Keep surveying the ``wanted`` repositories, and stop the surveys that nobody needs any more."""
         for common_dir in wanted:
             self.of(common_dir)
-            if self._services.checkouts.predicted.get(common_dir):  # a worktree may be new to the register
+            # A worktree may have been registered since these conflicts were found.
+            if self._services.checkouts.predicted.get(common_dir):
                 self._list_by_worktree(common_dir)
         now = time.monotonic()
         is_due = now > self._polled_at + _ASLEEP_POLL_S or not self._histories.are_asleep()
@@ -100,6 +108,7 @@ class ConflictWatch:
         services.changes.announce()
 
     def _list_by_worktree(self, common_dir: str) -> None:
+        """Store the repository's predicted conflicts under the ids of its registered worktrees."""
         services = self._services
         conflicts = services.checkouts.predicted[common_dir]
         entries = [entry for entry in services.hub.state.worktrees.values() if entry.repository == common_dir]
@@ -135,7 +144,10 @@ class ConflictWatch:
         return ()
 
     def agents_in(self, here: Checkout, root: str) -> Sequence[Agent]:
-        """A task is the start of a prompt, so it is included only if the user has asked for that."""
+        """Describe the live agents in the worktree at ``root``, for sharing with the team.
+
+        An agent's task is the beginning of its prompt, so it is included only if the user has opted in.
+        """
         shares_task = settings.TEAM_SHOW_TASK.is_on(here.settings)
         agents = []
         for name in sorted({agent_names.session_of(name) for name in self._present_in(root)}):
@@ -157,11 +169,14 @@ def _as_name(text: str) -> str:
 
 
 def _by_pair(conflicts: Sequence[Conflict], ids: Mapping[str, str]) -> dict[tuple[str, str], list[str]]:
-    """The conflicts between registered worktrees and with main, as `CheckoutMemory.compare` takes them."""
+    """Return the paths that certainly conflict, by pair of worktree ids, in the form of `CheckoutMemory.compare`.
+
+    The id '' stands for the main branch. ``ids`` maps the roots of the registered worktrees to their ids.
+    """
     pairs = {}
-    for found in conflicts:
-        ours = ids.get(from_wire(found.ours.worktree))
-        theirs = "" if found.theirs.is_base else ids.get(from_wire(found.theirs.worktree))
-        if ours and theirs is not None and found.certain:
-            pairs[min(ours, theirs), max(ours, theirs)] = [from_wire(clash.path) for clash in found.certain]
+    for conflict in conflicts:
+        ours = ids.get(from_wire(conflict.ours.worktree))
+        theirs = "" if conflict.theirs.is_base else ids.get(from_wire(conflict.theirs.worktree))
+        if ours and theirs is not None and conflict.certain:
+            pairs[min(ours, theirs), max(ours, theirs)] = [from_wire(clash.path) for clash in conflict.certain]
     return pairs

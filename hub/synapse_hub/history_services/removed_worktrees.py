@@ -1,4 +1,8 @@
-"""Take the worktrees out of the register that Git no longer lists. Their edit history stays until it expires."""
+"""Unregister the worktrees that Git no longer lists.
+
+The hub keeps a register of worktrees. A periodic "sweep" compares that register with the disk. The edit history of an
+unregistered worktree stays until it expires.
+"""
 
 from __future__ import annotations
 
@@ -33,13 +37,13 @@ class RemovedWorktrees:
         self._services = services
         self._sweeping = threading.Lock()
         self._due = 0.0
-        # What the last sweep found to be removed; None before the first.
+        # The ids of the worktrees that the last sweep found to be removed. None before the first sweep.
         self._noticed: set[str] | None = None
-        # By repository: the ids that Git lists, and the stamp of its directories then.
+        # A cache by repository: a stamp that shows whether its git dirs have changed, and its worktrees' ids.
         self._listed: dict[str, tuple[object, set[str]]] = {}
 
     def run_upkeep(self) -> None:
-        """Periodic housekeeping. Returns at once, also while a disk hangs."""
+        """Start a sweep in the background if one is due. This returns at once, even if a disk hangs."""
         if time.monotonic() >= self._due and not self._services.hub.behind and self._sweeping.acquire(blocking=False):
             self._due = time.monotonic() + _EVERY_S
             in_thread(self._sweep_and_log)
@@ -53,7 +57,11 @@ class RemovedWorktrees:
             self._sweeping.release()
 
     def _sweep(self) -> None:
-        """A worktree goes at the second sweep that misses it, so that the losses of its removal are reported first."""
+        """Unregister the removed worktrees that have no claims.
+
+        After the hub's first sweep, a worktree must be missing in two sweeps in a row. That leaves time to report the
+        changes that were lost by its removal.
+        """
         by_repository = defaultdict[str, list[WorktreeRegistered]](list)
         for entry in self._services.hub.state.worktrees.values():
             if entry.repository:
@@ -62,33 +70,42 @@ class RemovedWorktrees:
             entry for repository, entries in by_repository.items() for entry in self._removed(repository, entries)
         ]
         self._listed = {repository: known for repository, known in self._listed.items() if repository in by_repository}
-        noticed, self._noticed = self._noticed, {entry.worktree for entry in removed}
+        previously_removed, self._noticed = self._noticed, {entry.worktree for entry in removed}
         claimed = self._services.claims.worktrees() if removed else set()
-        due = [one for one in removed if one.worktree not in claimed and (noticed is None or one.worktree in noticed)]
+        due = [
+            one
+            for one in removed
+            if one.worktree not in claimed and (previously_removed is None or one.worktree in previously_removed)
+        ]
         for start in range(0, len(due), _MAX_PER_COMMAND):
             self._services.hub.transact(ForgetWorktrees(entries=tuple(due[start : start + _MAX_PER_COMMAND])))
         for repository in {entry.repository for entry in due}:
             self._close_turns(repository)
 
     def _close_turns(self, repository: str) -> None:
+        """Stop tracking the agents' turns (their work on single prompts) in the repository's removed worktrees."""
         folder = location.folder(os.environ, repository)
         if location.exists(folder) and os.path.isdir(repository):
             with suppress(CheckoutError), closing(Store(folder)) as store:
                 unseen_turns.close_those_of_removed_worktrees(os.environ, store, repository)
 
     def _removed(self, repository: str, entries: Sequence[WorktreeRegistered]) -> list[WorktreeRegistered]:
-        # A new worktree at the path of an old one has another id.
-        sharing = Counter(map(_root, entries))
-        doubtful = [one for one in entries if sharing[_root(one)] > 1 or not os.path.lexists(f"{_root(one)}/.git")]
-        if not doubtful:
+        """Return the ``entries`` whose worktrees have been removed."""
+        # An entry is suspect if its directory is gone, or if another entry has the same path. A new worktree at the
+        # path of an old one has a different id.
+        entries_per_root = Counter(map(_root, entries))
+        suspects = [
+            one for one in entries if entries_per_root[_root(one)] > 1 or not os.path.lexists(f"{_root(one)}/.git")
+        ]
+        if not suspects:
             return []
         if not os.path.isdir(repository):
-            return self._of_missing_repository(repository, doubtful)
+            return self._of_missing_repository(repository, suspects)
         try:
             listed = self._ids(repository)
         except (CheckoutError, OSError):
             return []
-        removed = [entry for entry in doubtful if entry.worktree not in listed]
+        removed = [entry for entry in suspects if entry.worktree not in listed]
         if len(removed) == len(entries):
             # `status --all` and `log --all` find a repository only through the register, so one entry stays.
             removed.remove(max(removed, key=lambda entry: entry.at))
@@ -97,13 +114,18 @@ class RemovedWorktrees:
     def _of_missing_repository(
         self, repository: str, entries: Collection[WorktreeRegistered]
     ) -> list[WorktreeRegistered]:
-        """If what was beside it is missing too, its disk may only be unmounted."""
+        """Return the ``entries`` to unregister when the repository itself is missing.
+
+        If its parent directory is also missing or empty, the disk may only be unmounted. Then return only the entries
+        that are older than the history's retention time.
+        """
         with suppress(OSError):
             if os.listdir(os.path.dirname(repository.removesuffix("/.git"))):
                 return [*entries]
         return [entry for entry in entries if entry.at < self._services.hub.now() - HISTORY_RETENTION_SECONDS]
 
     def _ids(self, repository: str) -> set[str]:
+        """Return the ids of the worktrees that Git lists for the repository."""
         git_dirs = checkout.all_git_dirs(repository)
         stamp = [files.stamp(f"{git_dir}/{checkout_ids.FOLDER}") for git_dir in git_dirs]
         known = self._listed.get(repository)

@@ -1,4 +1,7 @@
-"""Carry out `split` in the hub, which records both checkouts and so has to hold their locks meanwhile."""
+"""Carry out `split`, which moves one writer's uncommitted changes to another worktree.
+
+This runs in the hub because the hub records both checkouts, and has to hold their locks during the move.
+"""
 
 from __future__ import annotations
 
@@ -22,14 +25,24 @@ from synapse_hub.watch.histories import Histories
 
 
 class Splitting(NamedTuple):
-    """``checkout_at``: opens the checkout with that root. ``after``: is told of each split, with the time before it."""
+    """The hub's service for `split`.
+
+    Attributes:
+        checkout_at: opens the checkout with the given root.
+        after: called after each split. Its last argument is the Unix time at which the split began.
+    """
 
     histories: Histories
     checkout_at: Callable[[str], Checkout]
     after: Callable[[Checkout, Checkout, UndoRequest, UndoResult, float], None]
 
     def split(self, root: str, worktree: str, request: UndoRequest) -> UndoResult:
-        """Not for the event loop. Raises: Rejected, SynapseError."""
+        """Move the requested changes from the checkout at ``root`` to the one at ``worktree``.
+
+        This blocks, so keep it off the event loop.
+
+        Raises: Rejected, SynapseError.
+        """
         here, there, began = self.checkout_at(root), self.checkout_at(worktree), time.time()
         outcome = _split_in(self.histories, here, there, request)
         self.after(here, there, request, outcome, began)
@@ -37,7 +50,7 @@ class Splitting(NamedTuple):
 
 
 def _check_writer(here: Checkout, work: Work, request: UndoRequest, view: Viewpoint) -> None:
-    """An agent needs the person's approval to move changes that are not its to take. Raises: Rejected."""
+    """Raise `Rejected` if an agent asks to move changes that it has no right to, without the user's approval."""
     if not request.actor or view.may_act_for(request.writer, here.outer.root):
         return
     work.set_viewpoint(view)
@@ -55,15 +68,15 @@ def _split_in(histories: Histories, here: Checkout, there: Checkout, request: Un
     history = histories.of(here)
     origin, target = history.checkout(here), history.checkout(there)
     first, second = sorted((origin, target), key=lambda watched: watched.root)
-    handed = Viewpoint(KnownActors(os.environ), request.actor, [request.writer])
+    viewpoint = Viewpoint(KnownActors(os.environ), request.actor, [request.writer])
     with first.lock, second.lock:
         target.sync(thorough=True)
         origin.sync(thorough=True)
         origin.check_stamps()
-        _check_writer(here, Work.of(origin.recorder), request, handed)
+        _check_writer(here, Work.of(origin.recorder), request, viewpoint)
         try:
             return moving.move(
-                origin.recorder, target.recorder, request, handed, lambda reading: history.cause_of(origin, reading)
+                origin.recorder, target.recorder, request, viewpoint, lambda reading: history.cause_of(origin, reading)
             )
         except OSError as error:
             raise CheckoutError(f"the split has failed: {error}. To finish, run it again") from error

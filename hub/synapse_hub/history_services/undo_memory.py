@@ -34,7 +34,10 @@ def reporting_shortage() -> Iterator[Callable[[], None]]:
 
 
 def _is_shortage(error: BaseException | None) -> bool:
-    """Starting Git fails with ENOMEM instead, which may arrive as the cause of another error."""
+    """Return true if the error means that memory has run out.
+
+    Starting Git fails with ENOMEM rather than `MemoryError`, and that error may be wrapped in a `CheckoutError`.
+    """
     if isinstance(error, CheckoutError):
         return _is_shortage(error.__cause__)
     if isinstance(error, OSError):
@@ -43,7 +46,7 @@ def _is_shortage(error: BaseException | None) -> bool:
 
 
 def _release_frames(error: BaseException | None) -> None:
-    """The failed calls' variables still hold the memory that the answer needs."""
+    """Free the local variables of the failed calls, which still hold memory that is needed to report the error."""
     while error:
         traceback.clear_frames(error.__traceback__)
         error = error.__context__

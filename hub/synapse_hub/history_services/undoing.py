@@ -1,4 +1,7 @@
-"""Carry out `undo` and `redo` in the hub, which records the checkout and so has to hold its lock meanwhile."""
+"""Carry out `undo` and `redo`.
+
+They run in the hub because the hub records the checkout, and has to hold its lock while the files are rewritten.
+"""
 
 from __future__ import annotations
 
@@ -26,11 +29,14 @@ from synapse_hub.watch.histories import Histories
 class Undoing(NamedTuple):
     """The hub's service for undo and redo.
 
-    ``checkout_at``: opens the checkout with that root. ``after``: is told of each undo, with the time before it.
-    ``check_claims``: raises `Rejected` unless the agent may edit those files.
-    ``check_removal``: the same, unless its command may remove the person's lines from them.
-    ``check_undo``, ``check_redo``: the same, unless it may take the lines that the planned writes take.
-    ``after_redo``: is told of the changes that a redo has recorded.
+    Attributes:
+        checkout_at: opens the checkout with the given root.
+        after: called after each undo. Its last argument is the Unix time at which the undo began.
+        check_claims: raises `Rejected` unless the agent may edit the given files.
+        check_removal: raises `Rejected` unless the agent's command may remove the user's lines from the given files.
+        check_undo: raises `Rejected` unless the agent may remove the lines that an undo's planned writes remove.
+        check_redo: like ``check_undo``, for a redo.
+        after_redo: called with the changes that a redo has recorded.
     """
 
     histories: Histories
@@ -49,9 +55,13 @@ class Undoing(NamedTuple):
         check: Callable[[Work], None] | None = None,
         accepts: Callable[[UndoResult], bool] | None = None,
     ) -> UndoResult:
-        """Check and carry out an undo, and log it. Not for the event loop. Raises: Rejected, SynapseError.
+        """Check and carry out an undo, and log it. This blocks, so keep it off the event loop.
 
-        ``check``: sees the checkout as the undo will, and stops it by raising. ``accepts``: see `undo.undo`.
+        Args:
+            check: called with the checkout's uncommitted changes as the undo will see them. Raising stops the undo.
+            accepts: called with the result of a dry run. The undo is only written if it returns true.
+
+        Raises: Rejected, SynapseError.
         """
         here, began = self.checkout_at(root), time.time()
         with undo_memory.reporting_shortage() as before_writing:
@@ -59,7 +69,9 @@ class Undoing(NamedTuple):
                 with self._recording(here, "undo") as (recorder, cause_of):
                     planned = undo.undo(recorder, request._replace(dry_run=True), cause_of)
                 self.check_claims(request.actor, here, [file.path for file in (planned.preview or planned).done])
-            require_yes = partial(self.check_removal, request.actor, here, "undo --force") if request.actor else None
+            require_approval = (
+                partial(self.check_removal, request.actor, here, "undo --force") if request.actor else None
+            )
             with self._recording(here, "undo") as (recorder, cause_of):
                 if check:
                     check(Work.of(recorder))
@@ -67,7 +79,7 @@ class Undoing(NamedTuple):
                     recorder,
                     request,
                     cause_of,
-                    require_yes,
+                    require_approval,
                     accepts,
                     check_targets=partial(self.check_undo, here, request),
                     before_writing=before_writing,
@@ -82,27 +94,34 @@ class Undoing(NamedTuple):
         here = self.checkout_at(root)
         with undo_memory.reporting_shortage() as before_writing:
             with self._recording(here, "redo") as (recorder, _):
-                standing = standing_undos.named(standing_undos.find(recorder.store, recorder.id), request.id)
-            # This may ask the owner of a team's project, so no lock is held.
+                undo_to_redo = standing_undos.named(standing_undos.find(recorder.store, recorder.id), request.id)
+            # Checking claims may need a request to the hub that grants the team's claims, so no lock is held here.
             if request.actor and not request.dry_run:
-                self.check_claims(request.actor, here, standing.paths)
-            require_yes = partial(self.check_removal, request.actor, here, "redo") if request.actor else None
+                self.check_claims(request.actor, here, undo_to_redo.paths)
+            require_approval = partial(self.check_removal, request.actor, here, "redo") if request.actor else None
             check_targets = partial(
-                self.check_redo, here, UndoRequest(standing.writer, request.actor, dry_run=request.dry_run)
+                self.check_redo, here, UndoRequest(undo_to_redo.writer, request.actor, dry_run=request.dry_run)
             )
             with self._recording(here, "redo") as (recorder, cause_of):
                 redone, changes = redoing.redo(
-                    recorder, request, cause_of, require_yes, check_targets=check_targets, before_writing=before_writing
+                    recorder,
+                    request,
+                    cause_of,
+                    require_approval,
+                    check_targets=check_targets,
+                    before_writing=before_writing,
                 )
             if changes:
-                action, part = activity.ActivityKind.RECOVERY, _turns_in_words(standing.turns)
-                activity.record(recorder.store, action, request.actor, redone.paths, writer=standing.writer, part=part)
+                action, part = activity.ActivityKind.RECOVERY, _turns_in_words(undo_to_redo.turns)
+                activity.record(
+                    recorder.store, action, request.actor, redone.paths, writer=undo_to_redo.writer, part=part
+                )
                 self.after_redo(here, changes)
         return redone
 
     @contextmanager
     def _recording(self, here: Checkout, action: str) -> Iterator[tuple[Recorder, CauseOf]]:
-        """Lock the checkout, and bring its record up to date."""
+        """Lock the checkout and record its pending changes. Yield its recorder and its `CauseOf` function."""
         if not here.outer.installed():
             raise CheckoutError(f"{here.root} has no guard. Install it: synapse-git install")
         history = self.histories.of(here)
@@ -120,8 +139,9 @@ class Undoing(NamedTuple):
 
 
 def _log_undo(store: Store, request: UndoRequest, outcome: UndoResult) -> None:
-    has_rest = request.only_sure or any(place.why != "doubtful" for place in outcome.left)
-    whole_turns = () if request.pathspecs or outcome.changes or has_rest else tuple(outcome.turns)
+    """Add the undo to the activity log, and note which turns (an agent's work on one prompt) it undid entirely."""
+    leaves_changes = request.only_sure or any(place.why != "doubtful" for place in outcome.left)
+    whole_turns = () if request.pathspecs or outcome.changes or leaves_changes else tuple(outcome.turns)
     part = _turns_in_words(outcome.turns)
     if part and outcome.changes:
         part += " (a part)"

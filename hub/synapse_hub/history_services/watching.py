@@ -1,6 +1,6 @@
-"""Have the worktrees recorded and compared in which somebody is at work.
+"""Keep recording, and predicting conflicts for, the worktrees in which somebody is working.
 
-This runs on the event loop and reads no directory: one that hangs would stop the hub for everybody.
+This code runs on the event loop, so it must not read any directory. A disk that hangs would stop the hub for everybody.
 """
 
 from __future__ import annotations
@@ -18,41 +18,45 @@ from synapse_hub.service.worktrees import GUARD, in_use
 from synapse_hub.watch.histories import Histories
 from synapse_hub.watch.watched_checkout import WatchedCheckout
 
-# How often to look without any news, and how long to rest after each look, in seconds.
+# How often to check the worktrees when the hub's state has not changed, and how long to rest after each check.
 _IDLE_S = 1.0
 _REST_S = 0.15
-# Most news is a claim by a hook, whose answer should not wait for the interpreter lock.
+# How long to wait before a check. Most changes of state are claims by a hook, and the answer to that hook should not
+# have to wait for the GIL.
 _HOOK_S = 0.05
-# How often to look without any news while all repositories sleep.
+# Replaces `_IDLE_S` while nothing is happening in any repository.
 _ASLEEP_S = 5.0
 
 
 async def keep_watching(services: Services, histories: Histories, conflicts: ConflictWatch) -> None:
-    """Have every worktree watched that has the guard and somebody at work in it, until cancelled."""
-    known = set[str]()
-    looked_at = 0.0
-    async for has_news in services.changes.subscribe(_IDLE_S):
-        if not has_news and time.monotonic() < looked_at + _ASLEEP_S and histories.are_asleep():
+    """Until cancelled, watch every worktree that has the guard installed and in which somebody is working."""
+    previously_used = set[str]()
+    checked_at = 0.0
+    async for has_changed in services.changes.subscribe(_IDLE_S):
+        if not has_changed and time.monotonic() < checked_at + _ASLEEP_S and histories.are_asleep():
             continue
-        looked_at = time.monotonic()
+        checked_at = time.monotonic()
         await asyncio.sleep(_HOOK_S)
         guarded = [entry for _, entry in sorted(services.hub.state.worktrees.items()) if GUARD in entry.layers]
         used = [entry for entry in guarded if in_use(services, entry)]
         roots = {entry.worktree: os.fsdecode(to_bytes(from_wire(entry.root))) for entry in used}
-        for worktree in known - roots.keys():
+        for worktree in previously_used - roots.keys():
             services.checkouts.set_watch_state(worktree, WatchState("off"))
-        known = set(roots)
+        previously_used = set(roots)
         histories.keep(roots)
         for worktree, root in roots.items():
             state = _state(histories.watching(root), histories.failures.get(root, ""), services.hub.now())
             services.checkouts.set_watch_state(worktree, state)
-        # A team hears of unmerged work also after its writer has gone.
+        # Also include the team's repositories that are not in use. The team should still see unmerged changes after
+        # their author has left.
         in_teams = [entry for entry in guarded if services.team.edits(entry.namespace) and not is_scratch(entry)]
         conflicts.keep({entry.repository for entry in (*used, *in_teams)} - {""})
         await asyncio.sleep(_REST_S)
 
 
-def _state(one: WatchedCheckout | None, failure: str, now: float) -> WatchState:
-    if one is None or not (one.synced_at or one.problem):
+def _state(watched: WatchedCheckout | None, failure: str, now: float) -> WatchState:
+    if watched is None or not (watched.synced_at or watched.problem):
         return WatchState("off", failure, failure, now)
-    return WatchState("degraded" if one.problem else "live", one.problem, one.recorder.problem, now, one.lost_files)
+    return WatchState(
+        "degraded" if watched.problem else "live", watched.problem, watched.recorder.problem, now, watched.lost_files
+    )

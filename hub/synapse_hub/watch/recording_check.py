@@ -1,4 +1,4 @@
-"""Try out whether this hub can record a checkout, with the environment that it was started in."""
+"""Test whether this hub can record a checkout, given the environment that the hub was started in."""
 
 from __future__ import annotations
 
@@ -9,12 +9,17 @@ from synapse_git.base.errors import CheckoutError
 from synapse_git.repo import clean_filters, git, git_confinement
 from synapse_hub.watch.histories import Histories
 
-# The command that asks waits only a little longer.
+# The command that requests this check waits only a little longer than this.
 _DEADLINE_S = 4.0
 
 
 class RecordingCheck(NamedTuple):
-    """``failure``: why nothing is recorded. ``filters``: the error of each clean filter that fails."""
+    """The result of the check.
+
+    Attributes:
+        failure: why nothing can be recorded, or ''.
+        filters: the error of each Git clean filter that fails.
+    """
 
     failure: str
     filters: dict[str, str]

@@ -1,6 +1,7 @@
-"""Tell whether a watched directory was replaced, for example by a new clone.
+"""Detect by its inode that a watched directory was replaced, for example by a new clone.
 
-The kernel reports a directory's deletion only once no process is in it any more.
+File events are not enough, because the kernel reports a directory's deletion only after all processes have left the
+directory.
 """
 
 from __future__ import annotations
@@ -9,7 +10,7 @@ import os
 
 
 def inode(directory: str) -> int:
-    """0 if it is missing."""
+    """Return the directory's inode number, or 0 if it is missing."""
     try:
         return os.stat(directory).st_ino
     except OSError:

@@ -1,7 +1,9 @@
-"""One inotify instance for the whole process. A user usually has 128, and editors and dev servers need theirs.
+"""Share one inotify instance among all checkouts that this process watches.
 
-Each checkout has a `Subscription` with its own watches and its own queue. The shared lock is never held while a path
-is looked up, so a disk that hangs stops only its own checkout.
+The system usually allows a user 128 instances, and editors and dev servers need some of them.
+
+Each checkout has a `Subscription` with its own watches and its own queue. The shared lock is never held while a path is
+looked up, so a disk that hangs blocks only the checkout on that disk.
 """
 
 from __future__ import annotations
@@ -19,14 +21,18 @@ MAX_QUEUED = 16_384
 
 _OVERFLOW = Event(-1, flags.Q_OVERFLOW, 0, "")
 _BATCH_S = 0.02
-# Each removal queues an event. Those of a large checkout would overflow the kernel's queue for everybody.
+# Drain the kernel's queue after removing this many watches. Each removal queues an event, so removing all watches of a
+# large checkout would overflow the queue that all checkouts share.
 _REMOVALS_PER_READ = 500
 
 
 class Subscription:
-    """The watches and events of one checkout, for one thread at a time. Raises: OSError, if no instance is left.
+    """The watches and events of one checkout. Use it from one thread at a time.
 
     ``on_events`` is called from any thread when there is something to `read`. It must not block.
+
+    Raises:
+        OSError: if the system's limit of inotify instances has been reached.
     """
 
     def __init__(self, mask: int, on_events: Callable[[], None]) -> None:
@@ -42,7 +48,7 @@ class Subscription:
         self._instance.remove_watches(self._queue, [watch])
 
     def read(self) -> list[Event]:
-        """Take all events that were caused before this call. It does not wait for one."""
+        """Remove and return all events that were caused before this call, without waiting for new events."""
         return self._instance.read(self._queue)
 
     def close(self) -> None:
@@ -65,7 +71,10 @@ class _Queue:
 
 
 class _Instance:
-    """Passes each event to the queues that watch its directory. A nested checkout shares its top with the outer one."""
+    """The shared inotify instance. It passes each event to all queues that watch the event's directory.
+
+    A directory can have several queues: the top directory of a nested checkout is also watched by the outer checkout.
+    """
 
     def __init__(self) -> None:
         self._inotify = INotify(nonblocking=True)
@@ -79,7 +88,8 @@ class _Instance:
             removals = self._removals
             watch: int = self._inotify.add_watch(directory, mask)
             with self._lock:
-                # The kernel may have returned the watch of another checkout, which has removed it since.
+                # If another checkout already watched this directory, the kernel has returned that existing watch. The
+                # other checkout may have removed the watch since then. If that is possible, add the watch again.
                 is_alive = watch in self._queues or removals == self._removals
                 if is_alive:
                     self._queues.setdefault(watch, set()).add(queue)
@@ -123,7 +133,7 @@ class _Instance:
             time.sleep(_BATCH_S)
 
     def _distribute(self) -> None:
-        """Empty the kernel's queue."""
+        """Move all events from the kernel's queue to the subscribers' queues, and notify those subscribers."""
         receivers: set[_Queue] = set()
         for event in self._inotify.read(timeout=0):
             if event.mask & flags.Q_OVERFLOW:

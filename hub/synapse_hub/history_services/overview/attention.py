@@ -1,4 +1,8 @@
-"""The hub's side of `needs_you`: it keeps each repository's backlog, and adds the conflicts that it knows."""
+"""Keep the list of things that need the user's attention, such as an agent's question or lost changes.
+
+`needs_you` builds that list. This module supplies it with the conflicts that the hub has predicted, and with each
+repository's cached "backlog": the items that are read from disk.
+"""
 
 from __future__ import annotations
 
@@ -30,16 +34,17 @@ from synapse_hub.threads import in_own_thread
 from synapse_hub.writer import Hub
 
 _PATIENCE_S = 2.0
-# Losses expire, which changes nothing on disk.
+# Read a backlog again after this time even if nothing has changed on disk, because reports of lost changes expire.
 _MAX_AGE_S = 300
-# A slow repository may not have been read in time for the first.
+# After a change, read the list in this many polls. A slow repository may not be read in time for the first poll.
 _POLLS_AFTER_A_CHANGE = 3
 
 
 class Attention:
-    """Keeps the list of what needs the person.
+    """Keeps the list of things that need the user's attention.
 
-    Belongs to the event loop. It reads disks in one thread at a time, so one that hangs leaves the list stale.
+    Use it only on the event loop. It reads from disk in one background thread at a time, so a disk that hangs only
+    leaves the list stale.
     """
 
     def __init__(
@@ -53,41 +58,53 @@ class Attention:
         self._backlogs = Refreshed[str, list[Item]]()
         # By repository: the stamp of its branches, and their states.
         self._branches: dict[str, tuple[object, Mapping[str, BranchState]]] = {}
-        self._reading: asyncio.Future[list[Item]] | None = None
-        self._reading_since = 0.0
+        self._running_read: asyncio.Future[list[Item]] | None = None
+        self._read_started_at = 0.0
         self._items: list[Item] = []
-        self._signs: object = None
+        self._change_stamp: object = None
         self._polls_left = 0
         self._was_asked = False
 
     async def items(self, *, at_once: bool, patience_s: float = _PATIENCE_S) -> list[Item]:
-        """List the items of all repositories. ``at_once``: also read what was read a moment ago."""
+        """Return the items of all repositories.
+
+        Args:
+            at_once: true to refresh even the data that was read a moment ago.
+            patience_s: how long a read from disk may take before the previous list is returned instead.
+        """
         self._was_asked = True
-        await self._await_reading(patience_s)  # one that began earlier may have missed the latest change
-        if self._reading is None:
+        # First wait for any read that is already running. It may have missed the latest change, so another follows.
+        await self._wait_for_read(patience_s)
+        if self._running_read is None:
             entries = [entry for entry in self._hub.state.worktrees.values() if not is_scratch(entry)]
-            places = {
+            worktree_locations = {
                 entry.worktree: (entry.repository, from_wire(entry.root)) for entry in entries if entry.repository
             }
             conflicts = dict(self._checkouts.predicted)
-            read = partial(self._read, places, conflicts, self._messages(), self._waiters.current(), at_once)
-            self._reading = asyncio.ensure_future(in_own_thread(read))
-            self._reading_since = time.monotonic()
-            await self._await_reading(patience_s)
+            read = partial(
+                self._read, worktree_locations, conflicts, self._messages(), self._waiters.current(), at_once
+            )
+            self._running_read = asyncio.ensure_future(in_own_thread(read))
+            self._read_started_at = time.monotonic()
+            await self._wait_for_read(patience_s)
         return self._items
 
     async def items_if_changed(self, is_wanted: Callable[[str], bool]) -> list[Item] | None:
-        """Poll for items. Empty unless a turn, question, wait, loss, landing or conflict may have added one.
+        """Poll for items, but read them only if something has happened that may have added an item.
 
-        None if nothing was read after such a change, because no repository ``is_wanted`` and no view has asked yet.
+        Such a change is an agent's turn, a question, a wait, lost changes, a landing or a conflict.
+
+        Returns:
+            The items, or an empty list if there was no recent change. None if there was a change but nothing was read,
+            because ``is_wanted`` is false for every repository and no view has asked for the items yet.
         """
         repositories = {entry.repository for entry in self._hub.state.worktrees.values()} - {""}
         losses = [self._checkouts.watched(worktree).lost for worktree in self._hub.state.worktrees]
         conflicts = [item.key for item in conflict_items.added_to((), self._checkouts.predicted)]
-        signs = losses, conflicts, self._waiters.stamp(), await in_own_thread(_signs_on_disk, repositories)
-        if signs != self._signs:
-            self._signs = signs
-            # A status line cannot wait for a slow reading, so the list stays fresh once it has been asked for.
+        change_stamp = losses, conflicts, self._waiters.stamp(), await in_own_thread(_disk_stamp, repositories)
+        if change_stamp != self._change_stamp:
+            self._change_stamp = change_stamp
+            # A status line cannot wait for a slow read. So once a view has asked for the list, keep it up to date.
             if not self._was_asked and not await in_own_thread(lambda: any(map(is_wanted, repositories))):
                 return None
             self._polls_left = _POLLS_AFTER_A_CHANGE
@@ -97,7 +114,7 @@ class Attention:
         return await self.items(at_once=True)
 
     def _messages(self) -> list[Item]:
-        """Colleagues' messages to the person, listed under a repository that is in a team."""
+        """Return colleagues' unread messages to the user as items, listed under a repository that is in a team."""
         state = self._hub.state
         clock_ahead = time.time() - self._hub.now()
         unread = []
@@ -108,31 +125,39 @@ class Attention:
                 return colleague_messages.items(unread, entry.repository)
         return []
 
-    async def _await_reading(self, patience_s: float) -> None:
-        if (reading := self._reading) is None:
+    async def _wait_for_read(self, patience_s: float) -> None:
+        """Wait for the running read, if any, until it is ``patience_s`` old. If it has finished, store its result."""
+        if (reading := self._running_read) is None:
             return
-        await asyncio.wait([reading], timeout=max(0.0, self._reading_since + patience_s - time.monotonic()))
-        if reading.done() and reading is self._reading:
-            self._reading = None
+        await asyncio.wait([reading], timeout=max(0.0, self._read_started_at + patience_s - time.monotonic()))
+        if reading.done() and reading is self._running_read:
+            self._running_read = None
             self._items = reading.result()
 
     def _read(
         self,
-        places: Mapping[str, tuple[str, str]],
+        worktree_locations: Mapping[str, tuple[str, str]],
         conflicts: Predicted,
         messages: list[Item],
         waits: Sequence[RunningWait],
         at_once: bool,
     ) -> list[Item]:
         reader = Reader(self._person)
-        worktrees = {root: repository for repository, root in places.values()}
+        worktrees = {root: repository for repository, root in worktree_locations.values()}
         sources = {repository: self._source(repository, reader) for repository in set(worktrees.values())}
         backlogs = self._backlogs.get(sources, at_once=at_once)
-        found = chain(messages, wait_items.stuck(os.environ, self._actors(), waits, places, reader), *backlogs.values())
-        return needs_you.find(os.environ, worktrees, found, conflicts, reader, waits)
+        items = chain(
+            messages,
+            wait_items.stuck(os.environ, self._actors(), waits, worktree_locations, reader),
+            *backlogs.values(),
+        )
+        return needs_you.find(os.environ, worktrees, items, conflicts, reader, waits)
 
     def _source(self, repository: str, reader: Reader) -> StampedReader[list[Item]]:
-        """The hub starts Git only in guarded repositories."""
+        """Return a reader for the repository's backlog.
+
+        Without the guard installed, the backlog is empty, because the hub runs Git only in guarded repositories.
+        """
 
         def stamp() -> object:
             return layout.has_guard(repository) and (backlog.stamp(os.environ, repository), time.time() // _MAX_AGE_S)
@@ -150,7 +175,8 @@ class Attention:
         return self._branches[repository][1]
 
 
-def _signs_on_disk(repositories: Iterable[str]) -> list[object]:
+def _disk_stamp(repositories: Iterable[str]) -> list[object]:
+    """Return a value that changes when something on disk may have added an item."""
     landings = [(files.written_at(results.path(one)), activity.stalled(one)) for one in sorted(repositories)]
     # A fetch may show that a pushed branch can no longer be merged.
     branches = [refs.branches_stamp(one) for one in sorted(repositories)]

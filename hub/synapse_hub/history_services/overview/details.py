@@ -1,4 +1,8 @@
-"""What the overview reads from disk: the agents' tasks and questions, and each checkout's branch, work and losses."""
+"""Read the parts of the overview that come from disk.
+
+These are the agents' tasks and questions, and each checkout's branch, uncommitted changes and lost changes. Start
+reading at `DetailReader.read`.
+"""
 
 from __future__ import annotations
 
@@ -36,7 +40,7 @@ _MAX_HAPPENINGS = 200
 
 
 class Location(NamedTuple):
-    """Of a worktree. ``repository``: the shared git dir."""
+    """Where a worktree is. ``repository`` is its common git dir."""
 
     root: str
     repository: str
@@ -44,9 +48,14 @@ class Location(NamedTuple):
 
 @dataclass(frozen=True)
 class CheckoutDetails:
-    """``work``: by writer. ``losses``: newest first. ``problem``: why the history cannot be read.
+    """What the overview shows about one checkout.
 
-    ``slow``: its work has not been read yet.
+    Attributes:
+        work: a summary of the uncommitted changes, by who wrote them.
+        losses: recently lost changes and commits, newest first.
+        asking: the tool calls that are waiting for the user's answer.
+        problem: why the edit history cannot be read, or ''.
+        slow: true if its uncommitted changes have not been read yet.
     """
 
     work: Mapping[str, Summary] = field(default_factory=dict)
@@ -59,16 +68,20 @@ class CheckoutDetails:
 
     @property
     def matters(self) -> bool:
-        """Is there something to show even if nobody is at work there?"""
+        """True if the checkout has something to show even while nobody is working in it."""
         is_ahead = self.branch is not None and self.branch.ahead and not self.gone
         return bool(self.losses or self.asking or self.work.keys() - {YOU} or is_ahead)
 
 
 @dataclass(frozen=True)
 class Details:
-    """``checkouts``, ``locations``: by worktree id. ``happenings``: by repository.
+    """Everything that the overview has read from disk.
 
-    ``person``: the name under which the person claims.
+    Attributes:
+        checkouts: by worktree id.
+        locations: by worktree id.
+        happenings: by repository, what happened but is not in the hub's journal, such as commits and undos.
+        person: the name under which the user makes claims.
     """
 
     checkouts: Mapping[str, CheckoutDetails] = field(default_factory=dict)
@@ -82,7 +95,10 @@ class Details:
 
 
 class DetailReader:
-    """Blocks, so call it in a thread, one at a time. It waits only briefly for a checkout that is slow."""
+    """Reads and caches `Details`. It waits only briefly for a slow checkout.
+
+    Its methods block, so call them off the event loop, and from one thread at a time.
+    """
 
     def __init__(self, env: Mapping[str, str], actors: Callable[[], KnownActors]) -> None:
         self._env = env
@@ -92,7 +108,7 @@ class DetailReader:
         self._checkouts = Refreshed[Location, CheckoutDetails]()
 
     def read(self, entries: Iterable[WorktreeRegistered], *, at_once: bool) -> Details:
-        """``at_once``: also read what was read a moment ago."""
+        """Read the details of these worktrees. If ``at_once``, refresh even the data that was read a moment ago."""
         person = agent_names.person(self._env)
         locations = {entry.worktree: Location(os_paths.from_wire(entry.root), entry.repository) for entry in entries}
         repositories = {place.repository for place in locations.values()} - {""}
@@ -100,9 +116,12 @@ class DetailReader:
             {repository: _branches(repository) for repository in repositories}, at_once=at_once
         )
         known = set(locations.values())
+        # Add the worktrees that Git knows, but that are not among `entries`. Their ids are derived from their paths.
         for repository, states in branches.items():
-            others = (place for root in states if (place := Location(root, repository)) not in known)
-            locations |= {f"dir:{hashlib.sha256(os.fsencode(place.root)).hexdigest()[:20]}": place for place in others}
+            for root in states:
+                place = Location(root, repository)
+                if place not in known:
+                    locations[f"dir:{hashlib.sha256(os.fsencode(root)).hexdigest()[:20]}"] = place
         checkouts = self._checkouts.get({place: self._checkout(place) for place in locations.values()}, at_once=at_once)
         happened = self._happenings.get(
             {repository: self._happened(repository, Reader(person)) for repository in repositories}, at_once=at_once
@@ -134,7 +153,10 @@ class DetailReader:
 
 
 def _branches(repository: str) -> StampedReader[dict[str, BranchState]]:
-    """The hub starts Git only in guarded repositories."""
+    """Return a reader for the states of the repository's branches.
+
+    Without the guard installed, the result is empty, because the hub runs Git only in guarded repositories.
+    """
     return StampedReader(
         lambda: layout.has_guard(repository) and branch_states.stamp(repository),
         lambda: branch_states.read(repository) if layout.has_guard(repository) else {},
@@ -142,6 +164,7 @@ def _branches(repository: str) -> StampedReader[dict[str, BranchState]]:
 
 
 def _from_history(env: Mapping[str, str], place: Location) -> CheckoutDetails:
+    """Read a checkout's uncommitted changes and recent losses from the edit history."""
     if not os.path.lexists(f"{place.root}/.git"):
         return CheckoutDetails(gone=True)
     folder, root = location.folder(env, place.repository), os.path.realpath(place.root)
