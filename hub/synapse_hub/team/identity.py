@@ -1,6 +1,7 @@
-"""This hub's key, and the certificate it is known by: made once, kept beside the journal, exchanged when hubs join.
+"""Create and load the key and certificate by which other hubs recognise this hub.
 
-The only module that loads `cryptography`, which a hub without a team never needs.
+Both are made once and stored in the hub's state directory. Hubs exchange the public parts when one joins a team. Only
+this module loads `cryptography`, which a hub without a team never needs.
 """
 
 from __future__ import annotations
@@ -21,12 +22,12 @@ from synapse_git.base import files, texts
 KEY_FILE = "identity.pem"
 CERTIFICATE_FILE = "certificate.pem"
 COMMON_NAME = "synapse hub"
-# Peers trust this one certificate, so no clock has to decide about it.
+# Peers trust exactly this certificate, so it needs no expiry. These dates make it valid whatever a clock says.
 _FROM, _UNTIL = datetime(2000, 1, 1, tzinfo=UTC), datetime(2200, 1, 1, tzinfo=UTC)
 
 
 class Identity(msgspec.Struct, frozen=True):
-    """This hub's key and its self-signed certificate (DER). ``directory``: where both are stored as PEM."""
+    """This hub's private key and its self-signed certificate (DER). Both are stored as PEM files in ``directory``."""
 
     key: Ed25519PrivateKey
     certificate: bytes
@@ -34,14 +35,16 @@ class Identity(msgspec.Struct, frozen=True):
 
     @property
     def public(self) -> str:
-        """The public key as peers write it down: base64."""
+        """The public key in base64, as peers store it."""
         return _public_text(self.key)
 
     def server_context(self) -> ssl.SSLContext:
         """Make the TLS context for a listener with this certificate. Reads both files."""
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.minimum_version = ssl.TLSVersion.TLSv1_3
-        context.num_tickets = 0  # no hub resumes a session, and each heartbeat of a member pays for a handshake
+        # No hub resumes a TLS session, so session tickets would only add to the handshake that each member's heartbeat
+        # needs.
+        context.num_tickets = 0
         context.load_cert_chain(os.path.join(self.directory, CERTIFICATE_FILE), os.path.join(self.directory, KEY_FILE))
         return context
 
@@ -52,11 +55,12 @@ def _public_text(key: Ed25519PrivateKey) -> str:
 
 
 def peer_entry(directory: str, *, listens: bool) -> dict[str, str]:
-    """Return what others write about this hub in their hub.toml: its ``key``, and its ``certificate`` if it listens.
+    """Return this hub's entry for other hubs' hub.toml: its ``key``, and its ``certificate`` if it ``listens``.
 
-    Raises: as `load_identity`.
+    Raises: the same errors as `load_identity`.
     """
-    # No certificate is made before it is needed: it would not fit a key that is provisioned later.
+    # Do not create the certificate before it is needed. If another key were provisioned later, the certificate would
+    # not match that key.
     entry = {"key": _public_text(_load_key(directory))}
     if listens:
         entry["certificate"] = base64.b64encode(load_identity(directory).certificate).decode()
@@ -67,8 +71,8 @@ def load_identity(directory: str) -> Identity:
     """Read the identity in ``directory``, or create it.
 
     Raises:
-        OSError: it cannot be written, or others can read it.
-        ValueError: the file holds no key.
+        OSError: a file cannot be written, or other users can read the key.
+        ValueError: the key file holds no key.
     """
     key = _load_key(directory)
     certificate_path = os.path.join(directory, CERTIFICATE_FILE)

@@ -1,9 +1,10 @@
-"""Tokens that admit machines to a team, and the owner's record of them.
+"""Issue and check the tokens that admit machines to a team.
 
-A token is the fingerprint of the owner's certificate and a random secret. Only a hash of the secret is stored.
+The team's owner, which is the hub that grants its claims, stores an invitation for each token. A token consists of the
+fingerprint of the owner's certificate and a random secret. Only a hash of the secret is stored.
 
-Invitations are in neither the journal nor a backup. A restore would revive revoked tokens, and an older standby stops
-at an event that it does not know.
+Invitations are kept out of backups and out of the hub's journal, for two reasons. A restore would revive revoked
+tokens. And a standby hub of an older release stops at a journal event that it does not know.
 """
 
 from __future__ import annotations
@@ -44,7 +45,7 @@ def read_token(token: str) -> tuple[bytes, bytes]:
 
 
 def matches_certificate(fingerprint: bytes, certificate: bytes) -> bool:
-    """Does ``fingerprint`` come from this certificate?"""
+    """Return true if ``fingerprint`` is the hash of this certificate."""
     return secrets.compare_digest(_digest(certificate), fingerprint)
 
 
@@ -53,7 +54,13 @@ def _digest(data: bytes) -> bytes:
 
 
 class OpenInvitation(msgspec.Struct, frozen=True):
-    """A stored invitation. A transfer changes the ``term`` and so ends it. ``used_by``: the joiners' public keys."""
+    """A stored invitation.
+
+    Attributes:
+        term: how often the namespace had changed owners. A transfer raises the term, and so ends the invitation.
+        uses: how many hubs may join with the token.
+        used_by: the public keys of the hubs that have joined with it.
+    """
 
     namespace: str
     term: int
@@ -62,20 +69,23 @@ class OpenInvitation(msgspec.Struct, frozen=True):
     used_by: frozenset[str] = frozenset()
 
 
-class _Marker(msgspec.Struct):
+class _FormatHeader(msgspec.Struct):
     format: int
 
 
-class _Stored(_Marker):
+class _Stored(_FormatHeader):
     # By the hash of the secret.
     invitations: dict[str, OpenInvitation]
 
 
 class Invitations:
-    """The open invitations: in the state directory, or in the database that this hub shares with its standbys.
+    """The store of open invitations.
 
-    Methods block, and the caller holds the team's lock. They raise OSError, StoreError, and ValueError for a newer
-    format.
+    They are in a file in the state directory. If this hub shares a database with standby hubs (``owners``), they are in
+    that database.
+
+    The methods block, and the caller must hold the team's lock. They raise OSError or StoreError, and ValueError if the
+    invitations have a newer format.
     """
 
     def __init__(self, directory: str, owners: OwnerHubs | None, now: Callable[[], float]) -> None:
@@ -90,18 +100,21 @@ class Invitations:
         return base64.urlsafe_b64encode(_digest(certificate) + secret).decode().rstrip("=")
 
     def find(self, secret: bytes) -> OpenInvitation | None:
-        """The invitation of a token, unless it is used up, expired or revoked."""
+        """Return the invitation with this secret, unless it is used up, expired or revoked."""
         return self._load().get(_digest(secret).hex())
 
     def use(self, secret: bytes, key: str) -> None:
-        """Count the hub with this public key. One that joins twice counts once."""
+        """Record that the hub with this public key has used the invitation. A hub that joins twice counts once."""
         stored, name = self._load(), _digest(secret).hex()
         if invitation := stored.get(name):
             stored[name] = msgspec.structs.replace(invitation, used_by=invitation.used_by | {key})
             self._save(stored)
 
     def revoke(self, namespace: str, used_by: str = "") -> int:
-        """End the namespace's invitations, or only those that the hub with that key has used. Returns their number."""
+        """End the namespace's invitations, and return how many were ended.
+
+        If ``used_by`` is a hub's public key, end only the invitations that this hub has used.
+        """
         stored = self._load()
         kept = {}
         for name, invitation in stored.items():
@@ -116,7 +129,7 @@ class Invitations:
         if not content:
             return {}
         try:
-            if msgspec.json.decode(content, type=_Marker).format > _FORMAT:
+            if msgspec.json.decode(content, type=_FormatHeader).format > _FORMAT:
                 raise ValueError(f"{FILE} was written by a newer synapse-git. Upgrade synapse-git on this machine")
             stored = msgspec.json.decode(content, type=_Stored).invitations
         except (msgspec.MsgspecError, UnicodeDecodeError) as error:
@@ -128,7 +141,8 @@ class Invitations:
         return invitation.expires_at > self._now() and len(invitation.used_by) < invitation.uses
 
     def _read(self) -> bytes:
-        # The file still counts when the journal has just moved into a database.
+        # If the journal has just moved into a database, the invitations are still in the local file. So fall back to
+        # that file.
         if self._owners and (shared := self._owners.read_file(FILE)):
             return shared
         try:

@@ -1,7 +1,14 @@
-"""A cache of the claims that owners have reported. It is in memory: the event loop writes it, any thread may read it.
+"""Cache the claims that other hubs have granted, so that not every edit needs a request. Start at `OwnerClaims`.
 
-For a minute, a cached lease lets its holder's changes in without a request. Nothing is granted from it. After a
-restart no lease counts while a request of the previous process may still reach the owner. Spec: INV-MH-2
+The "owner" of a namespace is the hub that grants its claims, whereas ``claim.owner`` is the agent that holds a claim.
+The cache is filled from an owner's answers to requests, and from its "feed", a stream of changes in batches. Both carry
+``seq``, the number of the owner's latest event, which shows which information is newer.
+
+For up to a minute, a cached lease allows its holder's changes without a request. No claim is ever granted from the
+cache. After a restart, no lease is trusted while a request of the previous process may still reach the owner. Spec:
+INV-MH-2
+
+The cache is in memory. The event loop writes it, and any thread may read it.
 """
 
 from __future__ import annotations
@@ -25,13 +32,18 @@ from synapse_hub.team.membership import Membership
 
 
 class ClockReading(msgspec.Struct, frozen=True):
-    """A time by both of this machine's clocks: ``lease``, which nobody sets, and ``wall``, which never stops."""
+    """A time on both of this machine's clocks.
+
+    Attributes:
+        lease: the clock by which leases expire. Nobody can set it.
+        wall: the wall clock. It can be set, but it never stops.
+    """
 
     lease: float
     wall: float
 
     def after(self, seconds: float) -> ClockReading:
-        """The moment so many seconds later."""
+        """Return the time that is ``seconds`` later on both clocks."""
         return ClockReading(self.lease + seconds, self.wall + seconds)
 
     def since(self, other: ClockReading) -> float:
@@ -40,15 +52,18 @@ class ClockReading(msgspec.Struct, frozen=True):
 
 
 class OwnerClock(msgspec.Struct, frozen=True):
-    """The clock of an owner: it showed ``now`` when it answered a request that left at ``sent``."""
+    """A converter from an owner's clock to this machine's clocks.
+
+    The owner's clock showed ``now`` when it answered a request that left this machine at ``sent``.
+    """
 
     sent: ClockReading
     now: float
 
     def moment(self, at: float) -> ClockReading:
         """Convert the owner's time ``at`` to the earliest local time that it can mean, allowing for drift."""
-        passed = at - self.now
-        return self.sent.after(passed - abs(passed) * CLOCK_DRIFT_SHARE)
+        elapsed = at - self.now
+        return self.sent.after(elapsed - abs(elapsed) * CLOCK_DRIFT_SHARE)
 
     def translated(self, claim: Claim) -> Claim:
         """Convert the times of ``claim`` to this hub's lease clock."""
@@ -57,7 +72,7 @@ class OwnerClock(msgspec.Struct, frozen=True):
 
 
 def claim_of(document: dict[str, Any]) -> Claim:
-    """Parse the claim in an owner's answer. Its times stay by the owner's clock. Raises: ValueError."""
+    """Parse the claim in an owner's answer, leaving its times on the owner's clock. Raises: ValueError."""
     try:
         ttl_s = max(document["lease_expires_at"] - document["granted_at"], MINIMUM_TTL_SECONDS)
         return msgspec.convert({**document, "principal": "", "ttl_s": ttl_s}, Claim)
@@ -66,9 +81,13 @@ def claim_of(document: dict[str, Any]) -> Claim:
 
 
 class CachedClaim(msgspec.Struct, frozen=True, gc=False):
-    """The cache's entry for a task. ``claim``: None if it is free. ``host``: the hub whose agent holds it.
+    """The cache's entry for a task.
 
-    ``seq``, ``at``: the owner's event number and the time, if the entry comes from an answer and not from the feed.
+    Attributes:
+        claim: None if nobody holds the task.
+        host: the hub whose agent holds the claim.
+        seq: the owner's event number, if the entry comes from an answer. 0 if it comes from the feed.
+        at: when the request for that answer was sent. None if the entry comes from the feed.
     """
 
     key: TaskKey
@@ -79,7 +98,7 @@ class CachedClaim(msgspec.Struct, frozen=True, gc=False):
 
 
 class ClaimIndex:
-    """Cached claims by task and by path; ``own``: those of agents of the hub called ``me``."""
+    """Cached claims, indexed by task and by path. ``own`` has the claims of agents of this hub, called ``me``."""
 
     def __init__(self, me: str) -> None:
         self._me = me
@@ -90,29 +109,29 @@ class ClaimIndex:
         self._beneath = Counter[tuple[TreeKey, str]]()
 
     def put(self, cached: CachedClaim) -> None:
-        """Add or replace a task's entry, unless the cache is full."""
+        """Add or replace a task's entry. If the cache is full, a new task is not added."""
         key, claim = cached.key, cached.claim
         known = self.by_task.get(key)
         if known is None and len(self.by_task) >= MAX_CACHED_CLAIMS:
             return
-        before, after = _places(known.claim if known else None), _places(claim)
-        for place in set(before).difference(after):
-            tasks = self._by_path[place]
+        before, after = _claimed_paths(known.claim if known else None), _claimed_paths(claim)
+        for tree_path in set(before).difference(after):
+            tasks = self._by_path[tree_path]
             del tasks[key]
-            self._count(place, -1)
+            self._count_in_parents(tree_path, -1)
             if not tasks:
-                del self._by_path[place]
-        for place in set(after).difference(before):
-            self._by_path.setdefault(place, {})[key] = None
-            self._count(place, 1)
+                del self._by_path[tree_path]
+        for tree_path in set(after).difference(before):
+            self._by_path.setdefault(tree_path, {})[key] = None
+            self._count_in_parents(tree_path, 1)
         self.by_task[key] = cached
         if claim is not None and cached.host == self._me:
             self.own[key] = claim
         else:
             self.own.pop(key, None)
 
-    def _count(self, place: tuple[TreeKey, str], step: int) -> None:
-        tree, path = place
+    def _count_in_parents(self, tree_path: tuple[TreeKey, str], step: int) -> None:
+        tree, path = tree_path
         for directory in upwards(path):
             if directory != path:
                 self._beneath[tree, directory] += step
@@ -120,9 +139,9 @@ class ClaimIndex:
                     del self._beneath[tree, directory]
 
     def has_beneath(self, namespace: str, worktree: str, path: str) -> bool:
-        """Is anything claimed inside the directory ``path``?"""
-        places = ((tree_key(namespace, label), comparable(label, [path])[0]) for label in (worktree, ""))
-        return any(place in self._beneath for place in places)
+        """Return true if anything inside the directory ``path`` is claimed."""
+        tree_paths = ((tree_key(namespace, label), comparable(label, [path])[0]) for label in (worktree, ""))
+        return any(tree_path in self._beneath for tree_path in tree_paths)
 
     def drop(self, key: TaskKey) -> None:
         """Forget a task."""
@@ -131,38 +150,53 @@ class ClaimIndex:
             del self.by_task[key]
 
     def covering(self, namespace: str, worktree: str, path: str) -> Iterator[CachedClaim]:
-        """Claims on ``path`` or a directory above it, in that worktree and in the tree that all worktrees share."""
+        """Yield the claims on ``path`` or on a directory above it.
+
+        This includes both the claims in ``worktree`` and those that count in all worktrees of the namespace.
+        """
         for label in dict.fromkeys((worktree, "")):
-            tree, here = tree_key(namespace, label), path if label else comparable("", [path])[0]
+            tree = tree_key(namespace, label)
+            # Claims that count in all worktrees (the label '') are stored with their case and accents normalised.
+            current = path if label else comparable("", [path])[0]
             while True:
-                yield from filter(None, map(self.by_task.get, list(self._by_path.get((tree, here), ()))))
-                if here == ROOT:
+                yield from filter(None, map(self.by_task.get, list(self._by_path.get((tree, current), ()))))
+                if current == ROOT:
                     break
-                here = here.rpartition("/")[0] or ROOT
+                current = current.rpartition("/")[0] or ROOT
 
 
-def _places(claim: Claim | None) -> list[tuple[TreeKey, str]]:
+def _claimed_paths(claim: Claim | None) -> list[tuple[TreeKey, str]]:
     return [(claim.tree, path) for path in claim.scope()] if claim else []
 
 
 class _Unanswered(msgspec.Struct, frozen=True):
-    """A command that may reach the owner ``until`` then. ``waiter``: its agent, if it is a claim that waits."""
+    """A command that was sent to the owner and has no answer yet.
+
+    Attributes:
+        until: the latest time at which the command can reach the owner.
+        waiter: the command's agent, if the command is a claim that waits. Otherwise ''.
+    """
 
     until: ClockReading
     waiter: str
 
 
 class OwnerClaims:
-    """The cached claims of one owner. ``me``: this hub's name in its team; ``started``: when this process did."""
+    """The cached claims of one owner.
+
+    Args:
+        me: this hub's name in its team.
+        started: when this process started.
+    """
 
     def __init__(self, me: str, started: ClockReading) -> None:
         self._me = me
         self._trusted_from = started.after(IN_FLIGHT_SECONDS)
         self._index = ClaimIndex(me)
-        # Up to which event of the owner the feed has told everything, and when that was so.
+        # The feed has sent all changes up to the owner's event `_seq`, and was current at `_feed_current_at`.
         self._seq = 0
-        self._told_at: ClockReading | None = None
-        # Tasks that are free by an answer of which the feed has not told yet.
+        self._feed_current_at: ClockReading | None = None
+        # Tasks that an answer has reported as free, and for which the feed has not caught up yet.
         self._freed: set[TaskKey] = set()
         # Commands without an answer, by task and idempotency key.
         self._open: dict[TaskKey, dict[str, _Unanswered]] = {}
@@ -175,10 +209,13 @@ class OwnerClaims:
     # ---- commands that are sent to the owner ----
 
     def begin(self, task: TaskKey, key: str, now: ClockReading, patience_s: float, waiter: str = "") -> bool:
-        """Record that a command is in flight, for up to ``patience_s``. Its task covers nothing until `finish`.
+        """Record that a command is in flight, for up to ``patience_s``.
 
-        ``waiter``: the agent of a claim that waits. That cannot change another holder's lease, which still counts.
-        False where the same command was sent before and may still arrive.
+        Until `finish`, the task's cached lease is not trusted, since the command may change it. If the command is a
+        claim that waits, ``waiter`` is its agent. Such a claim cannot change another agent's lease, so that lease is
+        still trusted.
+
+        Return false if the same command was sent before and may still arrive.
         """
         keys = self._open.setdefault(task, {})
         first = key not in keys
@@ -193,9 +230,10 @@ class OwnerClaims:
             self._open.pop(task, None)
 
     def answer(self, task: TaskKey, claim: Claim | None, seq: int, clock: OwnerClock) -> None:
-        """Cache the claim that the owner has confirmed for an agent here at its event ``seq``; None if it has none.
+        """Cache the claim that the owner has confirmed for an agent of this hub, as of the owner's event ``seq``.
 
-        A later batch of the feed takes precedence.
+        ``claim`` is None if no agent of this hub holds the task. The answer is ignored if the feed has already reached
+        ``seq``, or if a later answer is cached.
         """
         known = self._index.by_task.get(task)
         if seq <= self._seq or (known is not None and known.seq > seq):
@@ -205,14 +243,16 @@ class OwnerClaims:
             self._freed.add(task)
 
     def waiting(self) -> int:
-        """How many commands have no answer yet."""
+        """Return how many commands have no answer yet."""
         return sum(map(len, self._open.values()))
 
     # ---- the feed ----
 
     def replace(self, index: ClaimIndex, seq: int, hub_id: str) -> list[Claim]:
-        """Replace the cache by a snapshot at event ``seq``. Returns what agents here held, and hold no more."""
+        """Replace the cache with a snapshot as of event ``seq``. Return the claims that this hub's agents have lost."""
         before = self._index
+        # Keep the answers that are newer than the snapshot. If the owner has another journal now (another `hub_id`),
+        # the event numbers cannot be compared.
         if self.hub_id in ("", hub_id):
             for cached in before.by_task.values():
                 if cached.seq > seq:
@@ -223,26 +263,28 @@ class OwnerClaims:
     def update(self, changes: Iterable[CachedClaim], seq: int, at: ClockReading) -> list[Claim]:
         """Apply a batch of the feed, which is complete up to the event ``seq`` and the time ``at``.
 
-        Returns the revoked claims of agents here. The owner waits for this hub to confirm those.
+        Return the revoked claims of this hub's agents. The owner waits for this hub to confirm those revocations.
         """
         for cached in changes:
             known = self._index.by_task.get(cached.key)
             if known is None or known.seq <= seq:
                 self._index.put(cached) if cached.claim else self._index.drop(cached.key)
-        self._seq, self._told_at = seq, at
+        self._seq, self._feed_current_at = seq, at
+        # An entry for a free task only serves to outrank older batches. Drop it once the feed has caught up.
         for task in list(self._freed):
             known = self._index.by_task.get(task)
             if known is None or known.claim or known.seq <= seq:
                 self._freed.discard(task)
                 if known and not known.claim:
                     self._index.drop(task)
+        # If a command could reach the owner only before this batch, the feed has shown any effect that the command had.
         for task, keys in list(self._open.items()):
             for key in [key for key, command in keys.items() if at.since(command.until) >= 0]:
                 self.finish(task, key)
         return [claim for claim in self._index.own.values() if claim.revoked]
 
     def note_dismissal(self) -> None:
-        """Record that this hub is no member. So it is known of every task that no agent here holds it."""
+        """Record that the owner has removed this hub from the team, so no agent of this hub holds any task there."""
         self._was_dismissed = True
 
     def forget(self, namespace: str) -> None:
@@ -250,80 +292,87 @@ class OwnerClaims:
         for task in [task for task in self._index.by_task if task[0] == namespace]:
             self._index.drop(task)
 
-    # ---- questions ----
+    # ---- queries ----
 
     def own(self, now: float) -> Iterator[Claim]:
         """Yield the live claims of this hub's agents. ``now`` is by the lease clock."""
         return (claim for claim in list(self._index.own.values()) if claim.live(now) and not claim.revoked)
 
     def own_claim(self, task: TaskKey, now: float) -> Claim | None:
-        """The claim on a task, if an agent of this hub holds it."""
+        """Return the live claim on ``task``, if an agent of this hub holds it."""
         claim = self._index.own.get(task)
         return claim if claim and claim.live(now) and not claim.revoked else None
 
     def knows(self, task: TaskKey) -> bool:
-        """Has the owner said, since this process started, whether the task is held?"""
-        return self._told_at is not None or self._was_dismissed or task in self._index.by_task
+        """Return true if the owner has said, since this process started, whether ``task`` is held."""
+        return self._feed_current_at is not None or self._was_dismissed or task in self._index.by_task
 
     def is_complete_until(self, wall: float) -> bool:
-        """Has the feed brought every claim that was granted before this time of the wall clock?"""
-        return self._told_at is not None and self._told_at.wall >= wall
+        """Return true if the feed has sent every claim that was granted before the wall clock time ``wall``."""
+        return self._feed_current_at is not None and self._feed_current_at.wall >= wall
 
     def all(self, now: float) -> Iterator[CachedClaim]:
         """Yield the live claims of all machines."""
-        return (one for one in self._index.by_task.values() if one.claim and one.claim.live(now))
+        return (cached for cached in self._index.by_task.values() if cached.claim and cached.claim.live(now))
 
     def get(self, task: TaskKey, now: float) -> Claim | None:
-        """The claim on a task, whoever holds it."""
+        """Return the live claim on ``task``, whoever holds it."""
         cached = self._index.by_task.get(task)
         return cached.claim if cached and cached.claim and cached.claim.live(now) else None
 
     def covering(self, namespace: str, worktree: str, path: str, now: float) -> list[Claim]:
-        """The claims on ``path``, whoever holds them."""
+        """Return the live claims that cover ``path``, whoever holds them."""
         found = (cached.claim for cached in self._index.covering(namespace, worktree, path))
         return [claim for claim in found if claim and claim.live(now)]
 
     def of_others(self, namespace: str, worktree: str, path: str, now: float) -> list[Claim]:
-        """The claims of other machines on ``path``."""
+        """Return the live claims of other machines that cover ``path``."""
         return [claim for claim in self.covering(namespace, worktree, path, now) if claim.key not in self._index.own]
 
     def others_may_hold(self, namespace: str, worktree: str, path: str, now: float) -> bool:
-        """Does another machine hold ``path``, or anybody something inside it?"""
+        """Return true if another machine holds ``path``, or if anybody holds a path inside it."""
         is_held = bool(self.of_others(namespace, worktree, path, now))
         return is_held or self._index.has_beneath(namespace, worktree, path)
 
     def others_near(self, namespace: str, worktree: str, paths: Iterable[str], now: float) -> list[Claim]:
-        """List claims of other machines: all that overlap ``paths``, and perhaps more."""
+        """List the claims of other machines that overlap ``paths``. The list may include unrelated claims too."""
         found = {}
         for path in paths:
-            if self._index.has_beneath(namespace, worktree, path):  # the index only counts those
+            # The index only counts the claims inside a directory and cannot list them, so return all claims of other
+            # machines.
+            if self._index.has_beneath(namespace, worktree, path):
                 return [cached.claim for cached in self.all(now) if cached.claim and cached.host != self._me]
             for claim in self.of_others(namespace, worktree, path, now):
                 found[claim.key] = claim
         return [*found.values()]
 
     def covers(self, agent: str, namespace: str, worktree: str, path: str, now: ClockReading) -> bool:
-        """May ``agent`` change ``path`` without another question to the owner?"""
-        found = self._index.covering(namespace, worktree, path)
-        return any(one.claim and one.claim.owner == agent and self.is_trusted(one.key, now) for one in found)
+        """Return true if a cached lease allows ``agent`` to change ``path`` without asking the owner."""
+        covering = self._index.covering(namespace, worktree, path)
+        return any(
+            cached.claim and cached.claim.owner == agent and self.is_trusted(cached.key, now) for cached in covering
+        )
 
     def is_trusted(self, task: TaskKey, now: ClockReading) -> bool:
-        """Can the cached lease of this hub's agent on ``task`` be trusted without asking the owner?"""
+        """Return true if a local agent has a cached lease on ``task`` that can be used without asking the owner."""
         cached, claim = self._index.by_task.get(task), self._index.own.get(task)
         if cached is None or claim is None or claim.revoked:
             return False
         unanswered = list(self._open.get(task, {}).values())
+        # An unanswered command may have changed the lease, unless it is another agent's waiting claim.
         if any(command.waiter in ("", claim.owner) for command in unanswered):
             return False
-        told_at = self._told_at if cached.seq <= self._seq else cached.at
-        if told_at is None or told_at.since(self._trusted_from) < 0:
+        confirmed_at = self._feed_current_at if cached.seq <= self._seq else cached.at
+        # A request from before this hub's restart may have reached the owner after such an early confirmation.
+        if confirmed_at is None or confirmed_at.since(self._trusted_from) < 0:
             return False
-        lasts = min(LEASE_CACHE_SECONDS, claim.lease_expires_at - told_at.lease)
-        return max(now.lease - told_at.lease, now.wall - told_at.wall) < lasts
+        # The trust ends as soon as either clock says so.
+        trusted_for_s = min(LEASE_CACHE_SECONDS, claim.lease_expires_at - confirmed_at.lease)
+        return max(now.lease - confirmed_at.lease, now.wall - confirmed_at.wall) < trusted_for_s
 
 
 class LeaseCache:
-    """The cached claims of all owners. ``started``: when this process started."""
+    """The cached claims of all owners. ``started`` is when this process started."""
 
     def __init__(self, team: Membership, started: ClockReading) -> None:
         self._team = team
@@ -331,8 +380,10 @@ class LeaseCache:
         self._owners: dict[str, OwnerClaims] = {}
 
     def of(self, owner: str) -> OwnerClaims:
-        """The cache for one owner, made at first use."""
+        """Return the cache for ``owner``, creating it at first use."""
         if owner not in self._owners:
+            # The previous process can only have sent requests to hubs that were peers when this process started. Any
+            # other owner's leases are trusted at once.
             asked_before = owner in (self._team.peers_at_start or ())
             started = self._started if asked_before else ClockReading(0.0, 0.0)
             return self._owners.setdefault(owner, OwnerClaims(self._team.id, started))
@@ -351,5 +402,5 @@ class LeaseCache:
         return (cached for claims in self._owners.values() for cached in claims.all(now))
 
     def get(self, task: TaskKey, now: float) -> Claim | None:
-        """The claim on ``task``, whoever holds it."""
+        """Return the live claim on ``task``, whoever holds it."""
         return next((claim for claims in self._owners.values() if (claim := claims.get(task, now))), None)

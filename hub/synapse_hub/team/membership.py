@@ -1,4 +1,11 @@
-"""This hub in its teams: what ``hub.toml`` says, how to reach the other hubs, and who owns which namespace."""
+"""Manage this hub's place in its teams: the settings in ``hub.toml``, the other hubs, and who owns what.
+
+A team shares a namespace (a project). One hub, the "owner", grants its claims, and the "members" ask that hub. The
+other hubs are this hub's "peers". `owner_of` decides which hub grants in a namespace.
+
+Several hubs can act as one owner by sharing their journal, the database of claims. One of them leads, and the others
+are "standbys".
+"""
 
 from __future__ import annotations
 
@@ -46,7 +53,13 @@ log = logging.getLogger("synapse_hub")
 
 
 class Ownership(msgspec.Struct, frozen=True):
-    """Who grants in a namespace. ``owner``: that hub, '' for this one without a team; ``refusal``: why nobody does."""
+    """The answer to which hub grants claims in a namespace.
+
+    Attributes:
+        kind: ``local`` for this hub, ``remote`` for a peer, ``ungoverned`` for none, ``contested`` if several say so.
+        owner: that hub's name. '' if it is this hub without a team.
+        refusal: why no hub can grant, for ``ungoverned`` and ``contested``.
+    """
 
     kind: Literal["local", "remote", "ungoverned", "contested"]
     owner: str = ""
@@ -54,33 +67,42 @@ class Ownership(msgspec.Struct, frozen=True):
 
 
 def owner_of(namespace: str, file: HubFile | None, problem: str, team: Team) -> Ownership:
-    """Find the hub that grants in ``namespace``. ``file``: None if there is none; ``problem``: its error, or ''.
+    """Find the hub that grants claims in ``namespace``.
 
-    This hub grants only if the file says so, or if neither the file nor the journal knows any shared namespace.
-    Spec: INV-MH-1, INV-MH-3, INV-MH-4, INV-CR-4
+    This hub grants only if hub.toml says so, or if neither that file nor the journal knows any shared namespace. Spec:
+    INV-MH-1, INV-MH-3, INV-MH-4, INV-CR-4
+
+    Args:
+        file: the contents of hub.toml, or None if there is no usable file.
+        problem: the error from reading hub.toml, or ''.
+        team: what the journal records about teams.
     """
     if not namespace or namespace.startswith("local:"):
         return Ownership("local")
-    known = team.governed.get(namespace)
-    if known is not None and known.contested_by:
-        return Ownership("contested", known.owner, contested_refusal(namespace, known))
-    if known is not None and known.handing_over:
-        return Ownership("ungoverned", known.owner, transfer_refusal(namespace, known))
+    recorded = team.governed.get(namespace)
+    if recorded is not None and recorded.contested_by:
+        return Ownership("contested", recorded.owner, contested_refusal(namespace, recorded))
+    if recorded is not None and recorded.handing_over:
+        return Ownership("ungoverned", recorded.owner, transfer_refusal(namespace, recorded))
     if file is not None and (entry := file.namespaces.get(namespace)) is not None:
         return Ownership("local" if entry.owner == file.id else "remote", entry.owner)
     if not problem and not team.governed and not (file and file.namespaces):
         return Ownership("local")
-    last = f"hub.toml names no owner any more. The last one was {known.owner}" if known else "hub.toml names no owner"
+    no_owner = (
+        f"hub.toml names no owner any more. The last one was {recorded.owner}"
+        if recorded
+        else "hub.toml names no owner"
+    )
     if problem:
         fix = f"Then restart the hub: {RESTART_HUB}"
-    elif known:
+    elif recorded:
         fix = (
             "Restore hub.toml, or use `team join` or `team init` again. "
             f"To work alone: synapse-git team leave {texts.shell_operand(namespace)}"
         )
     else:
         fix = "Join its team (synapse-git team join), start one (synapse-git team init), or correct synapse.namespace"
-    refusal = Refusal("UNGOVERNED", f"no hub is known to grant in {namespace}: {problem or last}", fix)
+    refusal = Refusal("UNGOVERNED", f"no hub is known to grant in {namespace}: {problem or no_owner}", fix)
     return Ownership("ungoverned", refusal=refusal)
 
 
@@ -99,17 +121,18 @@ def _log_member_changes(before: HubFile, after: HubFile) -> None:
 class Membership:
     """This hub's team settings, its identity, and the clients for its peers.
 
-    On the event loop, but for `load` and `change`, which write to the disk and wait.
+    Use it on the event loop, except for `load` and `change`, which block while they write to the disk.
 
-    ``directory``: where ``hub.toml`` and the keys lie; '' for a hub that never has a team. ``owners``: the hubs that
-    share the journal, None where it is this one's alone.
+    Args:
+        directory: the directory of ``hub.toml`` and the keys. '' for a hub that never has a team.
+        owners: the hubs that share the journal with this hub, or None if the journal is not shared.
     """
 
     def __init__(self, hub: Hub, directory: str = "", owners: OwnerHubs | None = None) -> None:
         self._hub = hub
         self.owners = owners
-        # Does the file say what `load` has not seen?
-        self._unread = False
+        # True if `take_over` has changed hub.toml, and `sync_with_standbys` has yet to report that.
+        self._needs_load = False
         self._directory = directory
         self._clients: dict[str, PeerClient] = {}
         self._identity: Identity | None = None
@@ -117,24 +140,25 @@ class Membership:
         self.file: HubFile | None = None
         # The file as `load` last read it, before `with_later_transfers`.
         self._as_read: HubFile | None = None
-        # What is wrong with the file.
+        # The error from reading hub.toml, or ''.
         self.problem = ""
-        # Why listeners that the file names are not open, by their names there.
+        # For each listener in hub.toml that could not be opened, such as `listen`: the reason.
         self.closed: Mapping[str, str] = {}
-        # Those that the process before may have asked something.
+        # The peers at the first `load`. The previous process may have sent requests to them.
         self.peers_at_start: frozenset[str] | None = None
         # The release that each peer last stated, since this process started.
         self.versions: dict[str, str] = {}
-        # What each peer's person is called here, as in `laptop/ana@laptop`. Known only since this process started.
+        # By peer: the name of its user as known on this hub, such as `laptop/ana@laptop`. Not kept across restarts.
         self.persons: dict[str, str] = {}
         self.rollback = RollbackCheck(hub, lambda: bool(self.owned()))
         self.invitations = Invitations(directory, owners, hub.now)
         # Where this hub listens, if that has changed since it started.
         self.new_url = ""
-        # Numeric addresses of this machine: that of the listener, and the one at which each peer last connected.
+        # The IP address to which the listener for peers is bound.
         self.bound_to = ""
+        # By peer: the IP address of this machine at which the peer last connected.
         self.reached_at: dict[str, str] = {}
-        # Held by whoever changes the file.
+        # Hold this lock while changing hub.toml.
         self.lock = asyncio.Lock()
 
     # ---- the file ----
@@ -153,7 +177,7 @@ class Membership:
         if self.file:
             _log_member_changes(before, self.file)
         if self.id != before.id:
-            self._clients = {}  # they sign with the name
+            self._clients = {}  # the clients sign requests with this hub's name
         if self.peers_at_start is None:
             self.peers_at_start = frozenset(self.peers)
         for name, entry in self.settings.namespaces.items():
@@ -175,7 +199,10 @@ class Membership:
         self.write_projects_file()
 
     def with_later_transfers(self, file: HubFile) -> HubFile:
-        """Return ``file`` with the owners from later transfers that the journal knows. Spec: INV-MH-1."""
+        """Return ``file``, updated with the transfers of ownership that only the journal knows. Spec: INV-MH-1.
+
+        A namespace is left out if its new owner is neither this hub nor a peer in ``file``.
+        """
         entries = dict(file.namespaces)
         for name, known in self._hub.state.team.governed.items():
             entry = entries.get(name)
@@ -188,35 +215,35 @@ class Membership:
         return msgspec.structs.replace(file, namespaces=entries)
 
     def sync_with_standbys(self) -> bool:
-        """Synchronise with the hubs that share the journal. Returns whether hub.toml has changed."""
+        """Synchronise with the hubs that share the journal. Return true if hub.toml has changed."""
         if not self.owners:
             return False
         try:
-            heard, self._unread = self._unread, False
-            return self.owners.sync(leads=not self._hub.behind) or heard
+            needed_load, self._needs_load = self._needs_load, False
+            return self.owners.sync(leads=not self._hub.behind) or needed_load
         except (StoreError, sqlite3.Error, OSError, hub_config.HubFileBroken, ValueError) as error:
             log.warning("nothing is heard of the hubs that share the journal: %s", error)
             return False
 
     async def watch_standbys(self, changed: Callable[[], None]) -> None:
-        """Call ``changed`` whenever the hubs that share the journal have other addresses. Runs until cancelled."""
-        told = self.urls
+        """Call ``changed`` whenever the addresses of the hubs that share the journal change. Run until cancelled."""
+        last_urls = self.urls
         while self.owners:
             await asyncio.sleep(_STANDBY_POLL_S)
             if not self._hub.behind:
                 with suppress(StoreError):  # `sync_with_standbys` logs it
                     await asyncio.to_thread(self.owners.refresh)
-            if told != self.urls:
-                told = self.urls
+            if last_urls != self.urls:
+                last_urls = self.urls
                 changed()
 
     def take_over(self) -> None:
         """Adopt the previous leader's settings after a failover.
 
-        This runs in the writer's thread, so `load` is later.
+        This runs in the thread that writes the journal, so it leaves the call of `load` for later.
         """
         if self.sync_with_standbys():
-            self.file, self._unread = hub_config.read(self._directory), True
+            self.file, self._needs_load = hub_config.read(self._directory), True
 
     def check_file(self) -> None:
         """Check that ``hub.toml`` is valid.
@@ -229,7 +256,7 @@ class Membership:
             hub_config.read(self._directory)
 
     def unread_change(self) -> str:
-        """Say how ``hub.toml`` differs from what this hub has read; '' if it does not. Reads the disk."""
+        """Return a warning if ``hub.toml`` on the disk has changed since this hub read it, else ''."""
         if not self._directory:
             return ""
         try:
@@ -244,7 +271,7 @@ class Membership:
         with self.owners.lock if self.owners else nullcontext():
             self.check_file()  # a broken file may hold teams that ``file`` lacks
             if self.owners and file.id:
-                self.load_identity()  # which the others need as well
+                self.load_identity()  # make sure that the key exists, since the standbys need it too
                 self.owners.announce(file)
                 self.owners.publish(file)
             is_edited = bool(self.unread_change())
@@ -254,14 +281,17 @@ class Membership:
         self.load()
 
     async def store_urls(self, name: str, urls: Collection[str]) -> None:
-        """Store the other ``urls`` of the peer ``name``. The address by which this hub joined it stays the first."""
+        """Store the alternative ``urls`` of the peer ``name``. The address at which this hub joined it stays first."""
         peer = self.peers.get(name)
         if peer is None or not urls or set(urls) | {peer.url} == set(peer.urls):
             return
         await self._change_peer(name, also=tuple(url for url in urls if url != peer.url))
 
     async def store_new_url(self, name: str, url: str) -> None:
-        """Store the new address of the peer ``name``, unless the known one still works, as a tunnel's may."""
+        """Store the new address of the peer ``name``, if the peer answers there.
+
+        If the stored address still works, keep it: it may be a tunnel to the peer.
+        """
         peer = self.peers.get(name)
         if peer is None or url in peer.urls:
             return
@@ -280,9 +310,9 @@ class Membership:
                 log.warning("cannot write the address of %s to hub.toml: %s", name, error)
 
     async def store_edits(self, peer: str, namespace: str, value: str) -> None:
-        """Store the setting ``edits`` that ``peer`` reports, if it owns the namespace.
+        """Store the ``edits`` setting that ``peer`` reports, if that peer owns the namespace.
 
-        Every batch of the feed repeats the value, so a failed write is retried.
+        The peer repeats the value with every batch of changes that it sends, so a failed write is retried.
         """
         edits = hub_config.edits_from_peer(value)
         if edits == self.edits(namespace):
@@ -302,27 +332,28 @@ class Membership:
         self.versions[name] = version if _VERSION_FORM.fullmatch(version) else ""
 
     def note_person(self, name: str, headers: Mapping[str, str]) -> None:
-        """Record the person that the peer ``name`` has stated in the ``headers`` of a feed, if any."""
+        """Record the name of the user of the peer ``name``, if the peer has sent a valid one in ``headers``."""
         person = unquote(headers.get(PERSON_NAME, ""))
         if person and person.isprintable() and len(person.encode()) <= MAX_NAME_BYTES:
             self.persons[name] = f"{name}/{person}"
 
     def person_header(self) -> dict[str, str]:
-        """Make the header that tells a peer what this machine's person is called."""
+        """Make the header that tells a peer the name of this machine's user."""
         return {PERSON_NAME: quote(agent_names.person(), errors="replace")}
 
     def write_projects_file(self) -> None:
         """Write the file from which clients learn which remotes belong to which namespace."""
-        # A standby has not replayed the journal, and a file that is broken names nothing.
+        # Combine the journal and hub.toml, since either may be incomplete. A standby has not replayed the journal, and
+        # a broken hub.toml names no namespace.
         entries: dict[str, Governed | Namespace] = {**self._hub.state.team.governed, **self.settings.namespaces}
-        mine = {name for name, known in self._hub.state.team.governed.items() if known.mine}.union(self.owned())
-        found = [
-            checkout.Project(name, "" if name in mine else entry.owner, entry.exclusion, entry.remotes)
+        owned = {name for name, known in self._hub.state.team.governed.items() if known.mine}.union(self.owned())
+        projects = [
+            checkout.Project(name, "" if name in owned else entry.owner, entry.exclusion, entry.remotes)
             for name, entry in sorted(entries.items())
         ]
         try:
-            if found:
-                checkout.write_projects(self._directory, found)
+            if projects:
+                checkout.write_projects(self._directory, projects)
             else:
                 files.remove(hub_process.namespaces_file(self._directory))
         except OSError as error:
@@ -335,12 +366,12 @@ class Membership:
 
     @property
     def settings(self) -> HubFile:
-        """The file, or an empty one."""
+        """The contents of hub.toml, or empty settings if there is no usable file."""
         return self.file or HubFile()
 
     @property
     def id(self) -> str:
-        """What this hub is called in its teams."""
+        """This hub's name in its teams."""
         return self.settings.id
 
     @property
@@ -362,21 +393,24 @@ class Membership:
 
     def resolve(self, namespace: str) -> Ownership:
         """Find the hub that grants in ``namespace``. Spec: INV-MH-1."""
-        found = owner_of(namespace, self.file, self.problem, self._hub.state.team)
-        if found.kind == "local" and found.owner and (refusal := self.rollback.refusal(self.id)):
-            return Ownership("ungoverned", found.owner, refusal)
-        return found
+        ownership = owner_of(namespace, self.file, self.problem, self._hub.state.team)
+        if ownership.kind == "local" and ownership.owner and (refusal := self.rollback.refusal(self.id)):
+            return Ownership("ungoverned", ownership.owner, refusal)
+        return ownership
 
     def known(self) -> list[str]:
-        """This hub's teams, also those that only the journal remembers."""
+        """List the namespaces of this hub's teams, including those that only the journal still records."""
         return sorted({*self.settings.namespaces, *self._hub.state.team.governed})
 
     def owned(self) -> list[str]:
-        """The namespaces that this hub says it owns."""
+        """List the namespaces that this hub owns according to hub.toml."""
         return [name for name, entry in self.settings.namespaces.items() if entry.owner == self.id]
 
     def shared_with(self, peer: str) -> list[str]:
-        """List the namespaces that ``peer`` owns, or is a member of at this hub. It is trusted only about those."""
+        """List the namespaces that ``peer`` owns, and those of this hub in which ``peer`` is a member.
+
+        The peer is trusted only about these namespaces.
+        """
         return [
             name
             for name, entry in self.settings.namespaces.items()
@@ -384,11 +418,11 @@ class Membership:
         ]
 
     def members_of(self, namespaces: Collection[str]) -> set[str]:
-        """The members of these namespaces, which this hub owns."""
+        """Return the members of these namespaces. This hub must own the namespaces."""
         return {member for name in namespaces for member in self.settings.namespaces[name].members}
 
     def moved_for(self, peer: str) -> list[str]:
-        """The namespaces that ``peer`` was a member of here, and that this hub has transferred."""
+        """List the namespaces that this hub has transferred to another owner, and in which ``peer`` was its member."""
         entries = self.settings.namespaces.items()
         return [name for name, entry in entries if peer in entry.members and entry.owner != self.id]
 
@@ -397,13 +431,17 @@ class Membership:
         return {"synapse-owns": ",".join(quote(name, safe="") for name in self.owned())}
 
     def ownership_events(self, peer: str, owns: Collection[str]) -> list[RecordEvent]:
-        """Make the events that begin or end a contest when ``peer`` says what it ``owns``. Spec: INV-CR-4"""
-        heard = [
+        """Make the events that begin or end a dispute over ownership, given the namespaces that ``peer`` says it
+        ``owns``.
+
+        Events that would change nothing are left out. Spec: INV-CR-4
+        """
+        events = [
             (OwnershipContested if name in owns else OwnershipSettled)(at=0.0, namespace=name, by=peer)
             for name in self.shared_with(peer)
         ]
         team = self._hub.state.team
-        return [RecordEvent(one) for one in heard if with_ownership(team, one) != team]
+        return [RecordEvent(event) for event in events if with_ownership(team, event) != team]
 
     def exclusion(self, namespace: str) -> str:
         """Return where a team's claims exclude each other: ``repository`` or ``worktree``; '' outside a team."""
@@ -411,26 +449,35 @@ class Membership:
         return known.exclusion if known else ""
 
     def edits(self, namespace: str) -> Edits:
-        """Return a team's setting for edits: ``warn`` or ``lock``. '' outside a team, or if it locks by default."""
+        """Return whether an agent's edit warns the team's other machines or locks the file: ``warn`` or ``lock``.
+
+        Return '' outside a team, and for a team that has not chosen. Such a team locks.
+        """
         entry = self.settings.namespaces.get(namespace)
         return entry.edits if entry else ""
 
     def has_agent_called(self, name: str) -> bool:
-        """Does an agent of this machine hold a claim under ``name``? Then a hub of that name would be taken for it."""
+        """Return true if an agent of this machine holds a claim as ``name`` or ``name/...``.
+
+        A hub of the same name would be confused with that agent.
+        """
         for claim in self._hub.state.claims.values():
             if claim.owner.partition("/")[0] == name and not peer_of(claim.principal):
                 return True
         return False
 
     def is_member(self, peer: str, namespace: str) -> bool:
-        """May agents of ``peer`` ask for claims in ``namespace``, which this hub owns? Spec: INV-MH-3."""
+        """Return true if this hub owns ``namespace``, and agents of ``peer`` may ask for claims in it.
+
+        Spec: INV-MH-3.
+        """
         entry = self.settings.namespaces.get(namespace)
         return entry is not None and entry.owner == self.id and peer in entry.members
 
     # ---- keys and connections ----
 
     def has_lost_address(self) -> bool:
-        """Was the listener for peers bound to an address that this machine no longer has? From any thread."""
+        """Return true if the listener for peers is bound to an address that this machine no longer has. Thread-safe."""
         return bool(self.bound_to) and addresses.is_lost(self.bound_to)
 
     def load_identity(self) -> Identity:
@@ -442,51 +489,55 @@ class Membership:
         return self._identity
 
     def keys(self) -> dict[str, Ed25519PublicKey]:
-        """The public keys of the peers."""
+        """Return the peers' public keys by name, leaving out invalid keys."""
         if self._keys is None or self._keys[0] is not self.settings:
             from synapse_hub.team.identity import public_key
 
-            found: dict[str, Ed25519PublicKey] = {}
+            keys: dict[str, Ed25519PublicKey] = {}
             for name, peer in self.peers.items():
                 try:
-                    found[name] = public_key(peer.key)
+                    keys[name] = public_key(peer.key)
                 except ValueError as error:
                     log.error("hub.toml holds no valid key of %s, so its requests are refused: %s", name, error)
-            self._keys = (self.settings, found)
+            self._keys = (self.settings, keys)
         return self._keys[1]
 
     def client(self, peer: str) -> PeerClient:
-        """Return the client for ``peer``. Raises: Unreachable, if it is no peer or a key is invalid."""
+        """Return the client for ``peer``. Raises: Unreachable, if that hub is not a peer or a key is invalid."""
         entry = self.peers.get(peer)
         if entry is None or self._identity is None:
             raise Unreachable(f"{peer} is no peer of this hub" if entry is None else "this hub's key cannot be read")
-        found = self._clients.get(peer)
-        if found is None or found.peer != entry:
+        client = self._clients.get(peer)
+        if client is None or client.peer != entry:
             signer = Signer(self.id, self._identity.key)
-            found = self._clients[peer] = PeerClient(signer, peer, entry, self.rollback)
-        return found
+            client = self._clients[peer] = PeerClient(signer, peer, entry, self.rollback)
+        return client
 
 
 # ---- what agents are called ----
 
 PERSON = "@person"
-"""In ``HUB/@person``, the user of that machine. Only their own hub knows what they are called."""
+"""``HUB/@person`` addresses the user of the machine HUB. Only that machine's hub knows the user's real name."""
 
 
 class Names(msgspec.Struct, frozen=True):
-    """Translates agents' names between hubs: ``NAME`` on their own machine, and ``HUB/NAME`` elsewhere.
+    """A translator of agents' names between hubs. An agent is ``NAME`` on its own machine, and ``HUB/NAME`` elsewhere.
 
-    At the owner of a namespace a name belongs to the hub it came through, so one name on two machines is two agents.
-    ``me``: what this hub is called in its team; ``peers``: the others.
+    A namespace's owner attributes a name to the hub that sent it. So the same name on two machines means two agents.
+
+    Attributes:
+        me: this hub's name in its team.
+        peers: the names of the other hubs.
     """
 
     me: str
     peers: Collection[str] = ()
 
     def local_name(self, name: str, peer: str = "") -> str:
-        """Translate a name that a caller gave to the name here. ``peer``: the calling hub, '' for a local client.
+        """Translate an agent's name, as a caller gave it, to the agent's name on this hub.
 
-        A name without a hub means an agent on the caller's machine.
+        ``peer`` is the calling hub, or '' for a local client. A name without a hub means an agent on the caller's
+        machine.
         """
         hub, _, plain = name.partition("/")
         if hub and plain and hub == self.me:
@@ -501,24 +552,27 @@ class Names(msgspec.Struct, frozen=True):
         return name if plain and hub in self.peers else f"{self.me}/{name}"
 
     def host(self, name: str) -> str:
-        """The hub whose agent is called ``name`` here."""
+        """Return the hub of the agent that this hub knows as ``name``."""
         hub, _, plain = name.partition("/")
         return hub if plain and hub in self.peers else self.me
 
     def is_taken(self, name: str) -> bool:
-        """Would an agent of this hub with that name be taken for one of another hub?"""
+        """Return true if ``name`` is reserved for use between hubs, so that no local agent can have it.
+
+        That applies to a peer's name, to ``PEER/...``, and to ``ME/...`` with this hub's own name.
+        """
         hub, _, plain = name.partition("/")
         return hub in self.peers or (hub == self.me and plain != "")
 
 
 def convert_owners(document: dict[str, Any], convert: Callable[[str], str]) -> dict[str, Any]:
-    """Translate the name of each ``owner`` in an answer with ``convert``."""
-    found = dict(document)
-    if isinstance(owner := found.get("owner"), str):
-        found["owner"] = convert(owner)
-    if isinstance(claim := found.get("claim"), dict):
-        found["claim"] = convert_owners(claim, convert)
-    for member in ("claims", "conflicts", "besides", "givers"):
-        if isinstance(listed := found.get(member), list):
-            found[member] = [convert_owners(one, convert) for one in listed]
-    return found
+    """Return a copy of an answer in which ``convert`` has translated each ``owner``, the name of a claim's holder."""
+    converted = dict(document)
+    if isinstance(owner := converted.get("owner"), str):
+        converted["owner"] = convert(owner)
+    if isinstance(claim := converted.get("claim"), dict):
+        converted["claim"] = convert_owners(claim, convert)
+    for field in ("claims", "conflicts", "besides", "givers"):
+        if isinstance(listed := converted.get(field), list):
+            converted[field] = [convert_owners(item, convert) for item in listed]
+    return converted

@@ -1,6 +1,7 @@
 """Spread out work that is not urgent, so that the event loop stays free for requests.
 
-Yielding to the loop is not enough: it accepts one connection a round, so its rounds must stay short.
+Yielding to the loop is not enough. The loop accepts only one connection in each iteration, so its iterations must stay
+short.
 """
 
 from __future__ import annotations
@@ -9,7 +10,11 @@ import asyncio
 
 
 class Pacer:
-    """Grants one turn every ``pause_s``, in order of arrival. A waiter can do urgent work in the meantime."""
+    """A rate limiter that grants one turn every ``pause_s`` seconds, in order of arrival.
+
+    A waiter is an event that the pacer sets at its turn. So the waiting task is not blocked, and can do urgent work in
+    the meantime.
+    """
 
     def __init__(self, pause_s: float) -> None:
         self._pause_s = pause_s
@@ -18,7 +23,10 @@ class Pacer:
         self._granted: set[asyncio.Event] = set()
 
     def take_turn(self, waiter: asyncio.Event) -> bool:
-        """Is it the turn of ``waiter``? If not, it is queued, and set when it should ask again."""
+        """Return true if it is the turn of ``waiter``.
+
+        Otherwise queue ``waiter``. The event is set when the caller should ask again.
+        """
         if waiter in self._granted:
             self._granted.remove(waiter)
             return True
@@ -29,7 +37,7 @@ class Pacer:
         return True
 
     def queue(self, waiter: asyncio.Event) -> None:
-        """Set ``waiter`` at its next turn."""
+        """Request a turn, and set the event ``waiter`` when that turn comes."""
         if self.take_turn(waiter):
             self._grant(waiter)
 
