@@ -1,1 +1,4 @@
-"""HTTP only: listeners, routes, and the translation between requests and calls of `synapse_hub.service`."""
+"""The hub's HTTP layer: listeners, routes, and the translation of requests into calls of `synapse_hub.service`.
+
+`app.py` has the table of routes.
+"""

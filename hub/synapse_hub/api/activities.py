@@ -1,4 +1,4 @@
-"""The routes about what each agent is doing."""
+"""The HTTP routes that report what each agent is doing, and that record the end of an agent's wait."""
 
 from __future__ import annotations
 
@@ -15,14 +15,17 @@ from synapse_hub.service.services import Services
 
 
 class WakingBody(Body, frozen=True, kw_only=True):
-    """``awaited``: the paths of the wait that has ended."""
+    """The body of ``POST /v2/waking``. ``awaited`` has the paths that ``agent`` was waiting for."""
 
     agent: str
     awaited: tuple[WirePath, ...] = ()
 
 
 async def activities(services: Services, _: Request) -> Response:
-    """``GET /v2/activities``: the activity of each open session and subagent, and who waits for whom."""
+    """``GET /v2/activities``: list the activity of each open session and subagent, and who waits for whom.
+
+    ``woken`` lists the agents whose program wakes them up when a wait in the background ends.
+    """
     by_name = await asyncio.to_thread(services.actors().activities)
     document = {
         "activities": {name: activity.value for name, activity in by_name.items()},
@@ -33,7 +36,7 @@ async def activities(services: Services, _: Request) -> Response:
 
 
 async def note_waking(services: Services, request: Request) -> Response:
-    """``POST /v2/waking``: an agent's wait has ended, so it is about to go on."""
+    """``POST /v2/waking``: record that an agent's `check --wait` has ended, so the agent is about to continue."""
     body = await requests.read(request, WakingBody)
     services.waiters.note_waking(body.agent, [*map(repo_paths.from_wire, body.awaited)])
     return responses.document({}, services.hub.state.seq, services.hub.now())

@@ -1,4 +1,8 @@
-"""List live claims, a page at a time."""
+"""The HTTP route that lists the claims which have not expired, a page at a time.
+
+In a team, one hub (the "owner") grants the claims of all machines. A client on this machine gets the claims that this
+hub has granted, and those that an owner has granted to this machine. Another hub (a "peer") gets only the first kind.
+"""
 
 from __future__ import annotations
 
@@ -24,38 +28,48 @@ LARGEST_PAGE = 1000
 
 
 async def claims(services: Services, request: Request) -> Response:
-    """List one page of the live claims that match the request's filters."""
+    """``GET /v2/claims``: list one page of the live claims that match the request's filters."""
     wanted = requests.filters(services, request, "namespace", "worktree", "agent", "task_id", "limit", "after")
-    most = requests.number(wanted.pop("limit", DEFAULT_PAGE), "limit", 1, LARGEST_PAGE)
+    page_size = requests.number(wanted.pop("limit", DEFAULT_PAGE), "limit", 1, LARGEST_PAGE)
     after = cursor(wanted.pop("after", None))
     if requests.peer(request):
+        # Raises unless the calling hub is a member of the namespace's team.
         deciding_peer(services, requests.peer(request), wanted.get("namespace", ""))
     if not requests.peer(request):
         await services.peer_feeds.wait_for_feeds()
     state, now = services.hub.state, services.hub.now()
-    granted = (claim for key in _candidates(state, wanted) if (claim := state.live(key, now)))
-    elsewhere = () if requests.peer(request) else services.claims.forwarded()
-    found = {claim.key: claim for claim in chain(elsewhere, granted) if claim.key > after and _matches(claim, wanted)}
-    page = heapq.nsmallest(most + 1, found)
-    documents = [services.claims.document(found[key]) | {"hub_id": _granted_by(services, key)} for key in page[:most]]
-    following = write_cursor(page[most - 1]) if len(page) > most else None
-    asked = wanted.get("namespace", ""), wanted.get("task_id", "")
-    listing = {"claims": documents, "next": following}
-    if silent := services.claims.silent_owner(asked):
-        listing["unconfirmed_by"] = silent
-    if state.kept_checkpoint(asked) is not None:
+    granted_here = (claim for key in _candidates(state, wanted) if (claim := state.live(key, now)))
+    granted_elsewhere = () if requests.peer(request) else services.claims.forwarded()
+    matching = {
+        claim.key: claim
+        for claim in chain(granted_elsewhere, granted_here)
+        if claim.key > after and _matches(claim, wanted)
+    }
+    # Take one key more than fits, to learn whether there is a next page.
+    page = heapq.nsmallest(page_size + 1, matching)
+    documents = [
+        services.claims.document(matching[key]) | {"hub_id": _granted_by(services, key)} for key in page[:page_size]
+    ]
+    next_cursor = write_cursor(page[page_size - 1]) if len(page) > page_size else None
+    task_key = wanted.get("namespace", ""), wanted.get("task_id", "")
+    listing = {"claims": documents, "next": next_cursor}
+    # If the team's owner has not reported on this task since this hub started, the listing may be incomplete.
+    if silent_owner := services.claims.silent_owner(task_key):
+        listing["unconfirmed_by"] = silent_owner
+    if state.kept_checkpoint(task_key) is not None:
         return responses.document(listing | {"checkpoint_kept": True}, state.seq, now)
     return responses.document(listing, state.seq, now)
 
 
 def _granted_by(services: Services, key: TaskKey) -> str:
+    """Return the id of the hub that granted the claim."""
     if key in services.hub.state.claims:
         return services.hub.hub_id
     return services.leases.of(services.team.resolve(key[0]).owner).hub_id
 
 
 def _candidates(state: State, wanted: dict[str, str]) -> Iterable[TaskKey]:
-    """The smallest group of claims that the filters leave."""
+    """Return the keys of the claims that may match the filters. Use an index, if one applies, to avoid a full scan."""
     if "agent" in wanted:
         return state.by_owner.get(wanted["agent"], ())
     if wanted.get("worktree"):
@@ -67,8 +81,8 @@ def _candidates(state: State, wanted: dict[str, str]) -> Iterable[TaskKey]:
 
 
 def _matches(claim: Claim, wanted: dict[str, str]) -> bool:
-    found = {"namespace": claim.namespace, "worktree": claim.worktree, "agent": claim.owner, "task_id": claim.task_id}
-    return wanted.items() <= found.items()
+    fields = {"namespace": claim.namespace, "worktree": claim.worktree, "agent": claim.owner, "task_id": claim.task_id}
+    return wanted.items() <= fields.items()
 
 
 def cursor(text: str | None) -> TaskKey:

@@ -1,4 +1,8 @@
-"""The routes of the commits that wait for other agents."""
+"""The HTTP routes for commits that wait for other agents.
+
+Say Ana wants to commit, but her changes depend on Ben's uncommitted changes. Her command stores a `CommitRequest` at
+the hub. If Ben also asks to commit, one of them may make a joint commit for both.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +21,10 @@ from synapse_hub.service.services import Services
 
 
 class EndBody(Body, frozen=True, kw_only=True):
-    """``results``: by agent, for those whose work ``agent`` has committed with its own."""
+    """The body of ``POST /v2/commit_requests/end``.
+
+    If ``agent`` has made a joint commit, ``results`` has the result for each other agent whose changes are in it.
+    """
 
     agent: str
     root: WirePath
@@ -25,23 +32,27 @@ class EndBody(Body, frozen=True, kw_only=True):
 
 
 async def listing(services: Services, request: Request) -> Response:
-    """``GET /v2/commit_requests``: the requests in one worktree and its submodules."""
+    """``GET /v2/commit_requests``: list the commit requests in one worktree and its submodules."""
     worktree = request.query_params.get("worktree", "")
     found = [waiting for waiting in services.waiters.commits.all() if waiting.worktree == worktree]
     return responses.document({"requests": msgspec.to_builtins(found)}, services.hub.state.seq, services.hub.now())
 
 
 async def put(services: Services, request: Request) -> Response:
-    """``POST /v2/commit_requests``: store or update a request. Answers with the ``joins`` that were granted."""
+    """``POST /v2/commit_requests``: store or update a commit request.
+
+    The answer's ``joins`` lists the agents whose changes the caller may now commit together with its own.
+    """
     try:
-        asked = msgspec.json.decode(await requests.read_capped(request), type=CommitRequest)
+        commit_request = msgspec.json.decode(await requests.read_capped(request), type=CommitRequest)
     except (ValueError, RecursionError) as error:
         raise Rejected("INVALID_REQUEST", f"this is no commit request: {error}") from None
-    for name in (asked.agent, *asked.waits_for, *asked.joins):
+    for name in (commit_request.agent, *commit_request.waits_for, *commit_request.joins):
         fields.agent_name(name)
-    fields.label(asked.process, "process")
-    repo_paths.from_wire(asked.path)  # the views must be able to show it
-    stored = services.waiters.commits.put(asked)
+    fields.label(commit_request.process, "process")
+    # Decode the path only to validate it. The views that list waiting commits must be able to show it.
+    repo_paths.from_wire(commit_request.path)
+    stored = services.waiters.commits.put(commit_request)
     return responses.document({"joins": stored.joins}, services.hub.state.seq, services.hub.now())
 
 

@@ -1,7 +1,7 @@
-"""Read an export in JSON Lines, which the first release wrote.
+"""Read an export of the journal in JSON Lines, the format that the first release wrote.
 
-The lines are a header, a snapshot if the journal had been compacted, the rows, and a trailer with the SHA-256 of
-all lines before it.
+The file has these lines, in order: a header, a snapshot (only if the journal had been compacted), one line for each
+row, and a trailer with the SHA-256 of all lines before it.
 """
 
 from __future__ import annotations
@@ -19,25 +19,30 @@ from synapse_hub.journal.rows_and_snapshots import Record, Snapshot
 
 
 class Export(NamedTuple):
-    """A parsed export. ``mark``: the hub's id, and the event at which ``rows`` must end."""
+    """A parsed export.
+
+    Attributes:
+        mark: the hub's id, and the event at which ``rows`` must end.
+        base: the snapshot that stands in for the rows that compaction had deleted, if any.
+    """
 
     mark: Mark
     base: Snapshot | None
     rows: list[Record]
 
 
-class _Marker(msgspec.Struct):
+class _FormatHeader(msgspec.Struct):
     synapse_git_journal: int
 
 
-class _Base(msgspec.Struct):
+class _SnapshotLine(msgspec.Struct):
     seq: int
     head: str
     digest: str
     body: str
 
 
-class _Row(msgspec.Struct):
+class _RowLine(msgspec.Struct):
     seq: int
     incarnation: int
     batch: str
@@ -51,7 +56,7 @@ class _Trailer(msgspec.Struct):
 
 
 def is_json_lines(path: str) -> bool:
-    """Does the file begin like JSON? Raises: OSError."""
+    """Return true if the file begins like a JSON object. Raises: OSError."""
     return files.read(path, 64).removeprefix(codecs.BOM_UTF8).lstrip().startswith(b"{")
 
 
@@ -59,13 +64,13 @@ def read(path: str) -> Export:
     """Parse an export and verify its checksum, but not the hash chain. CRLF and a byte order mark are accepted.
 
     Raises:
-        NewerFormat: its header names a newer format.
-        ValueError: it is no export, or it was altered or cut short.
-        OSError: it cannot be read.
+        NewerFormat: if the header names a newer format.
+        ValueError: if the file is not an export, or was altered or cut short.
+        OSError: if the file cannot be read.
     """
     with open(path, "rb") as file:
         lines = file.read().removeprefix(codecs.BOM_UTF8).strip().splitlines()
-    marker = msgspec.json.decode(lines[0], type=_Marker)
+    marker = msgspec.json.decode(lines[0], type=_FormatHeader)
     formats.check(path, marker.synapse_git_journal, formats.JSON_LINES_EXPORT)
 
     trailer = msgspec.json.decode(lines.pop(), type=_Trailer)
@@ -79,10 +84,10 @@ def read(path: str) -> Export:
 
 
 def _snapshot(line: bytes) -> Snapshot:
-    base = msgspec.json.decode(line, type=_Base)
+    base = msgspec.json.decode(line, type=_SnapshotLine)
     return Snapshot(base.seq, bytes.fromhex(base.head), bytes.fromhex(base.digest), base.body.encode())
 
 
 def _record(line: bytes) -> Record:
-    row = msgspec.json.decode(line, type=_Row)
+    row = msgspec.json.decode(line, type=_RowLine)
     return Record(row.seq, row.incarnation, row.batch, row.kind, row.body.encode(), bytes.fromhex(row.hash))

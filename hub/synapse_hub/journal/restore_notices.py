@@ -1,4 +1,8 @@
-"""Tell the holders of the claims that a restored backup does not have."""
+"""Notify the agents whose claims are lost when the hub's journal is restored from a backup.
+
+Say Ana claims a file after the backup was made. The restored hub does not have her claim, but she still relies on it.
+So she gets a message from the hub.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +19,15 @@ _REASON = "the hub was restored from a backup that lacks all or part of it"
 
 
 def for_lost_claims(replaced: State, restored: State) -> Iterator[MessageSent]:
-    """Make a notice for each explicit claim that this machine's agents lose. A team's members tell their own agents."""
+    """Yield a message for each explicit claim that an agent of this machine loses, in whole or in part.
+
+    An explicit claim is one that was asked for, as opposed to one that an edit took automatically. Claims of other
+    machines in a team are skipped, because their own hubs notify their agents.
+
+    Args:
+        replaced: the state before the restore.
+        restored: the state in the backup.
+    """
     now = restored.last_at
     for key, claim in sorted(replaced.claims.items()):
         if claim.kind is not ClaimKind.EXPLICIT or not claim.live(now) or peer_of(claim.principal):
@@ -27,7 +39,8 @@ def for_lost_claims(replaced: State, restored: State) -> Iterator[MessageSent]:
             yield MessageSent(at=now, sender=HUB_AGENT, to=claim.owner, body=body)
 
 
-def _is_kept(claim: Claim, earlier: Claim | None) -> bool:
-    if earlier is None or (earlier.owner, earlier.worktree) != (claim.owner, claim.worktree):
+def _is_kept(claim: Claim, in_backup: Claim | None) -> bool:
+    """Return true if the backup's claim has the same holder and worktree as ``claim``, and all of its paths."""
+    if in_backup is None or (in_backup.owner, in_backup.worktree) != (claim.owner, claim.worktree):
         return False
-    return set(claim.scope()) <= set(earlier.scope())
+    return set(claim.scope()) <= set(in_backup.scope())

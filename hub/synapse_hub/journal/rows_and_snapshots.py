@@ -1,4 +1,8 @@
-"""The journal's two kinds of record: hash-chained rows of events, and snapshots of the state."""
+"""The two kinds of record in the hub's journal: rows of events, and snapshots of the state.
+
+Each row's hash also covers the previous row's hash, so an altered or missing row is noticed. A snapshot holds the whole
+state after one event, so the hub needs to replay only the later rows when it starts.
+"""
 
 from __future__ import annotations
 
@@ -28,11 +32,19 @@ from synapse_hub.core.persistent_map import Map
 from synapse_hub.core.state import State, with_claim
 from synapse_hub.journal import formats
 
+# The hash that the first row uses in place of a previous row's hash.
 GENESIS = bytes(32)
 
 
 class Record(msgspec.Struct, frozen=True, gc=False):
-    """One row. ``seq`` keeps rising across incarnations; ``batch``: its transaction; ``body``: the event as JSON."""
+    """One row of the journal.
+
+    Attributes:
+        seq: the event's number. It keeps rising across incarnations.
+        incarnation: a number that rises each time the journal is imported or repaired.
+        batch: the id of the transaction that wrote the row.
+        body: the event as JSON.
+    """
 
     seq: int
     incarnation: int
@@ -57,14 +69,14 @@ class UnknownEvent(Exception):
 
 
 def seal(event: Event, seq: int, incarnation: int, batch: str, previous: bytes) -> Record:
-    """Encode ``event`` as the row that follows the one with the hash ``previous``."""
+    """Encode ``event`` as a row. ``previous`` is the hash of the row before it."""
     kind = kind_of(event)
     body = msgspec.json.encode(event)
     return Record(seq, incarnation, batch, kind, body, chain(previous, seq, incarnation, batch, kind, body))
 
 
 def chain(previous: bytes, seq: int, incarnation: int, batch: str, kind: str, body: bytes) -> bytes:
-    """The SHA-256 of a row's fields and the previous row's hash."""
+    """Return a row's hash: the SHA-256 of the previous row's hash and the row's own fields."""
     head = f"{seq} {incarnation} {batch} {kind} ".encode()
     return hashlib.sha256(previous + head + body).digest()
 
@@ -73,7 +85,14 @@ def chain(previous: bytes, seq: int, incarnation: int, batch: str, kind: str, bo
 
 
 class Snapshot(msgspec.Struct, frozen=True):
-    """The state after the event ``seq``, whose hash is ``head``, encoded in ``body``. ``digest``: its SHA-256."""
+    """The hub's whole state after one event.
+
+    Attributes:
+        seq: the event's number.
+        head: the hash of the event's row.
+        digest: the SHA-256 of ``body``.
+        body: the state as JSON.
+    """
 
     seq: int
     head: bytes
@@ -81,24 +100,30 @@ class Snapshot(msgspec.Struct, frozen=True):
     body: bytes
 
     def whole(self) -> bool:
-        """Does the body match its digest?"""
+        """Return true if the body matches its digest."""
         return hashlib.sha256(self.body).digest() == self.digest
 
     def check_format(self) -> None:
-        """Raise `NewerFormat` if a later release wrote it. A body that cannot be parsed is left to `restore`."""
+        """Raise `NewerFormat` if a later release wrote this snapshot.
+
+        A body that cannot be parsed raises nothing here, since `restore` reports that error.
+        """
         with suppress(msgspec.MsgspecError):
-            found = msgspec.json.decode(self.body, type=_Marker).format
+            found = msgspec.json.decode(self.body, type=_FormatField).format
             formats.check(f"the journal's snapshot at event {self.seq}", found, formats.SNAPSHOT)
 
 
-class _Marker(msgspec.Struct, frozen=True):
+class _FormatField(msgspec.Struct, frozen=True):
     """The one field that a snapshot's body has in every format."""
 
     format: int = 1
 
 
 class _Image(msgspec.Struct, frozen=True):
-    """The body of a snapshot. The entries of bounded tables are in insertion order."""
+    """The body of a snapshot.
+
+    Each list of ``(key, time, value)`` tuples holds the entries of an `ExpiringMap`, in insertion order.
+    """
 
     seq: int
     last_at: float
@@ -112,7 +137,7 @@ class _Image(msgspec.Struct, frozen=True):
     mail: messages.MailImage = messages.MailImage()
     notes: list[messages.Note] = []
     offers: list[ResourceOffered] = []
-    # Older snapshots lack these.
+    # Older snapshots lack the following fields.
     foreign_edits: list[tuple[str, float, ForeignEditSeen]] = []
     governed: dict[str, Governed] = {}
     live_names: list[NameBound] = []
@@ -124,7 +149,10 @@ class _Image(msgspec.Struct, frozen=True):
 
 
 def capture(state: State, head: bytes) -> Snapshot:
-    """Encode ``state`` as a snapshot. The state is immutable, so this may run in parallel with the writer."""
+    """Encode ``state`` as a snapshot. ``head`` is the hash of the last row that the state includes.
+
+    The state is immutable, so this may run in parallel with the thread that appends events.
+    """
     image = _Image(
         state.seq,
         state.last_at,
