@@ -1,7 +1,9 @@
-"""Give memory back by restarting a hub that has grown, at a moment when nobody needs it.
+"""Give memory back to the system by restarting a hub that has grown, at a moment when nobody needs it.
 
-A large undo makes millions of small objects. Python keeps each block of memory in which one object survives, so
-collecting garbage and trimming the heap return only a third of the growth.
+A large undo creates millions of small objects. Python keeps each block of memory in which even one object survives. So
+collecting garbage and trimming the heap give back only a third of the growth.
+
+`RestartPolicy` decides when to restart, and `HubUse.is_idle` says whether a restart would disturb anybody.
 """
 
 from __future__ import annotations
@@ -18,6 +20,7 @@ from synapse_hub.api.server import Server
 from synapse_hub.service.services import Services
 from synapse_hub.watch.histories import Histories
 
+# Restart once the hub has used more than this multiple of its initial memory, and been idle, for `IDLE_S` seconds.
 MAX_GROWTH = 1.5
 IDLE_S = 120.0
 
@@ -32,12 +35,13 @@ class HubUse(NamedTuple):
     has_busy_agents: Callable[[], bool]
 
     def is_idle(self) -> bool:
-        """Is nothing open that a restart would interrupt or forget? For the event loop."""
+        """Return true if a restart would interrupt or forget nothing. Call this on the event loop."""
         if self._has_clients() or self._is_recording():
             return False
         return not (self._has_agents_without_session() or self.has_busy_agents())
 
     def _has_clients(self) -> bool:
+        """Return true if the hub has a team, a connection, an open web page, a waiter or a claim bound to a process."""
         services = self.services
         if services.team.peers or services.team.known():
             return True
@@ -46,11 +50,17 @@ class HubUse(NamedTuple):
         return any(claim.process for claim in services.hub.state.claims.values())
 
     def _is_recording(self) -> bool:
-        """A history stays awake while a call or a job is open."""
+        """Return true if the edit history of some checkout is active.
+
+        A history stays active ("awake") while a tool call, or a job that a call has left running, is open.
+        """
         return bool(self.histories.running()) and not self.histories.are_asleep()
 
     def _has_agents_without_session(self) -> bool:
-        """The next hub would not know where they work, and would not watch there."""
+        """Return true if an agent without a session is present in some worktree.
+
+        The restarted hub would not know where such an agent works, and would not watch that worktree.
+        """
         for worktree in self.services.hub.state.worktrees:
             present = self.services.checkouts.activity(("", worktree)).present(time.time())
             if not all(map(agent_names.is_session, present)):
@@ -59,18 +69,22 @@ class HubUse(NamedTuple):
 
 
 class RestartPolicy:
-    """Decides when to restart. ``is_restarted``: this hub is the result of such a restart. Times are monotonic."""
+    """The rule that decides when the hub restarts. All times are monotonic.
+
+    ``is_restarted`` says that this hub process is itself the result of such a restart.
+    """
 
     def __init__(self, is_idle: Callable[[], bool], resident_bytes: int, now: float, *, is_restarted: bool) -> None:
         self._is_idle = is_idle
         self._needed_bytes = resident_bytes
         self._busy_at = now
-        # What a restarted hub takes at once, as for a large repository, the next one would take too.
-        self._settled_at = now + IDLE_S if is_restarted else now
+        # A restarted hub may grow again at once, as for a large repository. Another restart would not help, since the
+        # next hub would need the same memory. So count what it uses in its first `IDLE_S` seconds as needed.
+        self._warm_up_ends_at = now + IDLE_S if is_restarted else now
 
     def calls_for_restart(self, resident_bytes: int, now: float) -> bool:
-        """Has the hub been too large and idle for `IDLE_S`? Meant to be polled."""
-        if now < self._settled_at:
+        """Return true if the hub has been both too large and idle for `IDLE_S`. Call this periodically."""
+        if now < self._warm_up_ends_at:
             self._needed_bytes = max(self._needed_bytes, resident_bytes)
         if resident_bytes <= MAX_GROWTH * self._needed_bytes or not self._is_idle():
             self._busy_at = now
@@ -78,10 +92,10 @@ class RestartPolicy:
 
 
 def resident_bytes() -> int:
-    """How much memory this process takes now."""
+    """Return how much memory this process uses now."""
     try:
         return int(files.read("/proc/self/statm", 256).split()[1]) * resource.getpagesize()
     except OSError:
-        import psutil  # takes memory itself, and Linux does not need it
+        import psutil  # Imported here because it uses memory itself, and Linux does not need it.
 
         return int(psutil.Process().memory_info().rss)

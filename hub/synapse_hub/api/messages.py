@@ -1,4 +1,7 @@
-"""Routes for messages, notes on progress, and resources on offer."""
+"""The HTTP routes for messages between agents, for notes on their progress, and for resources that they offer.
+
+In a team, a message may be forwarded to a "peer", the hub of another machine.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +30,10 @@ from synapse_hub.team import dismissal
 
 
 async def send(services: Services, request: Request) -> Response:
-    """Store or forward a message (``POST /v2/messages``). ``seq`` of the answer is the message's number."""
+    """``POST /v2/messages``: store a message, or forward it to another hub.
+
+    The answer's ``seq`` is the message's number.
+    """
     command = await read_command(services, request, SendMessage)
     if command.to:
         command = msgspec.structs.replace(command, to=addressee(services, command.to))
@@ -35,6 +41,7 @@ async def send(services: Services, request: Request) -> Response:
         check_session(request, services.hub.state, command.agent, services.hub.now())
         body = json.dumps(json.loads(request.scope[RAW]) | {"to": command.to}, ensure_ascii=False).encode()
         reply = await services.forwarder.ask(host, "/v2/messages", body)
+        # The other hub says that this machine is not a member of its team.
         if dismissal.is_dismissal(reply):
             reply = dismissal.refusal(host, min(services.team.shared_with(host), default=""))
         return responses.of_reply(services.hub, reply)
@@ -43,24 +50,30 @@ async def send(services: Services, request: Request) -> Response:
     answered = await services.transact(command)
     if not command.to:
         return responses.of(answered)
-    unmet = unknown_name_header(services, command.to)
+    unknown_name = unknown_name_header(services, command.to)
     if may_be_misdirected(services, command.to, peer(request)):
-        # The sender may have meant a machine that has left. It may as well be an agent that has yet to start.
-        return responses.of(answered, unmet, kept_here=True)
-    return responses.of(answered, unmet)
+        # The recipient is unknown, and the message stays on the sender's machine. The sender may have meant a machine
+        # that has left the team, or just as well an agent that has yet to start. So keep the message, but say so.
+        return responses.of(answered, unknown_name, kept_here=True)
+    return responses.of(answered, unknown_name)
 
 
 async def messages(services: Services, request: Request) -> Response:
-    """List an agent's messages after its watermark and after ``since_seq`` (``GET /v2/messages``)."""
+    """``GET /v2/messages``: list an agent's unread messages, only those after ``since_seq`` if that is given.
+
+    The answer's ``watermark`` is the number of the last message that the agent has acknowledged.
+    """
     given = filters(services, request, "agent", "since_seq")
     agent = agent_name(given.get("agent", ""))
     state, now = services.claims.state(), services.hub.now()
     check_session(request, state, agent, now)
-    found = notices.unread(state, agent, now, number(given.pop("since_seq", "0"), "since_seq"))[:MAX_LISTED_MESSAGES]
-    if found:
-        services.mention(agent, found[-1].seq)
+    since_seq = number(given.pop("since_seq", "0"), "since_seq")
+    page = notices.unread(state, agent, now, since_seq)[:MAX_LISTED_MESSAGES]
+    if page:
+        # Record that the agent has seen these messages, so that they are not announced to it as new.
+        services.mention(agent, page[-1].seq)
     document = {
-        "messages": [message.document() for message in found],
+        "messages": [message.document() for message in page],
         "pending": len(notices.unread(state, agent, now)),
         "watermark": state.mail.watermark(agent),
     }
@@ -68,7 +81,7 @@ async def messages(services: Services, request: Request) -> Response:
 
 
 def count_unread(services: Services, agent: str) -> int:
-    """Count what `messages` would list. Every response calls this, so an empty mailbox returns early."""
+    """Count the agent's unread messages. This runs for every response, so it returns early for an empty mailbox."""
     now = services.hub.now()
     if not services.hub.state.mail.pending(agent, now):
         return 0
@@ -79,36 +92,38 @@ def count_unread(services: Services, agent: str) -> int:
 
 
 async def notes(services: Services, request: Request) -> Response:
-    wanted, state = filters(services, request, "namespace", "agent", "task_id"), services.hub.state
-    found = [one for note in state.board.notes if wanted.items() <= (one := note.document()).items()]
-    return responses.document({"notes": found}, state.seq, services.hub.now())
+    """``GET /v2/notes``: list the progress notes that match the request's filters."""
+    wanted = filters(services, request, "namespace", "agent", "task_id")
+    state = services.hub.state
+    documents = (note.document() for note in state.board.notes)
+    matching = [document for document in documents if wanted.items() <= document.items()]
+    return responses.document({"notes": matching}, state.seq, services.hub.now())
 
 
 async def resources(services: Services, request: Request) -> Response:
-    wanted, state, now = (
-        filters(services, request, "namespace", "agent", "name"),
-        services.hub.state,
-        services.hub.now(),
-    )
-    found = [one for offer in state.board.open_offers(now) if wanted.items() <= (one := offer_document(offer)).items()]
-    return responses.document({"resources": found}, state.seq, now)
+    """``GET /v2/resources``: list the open offers of resources that match the request's filters."""
+    wanted = filters(services, request, "namespace", "agent", "name")
+    state, now = services.hub.state, services.hub.now()
+    documents = map(offer_document, state.board.open_offers(now))
+    matching = [document for document in documents if wanted.items() <= document.items()]
+    return responses.document({"resources": matching}, state.seq, now)
 
 
-# ---- recipients that nobody knows ----
+# ---- unknown recipients ----
 
-_NOBODY_NEAR = "*"
+_NO_SIMILAR_NAMES = "*"
 
 
 def unknown_name_header(services: Services, name: str) -> dict[str, str]:
-    """Build the header that says that no agent called ``name`` is known, with similar names. Empty if one is."""
-    near = suggestions(services, name)
-    return {} if near is None else {UNMET: _written(near)}
+    """Return the `UNMET` header, which lists similar names, if no agent called ``name`` is known. Else return {}."""
+    similar_names = suggestions(services, name)
+    return {} if similar_names is None else {UNMET: _header_value(similar_names)}
 
 
 def translate_header(value: str, say: Callable[[str], str]) -> str:
     """Translate each name in the value of an `UNMET` header with ``say``."""
-    return value if value == _NOBODY_NEAR else _written([say(unquote(name)) for name in value.split(",")])
+    return value if value == _NO_SIMILAR_NAMES else _header_value([say(unquote(name)) for name in value.split(",")])
 
 
-def _written(names: Iterable[str]) -> str:
-    return ",".join(quote(name, safe="/") for name in names) or _NOBODY_NEAR
+def _header_value(names: Iterable[str]) -> str:
+    return ",".join(quote(name, safe="/") for name in names) or _NO_SIMILAR_NAMES

@@ -1,4 +1,8 @@
-"""The route that lists the names which are bound to sessions."""
+"""The HTTP route that lists the agent names which are reserved.
+
+A WebSocket session binds its agent's name. The name stays reserved for a while after the session disconnects. A name
+may also be pinned to a public key.
+"""
 
 from __future__ import annotations
 
@@ -13,10 +17,11 @@ from synapse_hub.service.services import Services
 
 
 async def names(services: Services, _: Request) -> Response:
+    """``GET /v2/names``: list each name that is bound to a session or pinned to a key."""
     state, now = services.hub.state, services.hub.now()
     known = {*state.names.live, *state.names.absent.entries, *state.names.keys.entries}
     documents = (_document(state, agent, now) for agent in sorted(known))
-    listed = [one for one in documents if one["bound_at"] is not None or one["key"]]
+    listed = [document for document in documents if document["bound_at"] is not None or document["key"]]
     return responses.document({"names": listed}, state.seq, now)
 
 

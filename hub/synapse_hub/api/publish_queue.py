@@ -1,4 +1,8 @@
-"""The route at which `land` and `alone` wait for the calls that test and publish before theirs."""
+"""The HTTP route of the queue in which the commands `land` and `alone` wait.
+
+Tool calls that run tests and then publish the result go one after another. A command joins the queue, and then polls
+until no other agent is ahead of it.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +26,12 @@ from synapse_hub.threads import in_own_thread
 
 
 class QueueBody(Body, frozen=True, kw_only=True):
-    """``process``: the command that asks, as ``PID:START``. ``base``: what `land` updates from; '' for `alone`."""
+    """The body of ``POST /v2/publish_queue``.
+
+    Attributes:
+        process: the process of the command that asks, as ``PID:START``.
+        base: the branch that `land` updates from, or '' for `alone`.
+    """
 
     agent: str
     root: WirePath
@@ -32,7 +41,7 @@ class QueueBody(Body, frozen=True, kw_only=True):
 
 
 async def ask(host: Host, services: Services, request: Request) -> Response:
-    """``POST /v2/publish_queue``: take, keep or give up a place. Answers with the agents that are ``ahead``."""
+    """``POST /v2/publish_queue``: join, poll or leave the queue. Answer with the agents that are ``ahead``."""
     body = await requests.read(request, QueueBody)
     agent = fields.agent_name(body.agent)
     pid = fields.label(body.process, "process").partition(":")[0]
@@ -45,6 +54,7 @@ async def ask(host: Host, services: Services, request: Request) -> Response:
             ahead = await in_own_thread(queue.join, agent, int(pid), root, base)
         else:
             ahead = await in_own_thread(partial(queue.poll, int(pid), gives_up=body.action == "leave"))
-    except SynapseError:  # the queue only saves work, so the call goes on
+    except SynapseError:
+        # The queue only avoids wasted work. If it fails, let the command go ahead.
         ahead = []
     return responses.document({"ahead": ahead}, services.hub.state.seq, services.hub.now())

@@ -1,4 +1,8 @@
-"""The route by which `recover` announces its writes from a sandbox, where it cannot write to the edit history."""
+"""The HTTP route through which `synapse-git recover` announces the files that it is about to restore.
+
+The announcement is stored in the edit history, so that the restored lines are credited to their original authors. In a
+sandbox, `recover` cannot write to the edit history itself, so it asks the hub to do so.
+"""
 
 from __future__ import annotations
 
@@ -21,10 +25,19 @@ from synapse_hub.core.refusals import Rejected
 from synapse_hub.service.services import Services
 from synapse_hub.threads import in_own_thread
 
-_ENTRY_IDS = range(1 << 63)  # SQLite's
+# The non-negative integers that SQLite can store.
+_ENTRY_IDS = range(1 << 63)
 
 
 class RecoveredFileBody(Body, frozen=True, kw_only=True):
+    """One file that `recover` will write.
+
+    Attributes:
+        path: the file's absolute path.
+        blob: the id of the file's new content.
+        entries: the ids of the changes in the edit history that the write reverses.
+    """
+
     path: WirePath
     blob: str
     entries: tuple[int, ...] = ()
@@ -36,7 +49,7 @@ class RecoveriesBody(Body, frozen=True, kw_only=True):
 
 
 async def announce(host: Host, services: Services, request: Request) -> Response:
-    """``POST /v2/recoveries``: `{}`. Without files, it withdraws all that was announced."""
+    """``POST /v2/recoveries``: store the announcement. A request without files withdraws all that was announced."""
     body = await requests.read(request, RecoveriesBody)
     watched = host.undoing.histories.watching(os_paths.from_wire(body.root))
     if watched is None:
@@ -57,8 +70,11 @@ async def announce(host: Host, services: Services, request: Request) -> Response
 
 
 def _save_confirmed(store: Store, worktree: int, files: Sequence[PendingRecovery]) -> None:
-    """Any other write is recorded as an ordinary edit."""
-    from synapse_git.history.recovery import confirming, recover  # the hub starts sooner without them
+    """Store the announcement for those ``files`` that the edit history confirms `recover` could write.
+
+    A write to any other file is then recorded as an ordinary edit.
+    """
+    from synapse_git.history.recovery import confirming, recover  # imported here, so that the hub starts faster
 
     root = store.root_of(worktree)
     archive = recover.Archive(store, checkout.shared(checkout.at(root)))

@@ -1,4 +1,8 @@
-"""Read an HTTP request: its body, its headers, and who sent it."""
+"""Read an HTTP request to the hub: its body, its headers, and who sent it.
+
+The sender is either a client on this machine, or a "peer": the hub of another machine in the same team. A request's
+"principal" is the user whose quota it counts against.
+"""
 
 from __future__ import annotations
 
@@ -24,12 +28,13 @@ from synapse_hub.service.services import Services
 T = TypeVar("T")
 B = TypeVar("B", bound=Body)
 C = TypeVar("C", bound=Command)
+# The commands that may have an idempotency key, so that a retry is applied only once.
 Once = TaskCommand | RecordEvent
 
-# What an ASGI scope says of a request: which user of this machine asks, or which other hub; for which agent; its body.
-PEER = "synapse.peer_uid"
-HUB = "synapse.peer_hub"
-ASKER = "synapse.agent_name"
+# Keys under which facts about a request are stored in its ASGI scope.
+PEER = "synapse.peer_uid"  # the uid of a client on this machine
+HUB = "synapse.peer_hub"  # the id of the calling hub, which `peer` returns
+ASKER = "synapse.agent_name"  # the agent that the body names
 RAW = "synapse.raw_body"
 SOCKET = "synapse.client_socket"
 _HEADERS = "synapse.header_lines"
@@ -85,7 +90,7 @@ async def read_capped(request: Request) -> bytes:
 
 
 def number(text: str, field: str, least: int = 0, most: int = 10**18 - 1) -> int:
-    """Parse ``text`` of a query as a whole number within the bounds. Raises: Rejected."""
+    """Parse the query parameter ``field`` from ``text``, as an integer from ``least`` to ``most``. Raises: Rejected."""
     if text.isascii() and text.isdigit() and len(text) <= len(str(most)) and least <= int(text) <= most:
         return int(text)
     raise Rejected("INVALID_REQUEST", f"{field} is a number from {least} to {most}")
@@ -95,36 +100,40 @@ def number(text: str, field: str, least: int = 0, most: int = 10**18 - 1) -> int
 
 
 def header(request: HTTPConnection, name: bytes) -> str | None:
-    """Return the first header with this lower-case name. It caches, since `Headers` scans the list each time."""
-    found = request.scope.get(_HEADERS)
-    if found is None:
-        found = request.scope[_HEADERS] = dict(reversed(request.scope["headers"]))
-    value = found.get(name)
+    """Return the value of the first header with this lower-case name, or None.
+
+    The headers are cached in a dict, since Starlette's `Headers` scans the whole list for each look-up.
+    """
+    by_name = request.scope.get(_HEADERS)
+    if by_name is None:
+        by_name = request.scope[_HEADERS] = dict(reversed(request.scope["headers"]))
+    value = by_name.get(name)
     return None if value is None else str(value, "latin-1")
 
 
 def asker(request: Request) -> str:
-    """Return the agent that a request names: in the header ``Synapse-Agent``, else in its body; '' for none."""
+    """Return the agent that the header ``Synapse-Agent`` names, or else the agent that the body names, or else ''."""
     given = header(request, b"synapse-agent")
     return str(request.scope.get(ASKER, "")) if given is None else unquote(given, errors="replace")
 
 
 def call_id(request: Request) -> str | None:
-    """The tool call in which the client runs, by the header ``Synapse-Call``; None if it does not say."""
+    """Return the id of the tool call in which the client runs, from the header ``Synapse-Call``. None if absent."""
     given = header(request, b"synapse-call")
     return None if given is None else unquote(given, errors="replace")
 
 
 def session_digest(request: HTTPConnection) -> str:
-    """Hash the request's session secret; '' if it has none."""
+    """Return the hash of the request's session secret, or '' if it has none."""
     secret = header(request, b"synapse-session")
     return digest(secret) if secret else ""
 
 
 def given_key(request: Request) -> str:
-    """Read the request's idempotency key; '' if it has none. Raises: Rejected.
+    """Return the request's idempotency key, or '' if it has none. Raises: Rejected.
 
-    Headers between hubs are signed, and must be ASCII. So every hub replaces any other key with its digest.
+    The key may be forwarded to another hub in a signed header, which must be ASCII. So every hub replaces a key that is
+    not printable ASCII with its digest.
     """
     key = header(request, b"idempotency-key")
     if key is None:
@@ -135,25 +144,30 @@ def given_key(request: Request) -> str:
 
 
 def keyed(request: Request, verb: str, command: Once) -> Keyed | Once:
-    """Wrap ``command`` in its idempotency key, if any. That counts per principal, agent and verb. Spec: INV-CR-1."""
+    """Wrap ``command`` with the request's idempotency key, if it has one.
+
+    A key identifies a retry only among requests with the same principal, agent and ``verb``. Spec: INV-CR-1.
+    """
     if not (key := given_key(request)):
         return command
-    said = hashlib.sha256(request.scope[RAW]).hexdigest()
+    body_digest = hashlib.sha256(request.scope[RAW]).hexdigest()
     agent = command.agent if isinstance(command, TaskCommand) else ""
-    return Keyed(sender=f"{principal(request)}/{agent}", verb=verb, key=key, digest=said, command=command)
+    return Keyed(sender=f"{principal(request)}/{agent}", verb=verb, key=key, digest=body_digest, command=command)
 
 
 def drop_if_abandoned(request: Request) -> None:
-    """Drop a request for which the hub that sent it has stopped waiting. Raises: ClientDisconnect.
+    """Raise `ClientDisconnect` if the peer that sent the request has stopped waiting for the answer.
 
-    Such a hub resets the connection and goes on without the answer. Its request can still be read, as when this hub
-    wakes from sleep, and deciding it would tell holders of a refusal that stopped nobody.
+    Such a peer resets the connection and continues without the answer. Its request can still be read, for example when
+    this hub wakes from sleep. If this hub then refused the request, it would tell the holders of claims that they had
+    blocked somebody, although nobody was stopped.
     """
     connection = request.scope.get(SOCKET)
     if connection is None or not peer(request):
         return
     try:
-        # The kernel knows of a reset before the event loop does. The loop's own socket caches the address.
+        # The kernel knows of a reset before the event loop does: `getpeername` then fails. Use a duplicate of the
+        # socket, because the event loop's own socket object caches the address.
         with connection.dup() as probe:
             probe.getpeername()
     except OSError:
@@ -175,12 +189,15 @@ def peer(request: HTTPConnection) -> str:
 
 
 def principal(request: HTTPConnection) -> str:
-    """Return whose quota the request counts against: the socket's uid, or whom its hub names. Spec: INV-ME-5."""
+    """Return the user whose quota the request counts against. Spec: INV-ME-5.
+
+    For a client on this machine, the uid of the connection decides. A peer names the user in ``Synapse-Principal``.
+    """
     if hub := peer(request):
-        said = request.headers.get("synapse-principal", "")
-        if not said or "/" in said or not said.isprintable() or len(said) > constants.MAX_NAME_BYTES:
+        user = request.headers.get("synapse-principal", "")
+        if not user or "/" in user or not user.isprintable() or len(user) > constants.MAX_NAME_BYTES:
             raise Rejected("INVALID_REQUEST", "Synapse-Principal says on whose behalf a hub asks")
-        return f"{hub}/{said}"
+        return f"{hub}/{user}"
     uid = request.scope.get(PEER)
     if uid is None:
         raise Rejected("NOT_AUTHORISED", "the connection does not say who is asking", "Use the hub's Unix socket")
@@ -188,20 +205,29 @@ def principal(request: HTTPConnection) -> str:
 
 
 def check_session(request: HTTPConnection, state: State, agent: str, now: float) -> None:
-    """Raise `Rejected` if the name ``agent`` is bound to another session. For requests that bypass the writer."""
+    """Raise `Rejected` if the name ``agent`` is bound to another session than the request's.
+
+    Call this for a request that does not go through the hub's writer thread, which otherwise makes this check.
+    """
     if refused := name_owned_refusal(state, agent, session_digest(request), now):
         raise Rejected.of(refused)
 
 
 def check_order(services: Services, request: HTTPConnection, task: TaskKey) -> None:
-    """Reject a hub's request that its later one for the task has overtaken. Raises: Rejected."""
+    """Raise `Rejected` if this request has arrived after a later one from the same peer for the same task."""
     order, hub = header(request, b"synapse-order"), peer(request)
     if hub and order and (refusal := services.order.check(hub, task, order, services.hub.now())):
         raise Rejected.of(refusal)
 
 
 def filters(services: Services, request: Request, *known: str) -> dict[str, str]:
-    """Read a listing's filters from the query; an absent one matches everything. Raises: Rejected."""
+    """Return a listing's filters from the query string. A filter that is absent matches everything.
+
+    Agent names are translated to the form in which this hub knows them.
+
+    Raises:
+        Rejected: if the query has a parameter that is not in ``known``.
+    """
     given = dict(request.query_params)
     if unknown := set(given) - set(known):
         raise Rejected("INVALID_REQUEST", f"unknown filter {min(unknown)}", f"Filters are {', '.join(known)}")
@@ -210,7 +236,7 @@ def filters(services: Services, request: Request, *known: str) -> dict[str, str]
 
 
 def require_local_client(request: Request) -> None:
-    """Reject a request of another hub. Raises: Rejected."""
+    """Raise `Rejected` if the request comes from another hub."""
     if peer(request):
         raise Rejected("NOT_AUTHORISED", "this is for the user of this hub")
 

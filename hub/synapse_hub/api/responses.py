@@ -1,4 +1,7 @@
-"""Build HTTP responses: JSON documents, and problem documents for refusals."""
+"""Build the hub's HTTP responses: JSON documents for successes, and "problem documents" for refusals.
+
+Both kinds carry ``seq``, the number of the latest event in the hub's journal, and ``now``, the hub's time.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +19,7 @@ from synapse_hub.team.peer_client import Reply
 from synapse_hub.writer import Answered, Hub
 
 PROBLEM_TYPE = "application/problem+json"
-# A header that says: nobody called so was ever met, and who may be meant.
+# This header says that no agent with the recipient's name is known. Its value lists similar names.
 UNMET = "synapse-unmet"
 HEADERS = {"Synapse-Protocol": str(WIRE_PROTOCOL_VERSION), "Synapse-Hub-Version": __version__}
 
@@ -40,7 +43,7 @@ def problem(refusal: Refusal, seq: int, now: float, status: int = 0) -> Response
 
 
 def of(answered: Answered, headers: Mapping[str, str] | None = None, **members: Any) -> Response:
-    """Answer with the writer's decision. ``members`` are added to the body of a success."""
+    """Answer with the hub's decision on a command. On success, add ``members`` to the JSON body."""
     outcome = answered.outcome
     if isinstance(outcome, Refusal):
         return problem(outcome, answered.seq, answered.now)
@@ -53,7 +56,10 @@ def stream(events: AsyncIterator[bytes]) -> Response:
 
 
 def of_reply(hub: Hub, reply: Reply | Refusal) -> Response:
-    """Relay an owner's reply to the client. The header ``Synapse-Hub`` names this hub, ``hub_id`` the owner."""
+    """Relay another hub's reply to the client.
+
+    The header ``Synapse-Hub`` names this hub, while ``hub_id`` in the body names the hub that replied.
+    """
     if isinstance(reply, Refusal):
         return problem(reply, hub.state.seq, hub.now())
     headers = {**HEADERS, "Synapse-Hub": hub.hub_id}

@@ -1,4 +1,11 @@
-"""What is said over the connection of a session: from `register` until either side ends it."""
+"""The WebSocket protocol of a "session": a connection that reserves an agent's name and carries its messages.
+
+The client's first frame must be `register`. If that frame has a public key, the hub sends a `challenge`, and the client
+answers with `prove`. The hub then sends `welcome`. From then on the client may chat, acknowledge messages, ask who is
+connected, or release its name. The hub pushes the agent's messages as they arrive.
+
+Start reading at `_Conversation.run`.
+"""
 
 from __future__ import annotations
 
@@ -27,13 +34,16 @@ from synapse_hub.service.roster import Link
 from synapse_hub.service.services import Services
 from synapse_hub.writer import Answered
 
-# Of how many seconds a client may send all frames at once.
-_SAVED_S = 2.0
+# Frames are rate-limited. A client that has been quiet may send this many seconds' worth of frames at once.
+_BURST_S = 2.0
 
 
 def verified_key(key: str, signature: str, statement: bytes) -> str:
-    """``key``, base64 in the spelling that is compared, if its owner signed ``statement``. Raises: Rejected."""
-    # A hub without pinned keys does without the library's weight.
+    """Check that ``signature`` is a signature of ``statement`` by ``key``, and return the key in canonical base64.
+
+    Raises: Rejected.
+    """
+    # Import this large library only here, so that a hub whose sessions use no keys never loads it for them.
     from cryptography.exceptions import InvalidSignature
     from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PublicKey
 
@@ -47,17 +57,24 @@ def verified_key(key: str, signature: str, statement: bytes) -> str:
 
 # ---- frames ----
 
-# It travels in a header, and nobody must guess it.
+# A session's secret is sent in an HTTP header, so it must be printable ASCII. It must also be too long to guess.
 _LENGTHS = f"{{{constants.MIN_SECRET_CHARACTERS},{constants.MAX_SECRET_CHARACTERS}}}"
 Secret = Annotated[str, msgspec.Meta(pattern=f"^[!-~]{_LENGTHS}$")]
 
 
 class Frame(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True, tag_field="type"):
-    """Base of what a session sends over its WebSocket."""
+    """A frame that a client sends over its WebSocket."""
 
 
 class RegisterFrame(Frame, frozen=True, kw_only=True, tag="register"):
-    """The first: which name, and the ``secret`` of an earlier ``welcome``; ``key``: base64 of an Ed25519 public key."""
+    """The first frame of a session.
+
+    Attributes:
+        agent: the name that the session asks for.
+        secret: the secret from an earlier ``welcome``, to resume that session.
+        key: an Ed25519 public key, in base64.
+        since_seq: acknowledges the messages up to this number, so that only later ones are pushed.
+    """
 
     agent: str
     secret: Secret | None = None
@@ -66,21 +83,21 @@ class RegisterFrame(Frame, frozen=True, kw_only=True, tag="register"):
 
 
 class ProveFrame(Frame, frozen=True, tag="prove"):
-    """The answer to a ``challenge``: base64 of a signature by the key that the session registers with."""
+    """The answer to a ``challenge``. ``signature`` is in base64, and made with the key of the `register` frame."""
 
     signature: str
 
 
 class PresenceFrame(Frame, frozen=True, tag="presence"):
-    """Asks who else has a session."""
+    """A request for the list of agents that are connected."""
 
 
 class ReleaseFrame(Frame, frozen=True, tag="release"):
-    """Gives the name up: it does not wait for the session to come back."""
+    """A request to free the session's name now, rather than keep it reserved for the session's return."""
 
 
 class ChatFrame(Frame, frozen=True, tag="chat"):
-    """As `MessageBody`, of the session's agent."""
+    """A message from the session's agent, as in ``POST /v2/messages``. Without ``to``, it goes to everyone."""
 
     body: str
     to: str | None = None
@@ -89,6 +106,8 @@ class ChatFrame(Frame, frozen=True, tag="chat"):
 
 
 class AckFrame(Frame, frozen=True, tag="ack"):
+    """An acknowledgement that the agent has read its messages up to the number ``seq``."""
+
     seq: int
 
 
@@ -97,37 +116,40 @@ AnyFrame = RegisterFrame | ProveFrame | ChatFrame | AckFrame | PresenceFrame | R
 
 # ---- the conversation ----
 
-# How a session ends that is refused for a reason; for any other it is about identity or capacity. 1013: try later.
+# The WebSocket close code for each reason to refuse a session. 1013 means "try again later". All other reasons concern
+# identity or capacity, and get `IDENTITY_CLOSE_CODE`.
 _CLOSE_CODES = {"NAME_OWNED": constants.NAME_OWNED_CLOSE_CODE, "JOURNAL_UNAVAILABLE": 1013}
 
 
 async def serve_session(services: Services, websocket: WebSocket) -> None:
-    """``WS /v2/session``, from the upgrade to the end."""
+    """``WS /v2/session``: accept the WebSocket, and serve the session until it ends."""
     services.roster.connections += 1
     try:
         await websocket.accept()
         with suppress(WebSocketDisconnect):
-            await _Conversation(services, websocket).hold()
+            await _Conversation(services, websocket).run()
     finally:
         services.roster.connections -= 1
 
 
 class _Conversation:
+    """The exchange of frames on one WebSocket. ``_link`` is its entry in the hub's roster of connected sessions."""
+
     def __init__(self, services: Services, websocket: WebSocket) -> None:
         self._services = services
         self._websocket = websocket
         self._link: Link | None = None
 
-    async def hold(self) -> None:
-        """Until either side ends it."""
+    async def run(self) -> None:
+        """Register the session, and then exchange frames until either side ends it."""
         try:
             async with asyncio.timeout(constants.RECEIVE_DEADLINE_SECONDS):
                 link = await self._register()
         except Rejected as rejected:
-            await self._turn_away(rejected.refusal)
+            await self._refuse_and_close(rejected.refusal)
         except TimeoutError:
             late = f"no register within {constants.RECEIVE_DEADLINE_SECONDS:g} s"
-            await self._turn_away(Refusal("INVALID_REQUEST", late))
+            await self._refuse_and_close(Refusal("INVALID_REQUEST", late))
         else:
             pushing = asyncio.create_task(self._push(link))
             try:
@@ -139,10 +161,10 @@ class _Conversation:
                 self._services.roster.leave(self._link)
 
     async def _register(self) -> Link:
-        """Bind the name that is asked for. Raises: Rejected."""
+        """Read the `register` frame, bind the name that it asks for, and send `welcome`. Raises: Rejected."""
         if self._services.roster.connections > constants.MAX_SESSIONS:
             raise Rejected("QUOTA_EXCEEDED", f"{constants.MAX_SESSIONS} sessions are open already", "Try again later")
-        frame = await self._next()
+        frame = await self._next_frame()
         if not isinstance(frame, RegisterFrame):
             raise Rejected("INVALID_REQUEST", "a session begins with a frame of type register")
         agent = named(self._services, peer(self._websocket), frame.agent)
@@ -159,29 +181,31 @@ class _Conversation:
             await self._services.transact(
                 Acknowledge(agent=agent, session=link.secret_sha256, seq=max(0, frame.since_seq))
             )
-        link.woken.set()  # what it missed
+        # Have `_push` send the messages that arrived while the agent was not connected.
+        link.woken.set()
         welcome = {"secret": secret, "agent": agent, "hub_id": self._services.hub.hub_id}
-        await self._say("welcome", welcome, answered.seq, answered.now)
+        await self._send("welcome", welcome, answered.seq, answered.now)
         return link
 
     async def _prove(self, agent: str, key: str) -> str:
-        """``key``, once the client has shown that it has its private half. Raises: Rejected."""
+        """Challenge the client to prove that it has the private half of ``key``. Return the key. Raises: Rejected."""
         nonce, hub = secrets.token_hex(32), self._services.hub
-        await self._say("challenge", {"nonce": nonce, "hub_id": hub.hub_id}, hub.state.seq, hub.now())
-        frame = await self._next()
+        await self._send("challenge", {"nonce": nonce, "hub_id": hub.hub_id}, hub.state.seq, hub.now())
+        frame = await self._next_frame()
         if not isinstance(frame, ProveFrame):
             raise Rejected("NOT_AUTHORISED", "a challenge is answered by a frame of type prove")
         statement = "\n".join(("synapse-git session", hub.hub_id, agent, nonce))
         return verified_key(key, frame.signature, statement.encode())
 
     async def _listen(self, link: Link) -> None:
+        """Answer the client's frames until it disconnects, at an average rate of at most `FRAMES_PER_SECOND`."""
         clock, due = asyncio.get_running_loop().time, 0.0
-        async for text in self._texts():
-            due = max(due, clock() - _SAVED_S) + 1 / constants.FRAMES_PER_SECOND
-            # Meanwhile nothing more is read from it, so the client's own sending comes to a stand.
+        async for text in self._received_texts():
+            due = max(due, clock() - _BURST_S) + 1 / constants.FRAMES_PER_SECOND
+            # Nothing is read during this sleep, so a client that sends too fast is eventually blocked.
             await asyncio.sleep(due - clock())
             try:
-                await self._answer(link, _frame(text))
+                await self._answer(link, _parse_frame(text))
             except Rejected as rejected:
                 await self._refuse(rejected.refusal)
 
@@ -190,15 +214,15 @@ class _Conversation:
         match frame:
             case PresenceFrame():
                 agents = [{"agent": agent, "since": state.names.live[agent].at} for agent in sorted(state.names.live)]
-                await self._say("presence", {"agents": agents}, state.seq, now)
+                await self._send("presence", {"agents": agents}, state.seq, now)
             case ChatFrame():
                 await self._chat(link, frame)
             case AckFrame():
                 command = Acknowledge(agent=link.agent, session=link.secret_sha256, seq=max(0, frame.seq))
-                await self._decided("acked", await self._services.transact(command))
+                await self._send_decision("acked", await self._services.transact(command))
             case ReleaseFrame():
                 answered = await self._services.transact(ReleaseName(agent=link.agent, session=link.secret_sha256))
-                # Else everyone connected under the name is told that it ends; see the roster.
+                # Only a refusal needs an answer. On success, the roster closes every connection under this name.
                 if isinstance(answered.outcome, Refusal):
                     await self._refuse(answered.outcome)
             case RegisterFrame() | ProveFrame():
@@ -215,65 +239,71 @@ class _Conversation:
             await self._refuse(rejected.refusal, client_msg_id=frame.client_msg_id)
             return
         if host := host_of(services, command.to):
-            await self._carry(host, replace(command, session=""))
+            await self._forward_message(host, replace(command, session=""))
         else:
-            await self._decided("sent", await services.transact(command), client_msg_id=frame.client_msg_id)
+            await self._send_decision("sent", await services.transact(command), client_msg_id=frame.client_msg_id)
 
-    async def _carry(self, host: str, command: SendMessage) -> None:
-        """To an agent of another hub's, which answers."""
-        found = await self._services.forwarder.ask(host, "/v2/messages", msgspec.json.encode(command))
-        if isinstance(found, Refusal):
-            await self._refuse(found, client_msg_id=command.client_msg_id)
+    async def _forward_message(self, host: str, command: SendMessage) -> None:
+        """Forward a message to the hub ``host`` of another machine, and relay that hub's answer to the client."""
+        reply = await self._services.forwarder.ask(host, "/v2/messages", msgspec.json.encode(command))
+        if isinstance(reply, Refusal):
+            await self._refuse(reply, client_msg_id=command.client_msg_id)
         else:
-            members = {**found.document, "client_msg_id": command.client_msg_id}
-            # Its seq counts another journal's events, and who resumes counts ours.
+            members = {**reply.document, "client_msg_id": command.client_msg_id}
+            # Replace the answer's ``seq`` with this hub's. The other hub's number counts the events of another journal,
+            # but a client that resumes its session must give a number of this hub's journal.
             hub = self._services.hub
-            await self._say("refused" if found.reason else "sent", members, hub.state.seq, hub.now())
+            await self._send("refused" if reply.reason else "sent", members, hub.state.seq, hub.now())
 
-    async def _decided(self, kind: str, answered: Answered, **members: Any) -> None:
+    async def _send_decision(self, kind: str, answered: Answered, **members: Any) -> None:
+        """Send the hub's decision on a command: a frame of type ``kind`` on success, and otherwise `refused`."""
         if isinstance(answered.outcome, Refusal):
             await self._refuse(answered.outcome, **members)
         else:
-            await self._say(kind, {**answered.outcome.answer, **members}, answered.seq, answered.now)
+            await self._send(kind, {**answered.outcome.answer, **members}, answered.seq, answered.now)
 
     async def _push(self, link: Link) -> None:
-        """Tell what nobody asked for: messages, in the hub's order, as fast as they are read; and the end."""
+        """Send the agent's messages in order, as fast as the client reads them.
+
+        Close the WebSocket once the hub wants the session to end.
+        """
         with suppress(WebSocketDisconnect):
             while link.ending is None:
                 await link.woken.wait()
                 link.woken.clear()
                 state, now = self._services.hub.state, self._services.hub.now()
+                # ``link.told`` is the number of the last message that was sent on this connection.
                 for message in state.mail.waiting(link.agent, now, link.told):
                     link.told = message.seq
-                    await self._say("message", message.document(), message.seq, now)
+                    await self._send("message", message.document(), message.seq, now)
             await self._websocket.close(*link.ending)
 
-    async def _turn_away(self, refusal: Refusal) -> None:
+    async def _refuse_and_close(self, refusal: Refusal) -> None:
         await self._refuse(refusal)
         await self._websocket.close(_CLOSE_CODES.get(refusal.reason, constants.IDENTITY_CLOSE_CODE), refusal.reason)
 
     async def _refuse(self, refusal: Refusal, **members: Any) -> None:
         state, now = self._services.hub.state, self._services.hub.now()
-        await self._say("refused", problem_document(refusal, state.seq, now) | members, state.seq, now)
+        await self._send("refused", problem_document(refusal, state.seq, now) | members, state.seq, now)
 
-    async def _say(self, kind: str, members: dict[str, Any], seq: int, now: float) -> None:
+    async def _send(self, kind: str, members: dict[str, Any], seq: int, now: float) -> None:
         if self._websocket.application_state is WebSocketState.DISCONNECTED:
             raise WebSocketDisconnect
-        # "type" of a problem document is a URN; on this wire it tells frames apart.
+        # A refusal has its own "type", a URN. Overwrite it, since "type" is what tells frames apart on a WebSocket.
         document = {**members, "type": kind, "seq": seq, "now": now}
         await self._websocket.send_text(msgspec.json.encode(document).decode())
 
-    async def _next(self) -> AnyFrame:
-        async for text in self._texts():
-            return _frame(text)
+    async def _next_frame(self) -> AnyFrame:
+        async for text in self._received_texts():
+            return _parse_frame(text)
         raise WebSocketDisconnect
 
-    async def _texts(self) -> AsyncIterator[str]:
+    async def _received_texts(self) -> AsyncIterator[str]:
         while (message := await self._websocket.receive())["type"] == "websocket.receive":
-            # Binary frames are no JSON texts; they are refused as such.
+            # A binary frame has no text. It becomes '', which is then refused as invalid JSON.
             yield message.get("text") or ""
 
 
-def _frame(text: str) -> AnyFrame:
-    """What a session sent. Raises: Rejected."""
-    return parse(text.encode(), AnyFrame)  # type: ignore[arg-type]  # a union is no type to mypy
+def _parse_frame(text: str) -> AnyFrame:
+    """Parse a frame that the client has sent. Raises: Rejected."""
+    return parse(text.encode(), AnyFrame)  # type: ignore[arg-type]  # mypy does not accept a union as a type

@@ -1,4 +1,4 @@
-"""The route of `split`."""
+"""The HTTP route behind `synapse-git split`, which moves one agent's uncommitted changes to another worktree."""
 
 from __future__ import annotations
 
@@ -20,9 +20,14 @@ from synapse_hub.threads import in_own_thread
 
 
 class SplitBody(Body, frozen=True, kw_only=True):
-    """From the checkout at ``root`` to that at ``worktree``.
+    """The body of ``POST /v2/split``.
 
-    ``agent``: the one that asks, '' for the person. ``force``: missing names tie nothing.
+    Attributes:
+        root: the absolute path of the checkout that has the changes.
+        worktree: the absolute path of the worktree that gets them.
+        writer: whose changes to move.
+        agent: the agent that asks, or '' for the user.
+        force: split even if a definition would be missing, or no parser can check the parts.
     """
 
     root: WirePath
@@ -33,14 +38,20 @@ class SplitBody(Body, frozen=True, kw_only=True):
 
 
 async def ask(host: Host, services: Services, request: Request) -> Response:
-    """``POST /v2/split``: `{moved, left, unstaged}`, each a list of paths."""
+    """``POST /v2/split``: move the changes, and answer with three lists of paths.
+
+    The answer has these keys:
+        moved: the files whose changes were moved.
+        left: the files whose changes are now in both worktrees.
+        unstaged: the files with lines that existed only in Git's index.
+    """
     body = await requests.read(request, SplitBody)
     roots = [os_paths.from_wire(root) for root in (body.root, body.worktree)]
     if not all(os.path.isabs(root) and "\0" not in root for root in roots) or not body.writer:
         raise Rejected("INVALID_REQUEST", "root and worktree must be absolute paths, and writer a name")
-    asked = undo_request.UndoRequest(body.writer, body.agent, ignores_names=body.force)
+    removal = undo_request.UndoRequest(body.writer, body.agent, ignores_names=body.force)
     try:
-        outcome = await in_own_thread(host.splitting.split, roots[0], roots[1], asked)
+        outcome = await in_own_thread(host.splitting.split, roots[0], roots[1], removal)
     except SynapseError as error:
         raise Rejected("INVALID_REQUEST", str(error)) from error
     document = {
