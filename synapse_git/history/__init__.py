@@ -1,1 +1,1 @@
-"""The edit history: who changed which line, what was lost, and how it comes back."""
+"""The edit history: it records who changed each line and which uncommitted changes were lost, and recovers them."""

@@ -19,23 +19,34 @@ from synapse_git.repo.checkout import Checkout
 
 
 def open_store(env: Mapping[str, str], here: Checkout) -> Store | None:
-    """None if nothing was ever kept of the repository. Raises: CheckoutError."""
+    """Open the edit history of the checkout's repository. Return None if the repository has never had a history.
+
+    Raises: CheckoutError.
+    """
     common_dir = os.path.realpath(here.outer.common_dir)
     if here.outer.installed():
         check_not_hidden(env, common_dir)
-    kept = here.outer.installed() or location.exists(location.folder(env, common_dir))
-    if kept or os.path.isdir(legacy_versions.folder(here.common_dir)) or quarantine.with_content(here.common_dir):
+    has_history = here.outer.installed() or location.exists(location.folder(env, common_dir))
+    if (
+        has_history
+        or os.path.isdir(legacy_versions.folder(here.common_dir))
+        or quarantine.with_content(here.common_dir)
+    ):
         return moved_repository.open_store(env, common_dir, checkout_ids.lookup(common_dir, "repository"))
     return None
 
 
 def bring_up_to_date(caller: Caller, archive: Archive, root: str, say: Callable[[str], None]) -> bool:
-    """Does a hub record the repository? If none does, the changes are recorded here."""
+    """Record the repository's latest changes, and return true if a running hub is recording the repository.
+
+    If no hub is, this process records the changes itself, and reports a failure through ``say``.
+    """
     with suppress(HubUnreachable, Refused, CheckoutError):
-        # For any worktree that it records, the hub syncs the whole repository, a new worktree included.
-        present = (one.root for one in archive.store.worktrees() if os.path.lexists(one.root))
-        for one in dict.fromkeys([root, *present]):
-            answer = hub_client.ask_running(caller.hub, f"/v2/history?root={quote(os.fsencode(one))}")
+        # Asking about any worktree that the hub records makes it catch up on the whole repository, including a
+        # worktree that it has not seen yet.
+        existing_roots = (worktree.root for worktree in archive.store.worktrees() if os.path.lexists(worktree.root))
+        for candidate in dict.fromkeys([root, *existing_roots]):
+            answer = hub_client.ask_running(caller.hub, f"/v2/history?root={quote(os.fsencode(candidate))}")
             if answer is None:
                 break
             if answer.document["recording"]:
@@ -45,6 +56,7 @@ def bring_up_to_date(caller: Caller, archive: Archive, root: str, say: Callable[
             identity = checkout_ids.lookup(checkout.at(root), "worktree")
             archive.store.worktree(root, identity and f"wt:{identity}")
         archive.catch_up()
-    except CheckoutError as error:  # what is on record can be read also on a full disk
+    except CheckoutError as error:
+        # Go on, because the existing history can still be read when the disk is full.
         say(f"The latest changes could not be recorded: {error}")
     return False

@@ -1,4 +1,7 @@
-"""Have the hub store the announcements of a recovery, since a sandbox cannot write to the edit history."""
+"""Announce a recovery through the hub, because a command in a sandbox cannot write to the edit history.
+
+`recover` announces the files that it is about to write, so that its writes are not recorded as edits or losses.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +18,7 @@ _FILES_PER_REQUEST = 200
 
 
 def announce(caller: Caller, root: str, versions: Sequence[Version]) -> None:
-    """As `pending_recoveries.announce`, for the repository of the checkout at ``root``."""
+    """Ask the hub to call `pending_recoveries.announce` for the repository of the checkout at ``root``."""
     files = []
     for file in map(PendingRecovery.of, versions):
         files.append({"path": os_paths.to_wire(file.full), "blob": file.blob, "entries": file.entries})
@@ -24,9 +27,11 @@ def announce(caller: Caller, root: str, versions: Sequence[Version]) -> None:
 
 
 def withdraw(caller: Caller, root: str) -> None:
+    """Withdraw the announcements, by sending an empty list of files."""
     _send(caller, root, [])
 
 
 def _send(caller: Caller, root: str, files: Sequence[object]) -> None:
-    with suppress(HubUnreachable, Refused):  # the files must come back without a hub too
+    # The recovery must also work without a hub.
+    with suppress(HubUnreachable, Refused):
         caller.command("/v2/recoveries", {"root": os_paths.to_wire(root), "files": files})

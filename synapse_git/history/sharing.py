@@ -1,4 +1,7 @@
-"""How much of a file the agents with hooks share, by the settings."""
+"""Work out from the setting ``synapse.guard.share`` whether several agents may edit a file at the same time.
+
+This applies to agents whose edits our hooks report. A "claim" reserves a file for one agent. Start at `read`.
+"""
 
 from __future__ import annotations
 
@@ -15,23 +18,30 @@ from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.settings import BOOLEAN_WORDS, SHARE
 
 _CHANGELOG = re.compile(r"(changelog|changes|history|news|release[-_]?notes)(\.(md|rst|txt|adoc))?", re.IGNORECASE)
-# Values that drop the default and all earlier values. Those for true bring the default back. Other numbers are names.
+# These values turn sharing off: they cancel the default rule and all earlier values. A value that means true adds the
+# default rule again. Any other number is taken for a file name.
 _OFF = ("", "none", *(word for word, is_on in BOOLEAN_WORDS.items() if not is_on))
 
 
 class Shared(IntEnum):
-    """In ascending order."""
+    """How much of a file agents share, from least to most."""
 
     # An edit claims the file, and the claim keeps everybody out.
     NOTHING = 0
     # An edit claims the file, and other agents with hooks may still change its other lines.
     LINES = 1
-    # An edit does not claim the file. Its line owners protect it.
+    # An edit does not claim the file. Each changed line is protected by the record of who wrote it.
     FILE = 2
 
 
 class Rule(NamedTuple):
-    """``patterns``: None stands for the default. ``shares``: False for an exception."""
+    """One entry of the setting.
+
+    Attributes:
+        patterns: the files to which the rule applies. None is the default rule, for changelogs, package managers' files
+            and ``.gitignore``.
+        shares: false for an exception, such as ``!migrations``.
+    """
 
     patterns: Patterns | None
     shares: bool = True
@@ -43,9 +53,12 @@ class Rule(NamedTuple):
 
 
 class Sharing(NamedTuple):
-    """``rules``: from Git's configuration; ``limit``: from the tracked file. In each, the last match decides.
+    """The sharing rules of a checkout. Within each list of rules, the last rule that matches a file decides.
 
-    ``auto_claim``: edits take claims. Otherwise there is none that could protect lines.
+    Attributes:
+        rules: the rules from Git's configuration.
+        limit: the rules from the project's tracked settings file. They can only reduce what ``rules`` share.
+        auto_claim: whether an edit claims its file. `Shared.LINES` relies on that claim, and so needs this.
     """
 
     rules: tuple[Rule, ...]
@@ -53,28 +66,33 @@ class Sharing(NamedTuple):
     auto_claim: bool = True
 
     def of(self, here: Checkout, path: str) -> Shared:
-        """``path``: as Git calls it in ``here``."""
+        """Return how much of a file is shared. ``path`` is the name that Git uses for the file in ``here``."""
         path = f"{here.prefix}/{path}" if here.prefix else path
         share = min(_decide(self.rules, path), Shared.FILE if self.limit is None else _decide(self.limit, path))
         return Shared.NOTHING if share is Shared.LINES and not self.auto_claim else share
 
 
 def read(here: Checkout) -> Sharing:
-    """What is shared in a checkout whose settings were read. Raises: CheckoutError."""
+    """Return the sharing rules of a checkout. The checkout's settings must have been read already.
+
+    Raises: CheckoutError.
+    """
     policy = guard_settings.read(here).policy
     if policy.unclaimed != "allow":  # every change needs a claim
         return Sharing(())
     values: list[str] = []
-    if SHARE.key in here.settings:  # which has only the last value
+    if SHARE.key in here.settings:
+        # The key may be set several times, but `here.settings` has only its last value.
         values = git_config.cached(here.outer.git_dir).all_values(SHARE)
     limit = policy.share_at_most
+    # A list that has only exceptions allows sharing in all other files.
     if limit is not None and all(value.startswith("!") for value in limit) and limit:
         limit = ("*", *limit)
     return Sharing(parse(["true", *values]), None if limit is None else parse(limit), policy.auto_claim)
 
 
 def parse(values: Iterable[str]) -> tuple[Rule, ...]:
-    """A value may list several patterns, separated by commas or spaces."""
+    """Turn the values of the setting into rules. A value may list several patterns, separated by commas or spaces."""
     rules: list[Rule] = []
     for value in map(str.strip, values):
         if value.lower() in _OFF:
@@ -82,7 +100,8 @@ def parse(values: Iterable[str]) -> tuple[Rule, ...]:
         elif BOOLEAN_WORDS.get(value.lower()):
             rules.append(Rule(None))
         else:
-            words = dict.fromkeys([value, *re.split(r"[\s,]+", value)])  # the whole may be a name with a space
+            # Keep the whole value as a pattern too, because it may be one file name that contains a space.
+            words = dict.fromkeys([value, *re.split(r"[\s,]+", value)])
             rules += map(_rule, words)
     return tuple(rules)
 
@@ -94,6 +113,7 @@ def _rule(word: str) -> Rule:
 
 
 def _decide(rules: tuple[Rule, ...], path: str) -> Shared:
+    """Apply the last matching rule. If no rule matches, lines are shared as long as the default rule is in force."""
     if match := next((rule for rule in reversed(rules) if rule.applies_to(path)), None):
         return Shared.FILE if match.shares else Shared.NOTHING
     return Shared.LINES if any(rule.patterns is None for rule in rules) else Shared.NOTHING

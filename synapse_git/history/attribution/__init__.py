@@ -1,8 +1,18 @@
-"""Who wrote a change, judged from the steps of the agents' open calls.
+"""Work out who wrote a change to a file, from the tool calls that agents had running at the time.
 
-The evidence, strongest first: a step's text has the line; it has the changed words; the file is its target; it is meant
-to write, and was running. Beside any other program, a change may be the person's.
+A tool call consists of "steps": an edit tool's edit, or each command of a shell command line. These kinds of evidence
+point to a step, strongest first:
 
-A script is assumed to write each file once, and one that only prints or checks values to write nothing. Otherwise the
-person's save during the tests that follow would count as the agent's.
+1. The step's text contains the changed line.
+2. The step's text contains the changed words.
+3. The step is known to write this file.
+4. The step is meant to write files, as a formatter is, and was running at the time.
+
+If only some other program was running, the user may have made the change in an editor.
+
+A script is assumed to write each file once. A script that only prints or checks values is assumed to write nothing.
+Without these assumptions, a file that the user saves while the same call goes on to run tests would count as the
+agent's.
+
+Start reading at `inquiry`.
 """

@@ -1,4 +1,8 @@
-"""Judge lines together with their block: how much of it a text quotes, and where two writers' blocks meet. Pure."""
+"""Helpers for finding the writer of a line from the lines around it. Pure.
+
+`run_lengths` measures how much of a block of lines occurs in a command's text. `spread` decides where one writer's
+block ends and the next writer's begins. A "run" is a sequence of consecutive lines.
+"""
 
 from __future__ import annotations
 
@@ -8,7 +12,7 @@ from typing import TypeVar
 
 from synapse_git.history.attribution import words
 
-# A run is traced back over this many lines at most. That bounds the work in repetitive text.
+# Extend a run backwards by at most this many lines. That bounds the time spent on repetitive text.
 _MAX_LINES_BACK = 20
 _OPENINGS = (b"{", b"[", b"(", b"/*", b"/**", b"<!--")
 
@@ -16,12 +20,17 @@ _Label = TypeVar("_Label")
 
 
 def run_lengths(lines: Sequence[bytes], text: bytes) -> list[int]:
-    """For each line, the number of words in the longest run of whole lines around it that ``text`` has; else 0.
+    """Return, for each line, the number of words in the longest run that includes the line and occurs in ``text``.
 
-    ``lines`` and ``text`` are `words.hashed`.
+    The number is 0 if the line does not occur. ``text`` and each of ``lines`` must be results of `words.hashed`.
+
+    >>> lines = [words.hashed(words.split(line)) for line in (b"x = 1", b"return x", b"pass")]
+    >>> run_lengths(lines, words.hashed(words.split(b"echo 'x = 1; return x' > a.py")))
+    [4, 4, 0]
     """
     lengths = [0] * len(lines)
     first, run, at = 0, b"", -1
+    # The final None ends the last run.
     for index, line in enumerate([*lines, None]):
         if line is not None and run and (longer := _find_longer(text, run, line, at)) >= 0:
             run, at = run + line, longer
@@ -37,12 +46,18 @@ def run_lengths(lines: Sequence[bytes], text: bytes) -> list[int]:
 
 
 def _find_longer(text: bytes, run: bytes, line: bytes, at: int) -> int:
-    """Where ``text`` has ``run`` and then ``line``, or -1. It has ``run`` at ``at``, and not before."""
+    """Return the first position in ``text`` of ``run`` followed by ``line``, or -1.
+
+    ``at`` must be the first position of ``run`` in ``text``.
+    """
     return at if text.startswith(line, at + len(run)) else text.find(run + line, at)
 
 
 def _start_of_run(lines: Sequence[bytes], last: int, text: bytes) -> int:
-    """Where the longest quoted run that ends at ``last`` begins. Its first lines may also end the run before it."""
+    """Return the first index of the longest run that ends at ``last`` and occurs in ``text``.
+
+    The run may overlap the end of the previous run.
+    """
     first = last
     while first > max(last - _MAX_LINES_BACK, 0) and b"".join(lines[first - 1 : last + 1]) in text:
         first -= 1
@@ -50,7 +65,13 @@ def _start_of_run(lines: Sequence[bytes], last: int, text: bytes) -> int:
 
 
 def spread(labels: Mapping[int, _Label], lines: Sequence[bytes]) -> list[_Label]:
-    """Give each of ``lines`` the label of its block. ``labels``: by ascending index, for at least one line."""
+    """Return a label for every line, given the labels of some lines. A line without one gets the label of its block.
+
+    ``labels`` maps line indexes to labels. It must be in ascending order, and must not be empty.
+
+    >>> spread({0: "Ana", 4: "Ben"}, [b"a {", b"}", b"", b"{", b"b", b"}"])
+    ['Ana', 'Ana', 'Ana', 'Ben', 'Ben', 'Ben']
+    """
     known = list(labels)
     by_line: list[_Label] = []
     for above, below in pairwise(known):
@@ -59,7 +80,7 @@ def spread(labels: Mapping[int, _Label], lines: Sequence[bytes]) -> list[_Label]
 
 
 def _start_of_block(lines: Sequence[bytes], above: int, below: int) -> int:
-    """The first line of the block with the line ``below``, if the line ``above`` is in another block."""
+    """Return the index at which the block of line ``below`` starts, given that line ``above`` is in another block."""
     blanks = [index for index in range(above + 1, below) if not lines[index].strip()]
     if not blanks:
         start = below
@@ -67,7 +88,9 @@ def _start_of_block(lines: Sequence[bytes], above: int, below: int) -> int:
             start -= 1
         return start
     start = blanks[-1] + 1
-    if not lines[0].strip():  # as with appended functions, each block brings the blank lines above it
+    # If the lines start with a blank one, as when functions are appended to a file, each block includes the blank lines
+    # above it.
+    if not lines[0].strip():
         while start - 1 in blanks:
             start -= 1
     return start

@@ -1,7 +1,11 @@
-"""When our own commands can write files: `land` while it lands, and `commit` while the project's hooks run.
+"""Record the time spans in which our own commands can write files.
 
-Their tool call may last for minutes, since it also runs tests in a copy and waits for other agents.
-Each span is an empty file in the git dir, because a sandboxed command cannot write the history.
+`land` writes files while it lands commits, and `commit` while the project's Git hooks run. An agent's tool call that
+runs one of them may last for minutes, because the command also runs tests in a copy and waits for other agents. A file
+that changes outside these spans was not written by the command.
+
+Each span is stored as the name of an empty file in the git dir, because a sandboxed command cannot write to the edit
+history.
 """
 
 from __future__ import annotations
@@ -16,12 +20,17 @@ from typing import NamedTuple
 from synapse_git.agents import agent_names
 
 _FOLDER = "synapse/spans-1"
-# No call stays open for longer.
+# Spans older than this are deleted. No tool call stays open for longer.
 _KEPT_S = 3600.0
 
 
 class CommandSpan(NamedTuple):
-    """``command``: a subcommand. ``session``: who ran it, '' if that is not known. Times are Unix seconds."""
+    """A period, in Unix seconds, in which one of our commands could write files.
+
+    Attributes:
+        command: the subcommand, such as ``land``.
+        session: the agent session that ran the command, or '' if that is not known.
+    """
 
     command: str
     session: str
@@ -33,13 +42,17 @@ class CommandSpan(NamedTuple):
         return ",".join(map(str, self))
 
     def may_be_of(self, agent: str) -> bool:
+        """Return true unless the span is known to belong to another session than that of ``agent``."""
         session = _session_of(agent)
         return not self.session or not session or self.session == session
 
 
 @contextmanager
 def announced(common_dir: str, command: str, agent: str) -> Iterator[None]:
-    """Record that ``command`` may write files during the block. Git reports it if the git dir is not writable."""
+    """Record that ``command`` may write files during the ``with`` block.
+
+    Errors are ignored: if the git dir is not writable, Git itself reports that.
+    """
     folder = f"{common_dir}/{_FOLDER}"
     span = CommandSpan(command, _session_of(agent), time.time())
     path = f"{folder}/{span.file_name}"
@@ -57,7 +70,7 @@ def announced(common_dir: str, command: str, agent: str) -> Iterator[None]:
 
 
 def read(common_dir: str) -> list[CommandSpan]:
-    """List the recent spans. That of a killed command has no end."""
+    """List the recent spans. The span of a command that was killed has no end."""
     try:
         names = os.listdir(f"{common_dir}/{_FOLDER}")
     except OSError:
@@ -71,6 +84,9 @@ def read(common_dir: str) -> list[CommandSpan]:
 
 
 def _session_of(agent: str) -> str:
-    """Return a name such as ``claude-2``, or ''. A command may go by any other name without its call doing so."""
+    """Return the agent's session if it has a numbered name such as ``claude-2``, and otherwise ''.
+
+    Any other name proves nothing: a command can run under a name that its tool call does not have.
+    """
     session = agent_names.session_of(agent)
     return session if agent_names.is_session(session) and session.partition("-")[2].isdigit() else ""

@@ -1,6 +1,6 @@
-"""What an edit tool says that it adds to one file and removes from it, and whether a change has that. Pure.
+"""Compare what an agent's edit tool says that it will do to a file with the change that really happened. Pure.
 
-A tool writes a file in one piece. So a change that lacks a part of the edit is probably somebody else's.
+A tool writes a file all at once. So a change that lacks part of the edit was probably made by somebody else.
 """
 
 from __future__ import annotations
@@ -16,7 +16,10 @@ from synapse_git.history.lines.line_matching import Hunk
 
 
 class EditAction(StrEnum):
-    """What the tool does to the file. ``RECEIVES``: it moves another file here. The values are stored."""
+    """What the tool does to the file. ``RECEIVES`` means that it moves another file to this path.
+
+    The values are stored in the edit history.
+    """
 
     REPLACES = "replaces"
     OVERWRITES = "overwrites"
@@ -25,9 +28,11 @@ class EditAction(StrEnum):
 
 
 class FileEdit(msgspec.Struct, frozen=True, omit_defaults=True):
-    """``added``, ``removed``: the `words.hashed_with_marks` of those lines, without the context that the tool quotes.
+    """One edit that a tool has announced for one file.
 
-    For ``OVERWRITES``, ``added`` is the whole new content.
+    Attributes:
+        added: the added lines, as hashed by `words.hashed_with_marks`. For ``OVERWRITES``, the whole new content.
+        removed: the removed lines, hashed likewise. Neither field includes the context lines that the tool quotes.
     """
 
     action: EditAction = EditAction.REPLACES
@@ -35,16 +40,16 @@ class FileEdit(msgspec.Struct, frozen=True, omit_defaults=True):
     removed: bytes = b""
 
     def may_remove(self, hashes: bytes) -> bool:
-        """Can the edit take this run of words out of the file?"""
+        """Return true if the edit can remove this sequence of hashed words from the file."""
         return self.action is not EditAction.REPLACES or hashes in self.removed
 
     def moves(self, hashes: bytes) -> bool:
-        """Does the edit both remove and add this run of words?"""
+        """Return true if the edit both removes and adds this sequence of hashed words."""
         return bool(hashes) and hashes in self.removed and hashes in self.added
 
 
 class EditInFile:
-    """An edit, compared with changes of the file that has the lines ``old``."""
+    """An edit, prepared for comparison with hunks of the file whose previous lines are ``old``."""
 
     def __init__(self, edit: FileEdit, old: Sequence[bytes]) -> None:
         self._old = old
@@ -56,11 +61,11 @@ class EditInFile:
 
     @property
     def keeps_all_words(self) -> bool:
-        """Does the edit only move or indent lines?"""
+        """Return true if the edit only moves or indents lines."""
         return self._added == self._removed
 
     def is_whole_in(self, hunks: Sequence[Hunk]) -> bool:
-        """Do ``hunks`` add all that the edit adds, and remove all that it removes?"""
+        """Return true if ``hunks`` add everything that the edit adds, and remove everything that it removes."""
         added, removed = self._sides(hunks)
         gained, gone = self._added - self._removed, self._removed - self._added
         if self._action is EditAction.RECEIVES:  # the removed lines were in the other file
@@ -70,7 +75,7 @@ class EditInFile:
         return _is_within(gained, added) and _is_within(gone, removed)
 
     def explains(self, hunk: Hunk) -> bool:
-        """Is all that ``hunk`` changes a part of the edit?"""
+        """Return true if everything that ``hunk`` changes is part of the edit."""
         if self._action is EditAction.RECEIVES:
             return not self._old
         added, removed = self._sides([hunk])
@@ -87,7 +92,7 @@ class EditInFile:
 
 
 def _is_within(part: Counter[bytes], whole: Counter[bytes]) -> bool:
-    """As ``part <= whole``, which would also go through all of ``whole`` for each hunk."""
+    """Return ``part <= whole``. That operator would also iterate over all of ``whole``, once for each hunk."""
     return all(count <= whole[token] for token, count in part.items())
 
 

@@ -1,7 +1,7 @@
-"""The names of files that only programs write. Pure.
+"""Recognise, by its name, a file that only programs write. Pure.
 
-An undo deletes such a file on the strength of its name. So the list is narrower than that for ignored files:
-people do write ``src/cache/`` and install into ``yarn.lock``.
+An undo deletes such a file because of its name alone. So this list is narrower than the one that is used for ignored
+files: people do write code in ``src/cache/``, and change ``yarn.lock`` by installing packages.
 """
 
 from __future__ import annotations
@@ -15,5 +15,5 @@ _PATTERNS = """
 
 
 def is_generated(path: str) -> bool:
-    """``path``: relative to the worktree's root."""
+    """Return true if ``path``, relative to the worktree's root, is a generated file or is in a generated directory."""
     return any(fnmatchcase(part, pattern) for part in path.split("/") for pattern in _PATTERNS.split())

@@ -1,4 +1,4 @@
-"""The times at which an agent's program ran hooks other than ours, such as an install at each session's start."""
+"""Attribute a file change to an agent's hooks other than ours, such as one that installs packages at session start."""
 
 from __future__ import annotations
 
@@ -12,7 +12,10 @@ from synapse_git.history.lines.writers import BY_AGENTS_HOOK, Cause, Writer
 
 @dataclass
 class HookWindow:
-    """Hooks of ``agent`` ran in the worktree at ``root``. Times are Unix seconds; ``ended`` is set when they exit."""
+    """A period, in Unix seconds, in which hooks of ``agent`` ran in the worktree at ``root``.
+
+    ``ended`` is set when the hooks exit.
+    """
 
     agent: str
     root: str
@@ -21,7 +24,11 @@ class HookWindow:
 
 
 def cause_of(changed: ObservedChange, windows: Iterable[HookWindow]) -> Cause:
-    """Attribute a change that no call or job has made. One in a window may as well be the person's save."""
+    """Return the cause of a change that no tool call or background job has made.
+
+    If agents' hooks were running, the change is attributed to those agents, but marked as doubtful: the user may have
+    saved the file at the same time. Otherwise the change is the user's.
+    """
     agents = set()
     for window in windows:
         if window.root == changed.worktree.root and window.began - CLOCK_STEP_S <= changed.at <= window.ended:

@@ -1,4 +1,8 @@
-"""Give the lock lines that a test or a build writes on the way to whoever changed the manifest. Pure."""
+"""Attribute a lock file's change to whoever changed the manifest, if a test or a build only updated it. Pure.
+
+Say Ana adds a dependency to Cargo.toml, and Ben then runs ``cargo test``, which updates Cargo.lock. The new lines in
+Cargo.lock belong to Ana's change.
+"""
 
 from __future__ import annotations
 
@@ -12,9 +16,9 @@ from synapse_git.history.lines.writers import Cause
 
 
 def credited(cause: Cause, changed: ObservedChange, calls: Iterable[Call]) -> Cause:
-    """Replace the writer of a lock file's change, if it only follows from one writer's change of the manifests.
+    """Return ``cause``, with the manifests' writer in place of its own if the change only follows from the manifests.
 
-    ``calls``: the open ones, and those of background jobs.
+    ``calls`` are the open tool calls, and the calls that started the background jobs.
     """
     writer = tool_outputs.only_writer(changed.manifests)
     if writer is None or writer.agents == cause.writer.agents:
@@ -34,7 +38,7 @@ def credited(cause: Cause, changed: ObservedChange, calls: Iterable[Call]) -> Ca
 
 
 def _may_have_installed(call: Call, changed: ObservedChange) -> bool:
-    # A script may add a package. Its change of the manifest may not be on record yet.
+    # A script may have added a package, and its change of the manifest may not have been recorded yet.
     if any(manifest.changed_at > call.began for manifest in changed.manifests):
         return True
     return any(expectation_of(step, call, changed) is Expectation.INSTALLED for step in call.steps or ())

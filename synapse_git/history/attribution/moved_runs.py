@@ -1,6 +1,7 @@
-"""Find the runs of lines that one hunk of a change removes and another adds. Pure.
+"""Find moved lines: a run of consecutive lines that one hunk removes and another hunk adds. Pure.
 
-A diff joins either half of such a move with whatever a neighbour has changed right beside it.
+If somebody else has changed lines right next to the old or the new position, a diff puts that change and the moved
+lines into one hunk. So each hunk is also split into the moved part and the rest.
 """
 
 from __future__ import annotations
@@ -11,14 +12,18 @@ from typing import NamedTuple
 
 from synapse_git.history.lines.line_matching import Hunk
 
-# Each hunk is compared with each other one.
+# With more hunks, no moves are searched for, because every pair of hunks has to be compared.
 _MAX_HUNKS = 200
 
 
 class MoveHalf(NamedTuple):
-    """The removal or the insertion of a moved run, as ``part`` of the hunk ``number``.
+    """Either the removal or the insertion of moved lines.
 
-    ``parts``: all of that hunk in ascending parts. ``fills_side``: the hunk removes, or adds, no other lines.
+    Attributes:
+        number: the index of the hunk that contains it.
+        part: the removal or insertion alone, as a hunk.
+        parts: the whole hunk, split into ``part`` and the rest, from top to bottom.
+        fills_side: the hunk removes no other lines (for a removal), or adds no other lines (for an insertion).
     """
 
     number: int
@@ -28,9 +33,12 @@ class MoveHalf(NamedTuple):
 
 
 class MovedRun(NamedTuple):
-    """``text``: the hashed words of the run. ``passed``: those of the lines between its two places.
+    """A run of lines that was removed in one place and inserted in another.
 
-    Whoever moves the passed lines in the opposite direction makes the same change.
+    Attributes:
+        text: the hashed words of the moved lines.
+        passed: the hashed words of the lines between the two places. Moving those lines in the opposite direction makes
+            the same change.
     """
 
     removal: MoveHalf
@@ -40,7 +48,15 @@ class MovedRun(NamedTuple):
 
 
 def find(old: Sequence[bytes], hunks: Sequence[Hunk], hashed: Callable[[bytes], bytes]) -> Iterator[MovedRun]:
-    """Yield the runs that fill a side of one hunk, and begin or end the opposite side of another."""
+    """Yield the moves among ``hunks``. ``hashed`` reduces a line to what is compared.
+
+    The moved lines must be all that one hunk removes or adds. In the other hunk they must come first or last.
+
+    >>> old = [b"a", b"b", b"c"]
+    >>> [move] = find(old, [Hunk(0, 1, []), Hunk(3, 3, [b"a", b"new"])], bytes)
+    >>> move.text, move.passed, [part.new for part in move.insertion.parts]
+    (b'a', b'bc', [[b'a'], [b'new']])
+    """
     if len(hunks) > _MAX_HUNKS:
         return
 

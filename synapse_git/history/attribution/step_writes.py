@@ -1,4 +1,8 @@
-"""Which files the steps of the open calls have written so far. It is kept in memory only."""
+"""Remember which files each step (an edit or a command) of the open tool calls has written so far.
+
+Most steps write a file only once, so a step that has already written a file is less likely to have made the next
+change. This record is kept in memory only.
+"""
 
 from __future__ import annotations
 
@@ -11,12 +15,12 @@ from synapse_git.history.attribution.evidence import Attribution, Evidence, Past
 from synapse_git.history.attribution.file_writers import Call, ObservedChange
 from synapse_git.history.attribution.writing_steps import StepKind, WriteExtent
 
-# A script that searches for its files has reached the next one by this time.
+# A script that searches for files to change is assumed to reach the next file within this time.
 _NEXT_FILE_S = 1.0
 
 
 class _Write(NamedTuple):
-    """``at``: the file's change time."""
+    """What a step wrote to a file, and the file's change time after that write."""
 
     what: PastWrite
     at: float
@@ -24,14 +28,20 @@ class _Write(NamedTuple):
 
 @dataclass
 class _CallWrites:
-    """``by_file``: by absolute path and the step's number. ``last_text_at``: when each step's text last arrived."""
+    """The writes of one tool call.
+
+    Attributes:
+        by_file: the first write, by absolute path and the step's index.
+        last_text_at: by the step's index, when its text was last written to any file. Only steps that search for files
+            have an entry.
+    """
 
     by_file: dict[tuple[str, int], _Write] = field(default_factory=dict)
     last_text_at: dict[int, float] = field(default_factory=dict)
 
 
 class StepWrites:
-    """Safe for several threads."""
+    """The writes of all open tool calls. Several threads may use an instance at once."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
@@ -39,13 +49,15 @@ class StepWrites:
         self._writes: dict[tuple[str, str], _CallWrites] = {}
 
     def note(self, changed: ObservedChange, finding: Attribution) -> None:
-        """An edit tool is left out: it may be seen in the middle of its write."""
+        """Remember that the finding's steps wrote the file, if the evidence is strong and points to one agent."""
         has_written_text = finding.is_whole_edit or finding.evidence > Evidence.TARGET
         if not (has_written_text or finding.evidence is Evidence.TARGET) or len(finding.agents) > 1:
             return
         write = _Write(PastWrite.WROTE_TEXT if has_written_text else PastWrite.WROTE, changed.at)
         with self._lock:
             for suspect in finding.suspects:
+                # Skip edit tools. The file may have been read in the middle of the edit's write, so the next change may
+                # be from the same edit.
                 if suspect.step.kind is not StepKind.EDIT:
                     writes = self._writes.setdefault((suspect.agent, suspect.call), _CallWrites())
                     writes.by_file.setdefault((changed.path, suspect.number), write)
@@ -55,7 +67,7 @@ class StepWrites:
                         )
 
     def earlier(self, changed: ObservedChange, call: Call, number: int) -> PastWrite:
-        """What the step with this number has done before that change."""
+        """Return what step ``number`` of ``call`` had written before this change."""
         with self._lock:
             writes = self._writes.get((call.agent, call.id)) or _CallWrites()
             write, last_text_at = writes.by_file.get((changed.path, number)), writes.last_text_at.get(number)

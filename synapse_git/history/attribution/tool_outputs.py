@@ -1,4 +1,4 @@
-"""Tracked files that a tool writes without being told to: lock files and test snapshots. Pure."""
+"""Judge how likely a command is to write a tracked file that it does not name: a lock file or a test snapshot. Pure."""
 
 from __future__ import annotations
 
@@ -12,8 +12,8 @@ from synapse_git.base import package_managers
 from synapse_git.history.attribution.writing_steps import WriteExtent, WritingStep
 from synapse_git.history.lines.writers import NOBODY, PERSON, Writer, Writers, names
 
-# Of Jest, Vitest, Bun, Deno, AVA, tap, Node, Playwright, Cypress, insta, syrupy, Go's libraries, Verify and VCR.
-# A plain `snapshots` may be an application's source.
+# The snapshot files of Jest, Vitest, Bun, Deno, AVA, tap, Node, Playwright, Cypress, insta, syrupy, Go's libraries,
+# Verify and VCR. A directory that is just called `snapshots` is not enough: it may hold an application's source.
 _SNAPSHOTS = """
     *.snap *.snap.new *.pending-snap *.snapshot *.ambr *.golden *.received.* */snapshots/snap_*.py
     */snapshots/*.[jt]s.md */__snapshots__/* */__*_snapshots__/* */__screenshots__/* */.snapshots/*
@@ -22,7 +22,13 @@ _SNAPSHOTS = """
 
 
 class Manifest(NamedTuple):
-    """A manifest of a changed lock file. ``path``: absolute. ``changed_at``: Unix seconds."""
+    """A file such as package.json from which a changed lock file is generated.
+
+    Attributes:
+        path: its absolute path.
+        changed_at: when it last changed, in Unix seconds.
+        owners: who has uncommitted changes in it.
+    """
 
     path: str
     changed_at: float
@@ -30,19 +36,21 @@ class Manifest(NamedTuple):
 
 
 class Expectation(IntEnum):
-    """How much a step is expected to write a file, weakest first."""
+    """How strongly a step (one command of a tool call) is expected to write a file, weakest first."""
 
     NONE = 0
-    # It runs checks, which may install first, and a change of the manifest gives them a reason to.
+    # The step runs checks, which may install packages first, and a manifest has changed.
     POSSIBLE = 1
+    # The step is known to update such files as a side effect.
     BY_PRODUCT = 2
-    # Also, its agent has changed the manifest.
+    # Like `BY_PRODUCT`, and the step's own agent has changed the manifest.
     OWN_BY_PRODUCT = 3
+    # The step is an install command of the file's package manager.
     INSTALLED = 4
 
 
 def only_writer(manifests: Iterable[Manifest]) -> Writer | None:
-    """Find who has changed the manifests. None unless that is exactly one known writer."""
+    """Return the writer who has changed the manifests, or None unless there is exactly one known writer."""
     owners = NOBODY.union(*(manifest.owners for manifest in manifests))
     agents = names(owners)
     if len(agents) != 1 or any(owner.is_doubtful for owner in owners):
@@ -51,15 +59,16 @@ def only_writer(manifests: Iterable[Manifest]) -> Writer | None:
 
 
 def is_snapshot(path: str) -> bool:
-    """``path``: relative to the worktree's root."""
+    """Return true if ``path``, relative to the worktree's root, is named like a test snapshot."""
     return any(fnmatchcase(f"/{path.lower()}", pattern) for pattern in _SNAPSHOTS.split())
 
 
 def expectation(step: WritingStep, path: str, *, has_own_manifest: bool, has_one_declarer: bool) -> Expectation:
-    """Judge the relative ``path``.
+    """Return how strongly ``step`` is expected to write ``path``, which is relative to the worktree's root.
 
-    ``has_own_manifest``: the step's agent has changed a manifest of this lock file.
-    ``has_one_declarer``: its manifests have an `only_writer`.
+    Args:
+        has_own_manifest: the step's agent has changed a manifest of this lock file.
+        has_one_declarer: exactly one known writer has changed the lock file's manifests; see `only_writer`.
     """
     name = os.path.basename(path)
     if any(fnmatchcase(name, pattern) for pattern in step.outputs):

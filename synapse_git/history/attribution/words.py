@@ -1,7 +1,8 @@
-"""A text as the hashes of its words, so that a script can be compared with the lines that it writes. Pure.
+"""Reduce a text to the hashes of its words, so that a script can be compared with the lines that it writes. Pure.
 
-Case, punctuation, escapes and layout are dropped, since they differ between the two. A command may hold secrets, so its
-text is never stored. The hashes are stored, so they must stay the same from one release to the next.
+Case, punctuation, escapes and layout are dropped, since they differ between a script and its output. A command may
+contain secrets, so only the hashes are stored, never its text. Stored hashes must stay valid, so the hashing must not
+change from one release to the next.
 """
 
 from __future__ import annotations
@@ -14,14 +15,18 @@ from zlib import crc32
 WORD_BYTES = 4
 _CODE_POINT = re.compile(rb"(?<!\\)\\++u([0-9A-Fa-f]{4})")
 _ESCAPE = re.compile(rb"(?<!\\)\\++[0-9A-Za-z]")
-# A name counts by its parts, since a script may replace only one of them.
+# A name such as `maxRetries` is split into its parts, since a script may replace only one of them.
 _WORD = re.compile(rb"[A-Z]?[a-z\x80-\xff]+|[A-Z]+(?![a-z])|[0-9]+")
 # Punctuation and operators, without the commas, semicolons and quotes that formatters change.
 _MARK = re.compile(rb"[!#$%&()*+\-./:<=>?@\[\]^_{|}~]")
 
 
 def split(text: bytes) -> list[bytes]:
-    """The words of ``text``, in lower case."""
+    r"""Return the words of ``text``, in lower case. Escape sequences do not become part of a word.
+
+    >>> split(rb"maxRetries = 3\nHTTP_PORT")
+    [b'max', b'retries', b'3', b'http', b'port']
+    """
     if b"\\" in text:
         decoded = _CODE_POINT.sub(lambda escape: chr(int(escape[1], 16)).encode(errors="replace"), text)
         text = _ESCAPE.sub(b" ", decoded)
@@ -29,13 +34,19 @@ def split(text: bytes) -> list[bytes]:
 
 
 def hashed(words: Iterable[bytes]) -> bytes:
-    """`WORD_BYTES` for each word, in order. A run of words is in a text if its hashes are in the text's hashes."""
+    """Concatenate the hashes of ``words``, `WORD_BYTES` bytes for each.
+
+    A substring search then tells whether a text contains a sequence of words:
+
+    >>> hashed([b"return", b"x"]) in hashed(split(b"if x: return(x)"))
+    True
+    """
     hashes = [*map(crc32, words)]
     return struct.pack(f"<{len(hashes)}I", *hashes)
 
 
 def hashed_with_marks(text: bytes) -> bytes:
-    """The hashes of the words of ``text``, and after them those of its operators and brackets."""
+    """Return the hashes of the words of ``text``, followed by the hashes of its operators and brackets."""
     return hashed([*split(text), *_MARK.findall(text)])
 
 

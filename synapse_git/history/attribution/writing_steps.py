@@ -1,4 +1,7 @@
-"""What one step of a tool call can write, and with which words. Pure."""
+"""Describe which files one step of an agent's tool call can write, and with which words. Pure.
+
+A "step" is an edit tool's edit, or one command of a shell command line.
+"""
 
 from __future__ import annotations
 
@@ -13,59 +16,63 @@ from synapse_git.history.attribution.file_edits import FileEdit
 
 
 class StepKind(StrEnum):
-    """``EDIT``: an edit tool. ``SCRIPT``: its text has what it writes, as with ``sed`` or an inline script.
+    """What a step is, which decides how much its text says about the lines that it writes."""
 
-    ``PROGRAM``: any other program. Its text is only its arguments.
-    """
-
+    # An edit tool.
     EDIT = "edit"
+    # A command whose text contains what it writes, such as `sed` or an inline script.
     SCRIPT = "script"
+    # Any other program. Its text is only its arguments.
     PROGRAM = "program"
 
 
 class WriteExtent(StrEnum):
-    """Which files a step may write besides those that it names.
+    """Which files a step may write besides those that it names."""
 
-    ``SEARCHED``: any that it finds, with its own text. ``UNKNOWN``: any, with a text that we do not have.
-    ``UNTRACKED``: the caches and reports of a test runner.
-    ``INSTALLED``: the manifests, lock files and ignored files of a package manager.
-    ``GENERATED``: files that are ignored or that only programs write, as the hook of a push may leave.
-    """
-
+    # No other files.
     NAMED = "named"
+    # Any file that it finds. It writes its own text there.
     SEARCHED = "searched"
+    # Any file, with content that we cannot see.
     UNKNOWN = "unknown"
+    # Untracked files, such as the caches and reports of a test runner.
     UNTRACKED = "untracked"
+    # The manifests, lock files and ignored files of a package manager.
     INSTALLED = "installed"
+    # Files that are ignored or that only programs write. The hook of a push may leave such files.
     GENERATED = "generated"
 
 
 class Purpose(StrEnum):
-    """Which source files a step is meant to write. A change of any other may be the person's save."""
+    """Which source files a step is meant to write. If another source file changes, the user may have saved it."""
 
-    # All that it reaches: a script, an MCP tool, a formatter or a generator.
+    # Every file within its `WriteExtent`. The step is a script, an MCP tool, a formatter or a generator.
     WRITES = "writes"
-    # None: a compiler, a test runner, or a program that we do not know.
+    # No source files. The step is a compiler, a test runner, or a program that we do not know.
     RUNS = "runs"
-    # Those that it deletes, or into which it writes a version that Git has.
+    # The files that the step deletes, or into which it writes a version that Git has stored.
     CHECKS_OUT = "checks out"
-    # Those that its agent has changed, since the commit's hooks may format them. None if another program runs too.
+    # The files that the step's agent has changed, since the commit's hooks may format them. No files if the same call
+    # also runs another program.
     COMMITS = "commits"
 
 
 class JobRole(StrEnum):
-    """What a command's words say that it does if it goes on running in the background."""
+    """What a command does if it keeps running in the background, judged from its command line."""
 
     UNKNOWN = "unknown"
     SERVER = "server"
-    # A formatter counts as one too.
+    # This includes formatters.
     GENERATOR = "generator"
 
 
 class CallScope(msgspec.Struct, frozen=True, omit_defaults=True):
-    """``roots``: the top directories of the worktrees in which something runs, or of which it names a directory.
+    """The worktrees in which a tool call or one of its steps can write.
 
-    ``may_stray``: its directory or its operands are not known, so it may also destroy work in any other worktree.
+    Attributes:
+        roots: the top directories of the worktrees in which it runs, or of which it names a directory.
+        may_stray: its working directory or its operands are not known, so it may also discard uncommitted changes in
+            any other worktree.
     """
 
     roots: tuple[bytes, ...] = ()
@@ -73,18 +80,21 @@ class CallScope(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class WritingStep(msgspec.Struct, frozen=True, omit_defaults=True):
-    """``text``: see `words.hashed`. ``targets``: the absolute paths that it is known to write.
+    """One edit or command that can write files.
 
-    ``mentions``: the hashes of the paths in its text, both as they are spelled and made absolute.
-    ``self_contained``: it writes no words but those of its text and of the file itself.
-    ``is_patch``: it applies a patch, which somebody else may have written.
-    ``is_literal``: it writes its text as it is, like ``echo``, and does not replace words within a line.
-    ``name``: for messages, such as ``go build``.
-    ``writes_once``: it changes each target at one moment, as ``mv`` does, and the call does not repeat it.
-    ``edit``: what an edit tool does to its one target; None if its arguments do not tell.
-    ``own_command``: our subcommand, if it writes only during its `CommandSpan`.
-    ``outputs``: patterns for the names of the lock files and manifests that its package manager updates.
-    ``runs_tests``: it may write snapshots.
+    Attributes:
+        text: the words of the edit or command, as hashed by `words.hashed`.
+        targets: the absolute paths that the step is known to write.
+        mentions: the hashes of the paths in its text, both as they are written there and made absolute.
+        self_contained: the step writes only words from its own text and from the file itself.
+        is_patch: the step applies a patch, which somebody else may have written.
+        is_literal: the step writes its text verbatim, like ``echo``, and does not replace words within a line.
+        name: what messages call the step, such as ``go build``.
+        writes_once: the step changes each target at one moment, as ``mv`` does, and the call does not repeat the step.
+        edit: what an edit tool does to its only target, or None if its arguments do not tell.
+        own_command: the name of our subcommand, if the step is one that writes only during its `CommandSpan`.
+        outputs: patterns for the names of the lock files and manifests that the step's package manager updates.
+        runs_tests: the step runs tests, and so may write snapshots.
     """
 
     kind: StepKind
@@ -106,12 +116,15 @@ class WritingStep(msgspec.Struct, frozen=True, omit_defaults=True):
     runs_tests: bool = False
 
     def has_target(self, path: str, within: str = "") -> bool:
-        """Does one of its targets cover ``path``? With ``within``, only targets in that directory count."""
+        """Return true if a target is ``path`` or a directory above it. With ``within``, ignore targets outside that."""
         targets = (target for target in map(os.fsdecode, self.targets) if repo_paths.covers(within, target))
         return any(repo_paths.covers(target, path) for target in targets)
 
     def has_mention(self, path: str, *, by_its_end: bool) -> bool:
-        """Is the absolute ``path`` in its text? ``by_its_end``: its last components are enough."""
+        """Return true if the step's text mentions the absolute ``path``.
+
+        With ``by_its_end``, the last components are enough: ``src/a.py`` then counts for ``/repo/src/a.py``.
+        """
         parts = os.fsencode(path).split(b"/")
         starts = range(1, len(parts) if by_its_end else 2)
         return bool(self.mentions) and any(words.hashed([b"/".join(parts[at:])]) in self.mentions for at in starts)

@@ -1,4 +1,9 @@
-"""Tell whether whole lines were added inside another writer's new statement, which they may fix. Pure."""
+"""Tell whether new lines were inserted into a statement that another writer has added and not committed. Pure.
+
+Say Ana writes a new call over several lines, and Ben adds an argument on a line of its own. Ben has changed none of her
+lines, but he may be fixing her code. A "chain" is an expression that continues over several lines, as with
+``.filter(...)`` or ``&&``. Each further line is a "link".
+"""
 
 from __future__ import annotations
 
@@ -11,14 +16,21 @@ from synapse_git.history.lines.token_authors import MAX_BYTES, CodeAuthorship, L
 _LEADING_OPERATOR = rb"\s*(?:\+ |\?\.)"
 _TRAILING_OPERATOR = (b"&&", b"||", b" +")
 
-# A long new list may have additions in many places.
+# Cached, because a long new list may get insertions in many places.
 _authorship_of = lru_cache(maxsize=4)(CodeAuthorship)
 
 
 def is_added_to_own_code(change: LineEdit, row: int, added: Texts) -> bool:
-    """Do the lines ``added``, put above ``change.written[row]``, become part of the writer's own call, list or chain?
+    """Return true if ``added`` becomes part of a call, list or chain that the writer of ``change`` has begun.
 
-    A statement of its own does not, even in the writer's block.
+    The lines are inserted above ``change.written[row]``. A separate statement does not count, even in that writer's
+    block.
+
+    >>> change = LineEdit(replaced=(), written=(b"connect(", b"    host,", b")"))
+    >>> is_added_to_own_code(change, 2, (b"    port,",))
+    True
+    >>> is_added_to_own_code(change, 3, (b"close()",))
+    False
     """
     above, inserted = _without_comments(change.written[:row]), _without_comments(added)
     if not above or not inserted or sum(map(len, change.written)) > MAX_BYTES:
@@ -29,32 +41,34 @@ def is_added_to_own_code(change: LineEdit, row: int, added: Texts) -> bool:
     if not (is_item or is_link):
         return False
     authorship = _authorship_of(change)
-    own = {token for token in authorship.wholly_own if token.row < row}
+    own_tokens = {token for token in authorship.wholly_own if token.row < row}
 
-    # The writer must have begun the chain. Two agents may add links to a committed one.
-    if is_link and any(_may_begin_chain(change.written[token.row], inserted[0]) for token in own):
+    # The writer must have begun the chain. Two agents may each add links to a chain that is already committed.
+    if is_link and any(_may_begin_chain(change.written[token.row], inserted[0]) for token in own_tokens):
         return True
-    # A parenthesis that only wraps an expression is no token, so the start of its line tells whose it is.
+    # A parenthesis that only wraps a long expression has no token. Use the first token of its line to tell who wrote
+    # it.
     line_start = next((token for token in authorship.tokens if token.row == opening_row), None)
-    if line_start in own:
+    if line_start in own_tokens:
         return True
-    brackets = [token for token in own if token.items]
+    brackets = [token for token in own_tokens if token.items]
     is_in_own_brackets = any(bracket.closing_row is None or bracket.closing_row >= row for bracket in brackets)
     return is_item and is_in_own_brackets
 
 
 def _enclosing_parenthesis_row(texts: Texts, row: int) -> int | None:
-    """Find the line that opens the parentheses or square brackets directly around the start of ``texts[row]``."""
+    """Return the row that opens the innermost parentheses or square brackets around ``texts[row]``, or None."""
     opening_row = code_items.open_parenthesis_row(texts[:row])
-    # One that never closes may have been misread, as in a regular expression.
+    # A bracket that is never closed may have been misread, for example inside a regular expression.
     if opening_row is None or opening_row == code_items.open_parenthesis_row(texts):
         return None
     return opening_row
 
 
 def _is_link(above: bytes, text: bytes) -> bool:
-    """Does ``text`` go on with the expression in the line ``above``?"""
-    if above.endswith(b")."):  # a chain in Go, or the end of a sentence in a docstring
+    """Return true if ``text`` continues the expression in the line ``above``."""
+    # A line that ends with `).` is either part of a method chain in Go, or the end of a sentence in a docstring.
+    if above.endswith(b")."):
         return re.match(rb"\s*\w+\(", text) is not None
     return _is_continuation(text) or above.endswith(_TRAILING_OPERATOR)
 
@@ -64,7 +78,7 @@ def _may_begin_chain(text: bytes, link: bytes) -> bool:
 
 
 def _without_comments(texts: Texts) -> list[bytes]:
-    """List the code of the lines that have any."""
+    """Return the lines without their comments, and leave out those that then are empty."""
     codes = (code_items.split_comment(text)[0].rstrip() for text in texts)
     return [code for code in codes if code]
 

@@ -1,7 +1,8 @@
-"""Decide which removed lines go along when their block moves, and where they stand at its new place. Pure.
+"""Decide which removed lines move along with their block, and where they go in its new place. Pure.
 
-Suppose that one agent has changed `limit = 30` to `limit = 25`, and another then moves the class. The move alone has
-`limit = 30` at the new place, although no file ever had that line there.
+The history keeps a removed line at its position until the removal is committed. Say Ana changes `limit = 30` to `limit
+= 25`, and Ben then moves the class. If Ben commits only his move, the class must have `limit = 30` in its new place,
+although no file ever had that line there. So the removed line has to move with the class.
 """
 
 from __future__ import annotations
@@ -16,7 +17,12 @@ from synapse_git.history.lines.line_owners import Line
 
 
 class Removal(NamedTuple):
-    """A ``line`` that was removed above the block's line ``row``. ``head_row``: how many of HEAD's lines precede it."""
+    """A removed line and its position.
+
+    Attributes:
+        row: the index, among the block's present lines, of the line below it.
+        head_row: how many of HEAD's lines come before it.
+    """
 
     row: int
     head_row: int
@@ -24,7 +30,7 @@ class Removal(NamedTuple):
 
 
 def in_file(lines: Sequence[Line]) -> list[Removal]:
-    """List the removed lines, with the whole file as their block."""
+    """List the removed lines of a file. Their rows count from the top of the file."""
     removals = []
     row = head_row = 0
     for line in lines:
@@ -40,7 +46,7 @@ def in_file(lines: Sequence[Line]) -> list[Removal]:
 def with_anchors(
     block: Sequence[Line], removals: Sequence[Removal], moved_rows: Collection[int]
 ) -> Iterator[tuple[Removal, int]]:
-    """Yield each removal that goes along, with the moved row directly below or above it."""
+    """Yield each removal that moves along with ``moved_rows``, paired with the moved row directly below or above it."""
     code_rows = [row for row in moved_rows if block[row].text.strip()]
     if not code_rows:
         return
@@ -51,7 +57,8 @@ def with_anchors(
         anchor = row if row in moved_rows and row <= last else row - 1
         if anchor not in moved_rows or not first <= row <= last + 1:
             continue
-        # At the edges, a removed line may as well be part of the neighbouring code, which stays.
+        # A line that was removed at the top or bottom edge of the block may belong to the neighbouring code, which does
+        # not move.
         if row == first:
             run = _at_start(run, block[first])
         elif row > last:
@@ -61,7 +68,7 @@ def with_anchors(
 
 
 def _at_start(run: Sequence[Removal], first: Line) -> list[Removal]:
-    """Select the lines that the block's ``first`` line has replaced, or the decorators that it has lost."""
+    """Return the removals just above the block that belong to it: what its ``first`` line replaced, or decorators."""
     adjacent = list(takewhile(lambda removal: removal.line.text.strip(), reversed(run)))[::-1]
     if adjacent and overlap(adjacent[-1].line.removed_by, first.added_by):
         return adjacent
@@ -71,7 +78,7 @@ def _at_start(run: Sequence[Removal], first: Line) -> list[Removal]:
 
 
 def _at_end(run: Sequence[Removal], depth: int) -> list[Removal]:
-    """Select the lines that were nested in the block, whose outermost line has this ``depth``."""
+    """Return the removals just below the block that were nested in it. ``depth`` is the block's least indentation."""
     nested = list(takewhile(lambda removal: _depth(removal.line) > depth or not removal.line.text.strip(), run))
     while nested and not nested[-1].line.text.strip():
         nested.pop()
@@ -79,7 +86,11 @@ def _at_end(run: Sequence[Removal], depth: int) -> list[Removal]:
 
 
 def reindented(text: bytes, before: bytes, after: bytes) -> bytes:
-    """Shift ``text`` as far as the move has shifted its neighbour, which was ``before`` and is ``after``."""
+    """Change the indentation of ``text`` in the way that a neighbouring line's changed from ``before`` to ``after``.
+
+    >>> reindented(b"    limit = 30", before=b"class A:", after=b"  class A:")
+    b'      limit = 30'
+    """
     old, new = indentation(before), indentation(after)
     if not text.strip():
         return text
@@ -91,7 +102,7 @@ def reindented(text: bytes, before: bytes, after: bytes) -> bytes:
 
 
 def nearest_code(block: Sequence[Line], moved_rows: Collection[int], anchor: int) -> int:
-    """Find the moved row next to ``anchor`` that shows how the block is indented."""
+    """Return the moved row nearest to ``anchor`` that shows the block's indentation, preferring a row with words."""
     return min(moved_rows, key=lambda row: (not is_significant(block[row].text), abs(row - anchor)))
 
 

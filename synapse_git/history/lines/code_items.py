@@ -1,6 +1,8 @@
-"""Read a few lines of any language as nested lists of items, such as statements and arguments. Pure.
+"""Split a few lines of code, in any language, into nested lists of tokens. Pure.
 
-No parser could do that: the lines are a fragment, and their brackets need not match.
+An "item" is a statement, an argument or a list element, as a list of tokens. A pair of brackets is one token, which
+contains further items. A real parser would not do: the lines are a fragment of a file, and their brackets need not
+match. Start at `read`.
 """
 
 from __future__ import annotations
@@ -8,14 +10,17 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 
-# These are compiled at their first use, since most commands compare no words.
+# The patterns are compiled at their first use, since most commands never need them.
 _STRING = rb"""(?<![\w\\])[bBfFrRuU]{0,2}(?:"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*')"""
-# In Python, `//` divides. It begins a comment only where no operand is before it, or where words follow.
+# `//` starts a comment in many languages, but divides in Python. It counts as a comment only if no operand precedes it,
+# or if words follow it.
 _SLASHES = rb"(?:^|(?<=[;,{(\[]))\s*//|\s//(?= ?[A-Za-z]+:? [A-Za-z])"
 _COMMENT = rb"\s*/\*.*?\*/|(?:%b|(?:^|\s)(?:#+\s|/\*|<!--|-- )).*" % _SLASHES
 _WORD = rb"\d+\.\d[\w.]*|[\w$\x80-\xff]+"
 _OPTION = rb"--?[A-Za-z][\w-]*"
+# Group 1 is a comment. Group 2 is a token, such as `"text"`, `name`, `--force`, `=>` or any other single character.
 _TOKEN = rb"""(%b)|("{3}|'{3}|%b|%b|(?<=\w )%b|[-=]>|[<>=!]=+|\S)""" % (_COMMENT, _STRING, _WORD, _OPTION)
+# The end of a line that opens a block of statements, such as `if (x) {` or `} else {`.
 _OPENS_BLOCK = rb"(?:\)|=>|\b(?:else|try|catch|finally|do)|^\s*(?:if|for|while)\b.*)\s*\{\s*$"
 _CONTINUES = rb"\s*(?:\.\w|&&|\|\||and\b|or\b)"
 _BLOCK_COMMENTS = {b"/*": b"*/", b"<!--": b"-->", b'"""': b'"""', b"'''": b"'''"}
@@ -25,10 +30,13 @@ _SEPARATORS = (b",", b";")
 
 
 class Token:
-    """A word, a string, a sign, or a pair of brackets with the ``items`` in it.
+    """A word, a string, an operator, or a pair of brackets with its contents.
 
-    ``row``: the index of its line. ``closing_row``: that of its closing bracket, if the fragment has one.
-    ``has_comma``: a comma ends its item after it.
+    Attributes:
+        row: the index of the token's line.
+        closing_row: the index of the line with the closing bracket, if the fragment has one.
+        has_comma: the token is the last of its item, and a comma follows it.
+        items: the items between the brackets. Empty for any other token.
     """
 
     def __init__(self, text: bytes, row: int) -> None:
@@ -51,7 +59,14 @@ Item = list[Token]
 
 
 def read(texts: Sequence[bytes]) -> list[Item]:
-    """Split lines into their outermost items. Layout and comments are left out."""
+    """Split lines into their outermost items. Layout and comments are left out.
+
+    >>> [statement] = read([b"x = f(a, b + 1)  # why"])
+    >>> [token.text for token in statement]
+    [b'x', b'=', b'f', b'()']
+    >>> [[token.text for token in argument] for argument in statement[-1].items]
+    [[b'a'], [b'b', b'+', b'1']]
+    """
     return _Reader(texts).root.items
 
 
@@ -78,12 +93,12 @@ def statements(items: Sequence[Item]) -> Iterator[list[Item]]:
 
 
 def continues_statement(text: bytes) -> bool:
-    """Does the line go on with the expression above it, as one that begins with ``.filter`` or ``&&``?"""
+    """Return true if the line continues the expression above it, for example by starting with ``.filter`` or ``&&``."""
     return re.match(_CONTINUES, text) is not None
 
 
 def open_parenthesis_row(texts: Sequence[bytes]) -> int | None:
-    """Find the line of the innermost bracket that ``texts`` leave open. None if that is a brace, as of a block."""
+    """Return the row of the innermost bracket that ``texts`` leave open. Return None if that is a brace, or none is."""
     bracket, _, row = _Reader(texts).open[-1]
     return None if bracket == b"{" else row
 
@@ -97,7 +112,7 @@ def split_comment(text: bytes) -> tuple[bytes, bytes]:
 
 
 def commented_rows(texts: Sequence[bytes]) -> set[int]:
-    """Find the lines inside of block comments and long strings whose marks have lines of their own."""
+    """Return the rows inside block comments and triple-quoted strings whose delimiters are on lines of their own."""
     rows: set[int] = set()
     start, closer = 0, None
     for row, text in enumerate(texts):
@@ -119,9 +134,12 @@ def without_strings(text: bytes) -> bytes:
 
 
 class _Reader:
+    """A tokenizer that builds the tree of items under ``root``."""
+
     def __init__(self, texts: Sequence[bytes]) -> None:
         self.root = Token(b"{", 0)
-        # Each open bracket, the token that gets its items, and its row. One that is only layout has the outer token.
+        # A stack with one entry for each open bracket: the bracket, the token that collects the items, and the row. A
+        # bracket that is only layout (see `_ends_with_layout_bracket`) gets no token, and uses the enclosing one.
         self.open = [(b"{", self.root, 0)]
         for row, text in enumerate(texts):
             self._add_line(row, text)
@@ -157,7 +175,8 @@ class _Reader:
             self._parent.items.append([])
 
     def _close(self, closer: bytes, row: int) -> None:
-        if len(self.open) == 1:  # it was opened above the fragment
+        # The bracket was opened above the fragment.
+        if len(self.open) == 1:
             self._end_item()
             return
         _, closed, _ = self.open.pop()
@@ -165,10 +184,11 @@ class _Reader:
             closed.text += closer
             closed.closing_row = row
         elif closer == b")" and len(closed.items) > 1 and not closed.items[-1]:
-            # The last comma of a wrapped tuple does not join it to the next statement.
+            # This closes a tuple that was wrapped in parentheses. Its trailing comma must not join it to the next
+            # statement.
             closed.items[-2][-1].has_comma = False
 
 
 def _ends_with_layout_bracket(text: bytes) -> bool:
-    """Does the line open a block of statements, or a parenthesis that only wraps a long expression?"""
+    """Return true if the line opens a block of statements, or a parenthesis that only wraps a long expression."""
     return text.rstrip().endswith(b" (") or re.search(_OPENS_BLOCK, text) is not None
