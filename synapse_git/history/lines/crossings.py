@@ -1,4 +1,10 @@
-"""Repeat a touch-up on the lines of HEAD that the touched-up lines have replaced; see `Line.is_crossing`. Pure."""
+"""Keep a rename complete when it also changes a line that another writer has not committed yet. Pure.
+
+Say Ana replaces HEAD's line `f(old)` with `f(old, 1)`. Ben then renames `old` to `new` everywhere, also in her line. A
+rename or reformatting of somebody else's line is a "touch-up". If Ben commits without Ana's edit, HEAD's line must
+become `f(new)`. So the history gets that line, as added by Ben and removed by Ana, although the file never had it. Such
+a line is a "crossing"; see `Line.is_crossing`.
+"""
 
 from __future__ import annotations
 
@@ -18,23 +24,23 @@ from synapse_git.history.lines.marked_lines import (
 
 
 def with_crossings(lines: Sequence[Line], touch_ups: Sequence[TouchUp]) -> list[Line]:
-    """Repeat these touch-ups on the lines of HEAD that the touched-up lines have replaced.
-
-    A rename is then one whole change of the renamer, also without the other writer's edit.
-    """
-    new = {*map(id, touch_ups)}
+    """Return ``lines`` with ``touch_ups`` repeated on the lines of HEAD that the touched-up lines have replaced."""
+    new_touch_up_ids = {*map(id, touch_ups)}
     result: list[Line] = []
     for _, group in groupby(lines, is_changed):
         block = list(group)
-        touched_up = [line for line in block if id(line.touch_up) in new]
+        touched_up = [line for line in block if id(line.touch_up) in new_touch_up_ids]
         for line in block:
             crossing = _crossing(line, touched_up) if line.removed_by else None
             if crossing is None:
                 result.append(line)
             elif not line.added_by:
+                # A line of HEAD: the current write replaces it with a crossing, which the original remover removes.
+                # `FRESH` stands for the current writer, who is filled in later.
                 result.append(line._replace(removed_by=FRESH))
                 result.append(Line(crossing.after[0], FRESH, line.removed_by, crossing))
-            elif line.is_crossing and result[-1].text == crossing.after[0]:  # the earlier one is taken back
+            elif line.is_crossing and result[-1].text == crossing.after[0]:
+                # The new touch-up reverses an earlier one, so the crossing is no longer needed.
                 result[-1] = result[-1]._replace(removed_by=line.removed_by)
             elif line_order.overlap(line.added_by, crossing.by):
                 result.append(line._replace(text=crossing.after[0]))
@@ -44,7 +50,10 @@ def with_crossings(lines: Sequence[Line], touch_ups: Sequence[TouchUp]) -> list[
 
 
 def _crossing(removed: Line, touched_up: Sequence[Line]) -> TouchUp | None:
-    """What the touch-ups of its remover's lines would have made of a removed line. None if it would be the same."""
+    """Return the touch-up that ``removed`` would have got if it were still in the file, or None if it is unaffected.
+
+    Only the touch-ups of lines that its remover added are considered.
+    """
     for line in touched_up:
         if line.touch_up and line_order.overlap(line.added_by, removed.removed_by):
             text = line_touch_ups.repeated_on(removed.text, line.touch_up)

@@ -1,7 +1,10 @@
-"""Find the blocks that removed and added lines have in common. Pure.
+"""Find the blocks that removed and added lines have in common, in order to detect moved code. Pure.
 
-A block is three equal lines in a row that have words. Layout does not count, and neither do imports: two files have
-those and short idioms in common by chance. The first line of a definition counts twice, since it has a name.
+A block is at least three equal lines in a row, since two files can have shorter idioms in common by chance. Only lines
+with words count, and layout is ignored. Imports do not count, as files often share those by chance too. The first line
+of a function or class counts twice, since it contains a name.
+
+Start at `pair_lines`. Lines are compared by their "fingerprint": their text without what a formatter changes.
 """
 
 from __future__ import annotations
@@ -18,13 +21,13 @@ from synapse_git.history.lines.line_matching import fingerprint, is_significant
 MIN_LINES = 3
 MIN_LINES_IN_ONE_CHANGE = 2
 """Fewer lines suffice where one change is known to have both removed and added them."""
-# The second words tell an import from a sentence that begins with "from" or "use".
+# The rest of the line is checked too, to tell an import from a sentence that begins with "from" or "use".
 _IMPORT = re.compile(
     rb"\s*(import\b|#include\b|from\s+\S+\s+import\b|(use|using)\s.*[;{]\s*$|use\s+[A-Z]\S*\s*$)|.*\brequire\("
 )
-# A definition that moves to another module often gets one of these.
+# A definition that moves to another module often gains one of these keywords.
 _VISIBILITY = re.compile(rb"^\s*(?:export|pub) +")
-# Bounds for very repetitive text: the places that are tried for one block, and the rounds of matching.
+# Limits for very repetitive text: how many positions are tried for one block, and how many rounds of matching run.
 _MAX_PLACES = 20
 _MAX_ROUNDS = 10
 
@@ -33,14 +36,14 @@ Runs = Sequence[Sequence[bytes]]
 
 
 class RunPosition(NamedTuple):
-    """Of a line among `Runs`."""
+    """The position of a line in `Runs`: the index of its run, and its index within that run."""
 
     run: int
     row: int
 
 
 class _Block(NamedTuple):
-    """Its starts and its length count only the lines of `_Side.keys`."""
+    """A block that both sides have. The starts are indexes into `_Side.keys`, and the length is a number of keys."""
 
     removed_start: int
     added_start: int
@@ -48,7 +51,7 @@ class _Block(NamedTuple):
 
 
 def changed_rows(old: Sequence[bytes], new: Sequence[bytes]) -> Iterator[tuple[range, range]]:
-    """For each change that is more than layout, its rows in ``old`` and in ``new``."""
+    """Yield the rows in ``old`` and the rows in ``new`` of each hunk that changes more than layout."""
     old_code = [fingerprint(text) + b"\n" for text in old]
     new_code = [fingerprint(text) + b"\n" for text in new]
     shift = 0
@@ -58,7 +61,7 @@ def changed_rows(old: Sequence[bytes], new: Sequence[bytes]) -> Iterator[tuple[r
 
 
 def code_of(text: bytes) -> bytes:
-    """Reduce a line to what a move keeps of it: its fingerprint, without a word that exports it."""
+    """Return the part of a line that survives a move: its fingerprint, without a leading ``export`` or ``pub``."""
     return fingerprint(_VISIBILITY.sub(b"", text))
 
 
@@ -71,7 +74,17 @@ def has_block(texts: Sequence[bytes], min_lines: int = MIN_LINES) -> bool:
 
 
 def pair_lines(removed: Runs, added: Runs, min_lines: int = MIN_LINES) -> dict[RunPosition, RunPosition]:
-    """For each removed line in a common block, where it was added. No added line is used twice."""
+    """Map the position of each removed line in a common block to the position at which it was added.
+
+    No added line is used twice.
+
+    >>> block = [b"a = 1", b"b = 2", b"c = 3"]
+    >>> pairs = pair_lines([block], [[b"other()", *block]])
+    >>> [(source.row, target.row) for source, target in pairs.items()]
+    [(0, 1), (1, 2), (2, 3)]
+    >>> pair_lines([block[:2]], [block])
+    {}
+    """
     old, new = _Side(removed), _Side(added)
     pairs = {}
     for _ in range(_MAX_ROUNDS):
@@ -79,8 +92,9 @@ def pair_lines(removed: Runs, added: Runs, min_lines: int = MIN_LINES) -> dict[R
         if not blocks:
             break
         for removed_start, added_start, length in blocks:
+            # Skip the block if a longer one has taken some of its removed lines. The next round may find another match.
             if None in old.keys[removed_start : removed_start + length]:
-                continue  # a longer block took these lines; the next round may find others
+                continue
             sources, targets = old.take(removed_start, length), new.take(added_start, length)
             source_code = [old.unpaired[position] for position in sources]
             target_code = [new.unpaired[position] for position in targets]
@@ -92,9 +106,12 @@ def pair_lines(removed: Runs, added: Runs, min_lines: int = MIN_LINES) -> dict[R
 
 
 class _Side:
-    """``keys``: the fingerprints of the lines that count. None ends a run, or stands for a line that is taken.
+    """Either the removed or the added lines, while they are being paired.
 
-    ``unpaired``: the fingerprints of all lines that have no partner yet.
+    Attributes:
+        keys: the `code_of` each line that counts towards a block, twice if it counts twice. None marks the end of a
+            run, or a line that is already part of a block.
+        unpaired: the fingerprints of all lines that have no partner yet.
     """
 
     def __init__(self, runs: Runs) -> None:
@@ -114,7 +131,7 @@ class _Side:
         return tuple(self.keys[start : start + length])
 
     def take(self, start: int, length: int) -> list[RunPosition]:
-        """Use up a block. Returns its lines, with the blank lines, brackets and imports in and around it."""
+        """Mark a block as used, and return its lines, with the blank lines, brackets and imports in and around it."""
         self.keys[start : start + length] = [None] * length
         run, end_row = self._positions[start + length]
         first_row = 0
@@ -125,7 +142,7 @@ class _Side:
 
 
 def _blocks(old: _Side, new: _Side, min_lines: int) -> Iterator[_Block]:
-    """The longest block at each place of ``new``. Two of them may overlap in ``old``."""
+    """Go through ``new``, and yield the longest block at each position. Two blocks may overlap in ``old``."""
     places = defaultdict[tuple[bytes | None, ...], list[int]](list)
     for start in range(len(old.keys)):
         if None not in old.opening(start, min_lines):
@@ -145,6 +162,7 @@ def _blocks(old: _Side, new: _Side, min_lines: int) -> Iterator[_Block]:
 
 
 def _weight(text: bytes) -> int:
+    """Return how many lines ``text`` counts as in a block."""
     if not is_significant(text) or is_import(text):
         return 0
     return 2 if defined_name(text) else 1

@@ -1,7 +1,9 @@
-"""Recognise code that was extracted into a function. Pure.
+"""Recognise code that was extracted into a new function. Pure.
 
-One or two equal lines in two places may be chance. They are not if a call has replaced them, and the function that it
-calls has them. This goes by spelling and indentation, since it runs in hooks.
+One or two lines that are removed in one place and added in another may be equal by chance. But they were really moved
+if a call has replaced them, and the called function contains them.
+
+This code runs in hooks, so it uses regular expressions and indentation instead of a parser.
 """
 
 from __future__ import annotations
@@ -16,7 +18,9 @@ from synapse_git.history.lines.equal_blocks import RunPosition, Runs
 from synapse_git.history.lines.line_matching import indentation, is_significant
 
 _CALL = rb"\b(\w++)\("
-# A method, a function of C, or a variable that holds a function. A call with a callback is none of these.
+# `_OTHER_HEADER` matches the header of a function that has no keyword such as `def`: a method, a C function (`static
+# int add(int a) {`), or a variable that holds a function (`const add = (a) => {`). It does not match a call that passes
+# a callback.
 _MODIFIERS = rb"\s*+(?:[\w<>\[\],*&:]++ ++)*?[*#]?"
 _PARAMETERS = rb"\((?!.*\bfunc(?:tion)?\b)[^;]*\)[^;()=]*$"
 _OTHER_HEADER = rb"%b(\w++)(?:%b| = .*(?:=>|\bfunction\b))" % (_MODIFIERS, _PARAMETERS)
@@ -25,20 +29,23 @@ _RETURN_OR_ASSIGNMENT = rb"^\s*+(?:return |[\w. ]++:?= )"
 
 
 def new_calls(old: Iterable[bytes], new: Iterable[bytes]) -> tuple[bytes, ...]:
-    """List the names that the ``new`` lines call, and the ``old`` ones did not."""
+    """Return the names that the ``new`` lines call and the ``old`` lines did not."""
     before = set(re.findall(_CALL, b" ".join(old)))
     after = set(re.findall(_CALL, b" ".join(text for text in new if not is_definition(text))))
     return tuple(sorted(after - before))
 
 
 class NewFunctions:
-    """The functions among ``added`` lines. They are looked for at the first use."""
+    """The functions that are defined in the ``added`` lines. They are searched for when they are first needed."""
 
     def __init__(self, added: Runs) -> None:
         self._added = added
 
     def pair_lines(self, cut: Sequence[bytes], names: Iterable[bytes]) -> dict[int, RunPosition]:
-        """For each row of ``cut`` that is in a function with one of these names, its place among the added lines."""
+        """Map rows of the removed lines ``cut`` to their positions in the body of a new function with one of ``names``.
+
+        Only the first function that contains any of the lines is used.
+        """
         for name in names:
             for run, body in self._bodies.get(name, ()):
                 texts = self._added[run][body.start : body.stop]
@@ -48,7 +55,7 @@ class NewFunctions:
 
     @cached_property
     def _bodies(self) -> dict[bytes, list[tuple[int, range]]]:
-        """By name, the run and the rows of each body."""
+        """Map each function name to its bodies, each as the index of a run and the rows within that run."""
         bodies: dict[bytes, list[tuple[int, range]]] = {}
         for run, texts in enumerate(self._added):
             for start, header in enumerate(texts, 1):
@@ -60,9 +67,18 @@ class NewFunctions:
 
 
 def is_reworded(text: bytes, originals: Iterable[bytes]) -> bool:
-    """May ``text`` be an edit of one of ``originals``, which a helper returns or has with other names?"""
+    """Return true if ``text`` may be one of ``originals``, adapted to the function into which it was extracted.
+
+    The function may return the expression instead of assigning it, or may use other names.
+
+    >>> is_reworded(b"return a * b", [b"total = price * count"])
+    True
+    >>> is_reworded(b"return total", [b"x = total"])
+    False
+    """
     new = _expression(text)
-    if len(re.findall(rb"\w+", new)) < 2:  # `return total` is like too many lines
+    # An expression of one word, as in `return total`, resembles too many lines.
+    if len(re.findall(rb"\w+", new)) < 2:
         return False
     old = [_expression(original) for original in originals]
     if any(line_matching.similar_pairs([new], old)):
@@ -72,7 +88,7 @@ def is_reworded(text: bytes, originals: Iterable[bytes]) -> bool:
 
 
 def is_definition(text: bytes) -> bool:
-    """Does a function surely begin in this line? Without a keyword or a brace, it may be a call."""
+    """Return true if a function certainly begins in this line. A header without a keyword or brace may be a call."""
     return bool(defined_name(text) or (text.rstrip().endswith(b"{") and function_name(text)))
 
 

@@ -1,4 +1,8 @@
-"""Diff two versions, and choose by the line owners among the places where a hunk fits. Pure."""
+"""Diff two versions of a file, and use the lines' owners to place a hunk that fits at several positions. Pure.
+
+Among repeated lines, an insertion or deletion can slide up or down and still give the same text. But its position
+decides whose lines it affects. In both public functions, ``live`` is the file's present lines, each with who added it.
+"""
 
 from __future__ import annotations
 
@@ -16,35 +20,38 @@ from synapse_git.history.lines.writers import NOBODY, Writer
 
 
 def placed_hunks(live: Sequence[Line], texts: Sequence[bytes], writer: Writer) -> list[Hunk]:
-    """Diff a write. A hunk that fits at several places goes where it disturbs the fewest other writers."""
+    """Return the hunks that turn the file into ``texts``, placed to disturb the fewest writers besides ``writer``."""
 
-    def disturbed(hunk: Hunk) -> int:
-        marks = {line.added_by for line in live[hunk.start : hunk.end]}
+    def count_disturbed_writers(hunk: Hunk) -> int:
+        adders = {line.added_by for line in live[hunk.start : hunk.end]}
+        # An insertion disturbs a writer if it goes between two of that writer's lines.
         if 0 < hunk.start == hunk.end < len(live) and live[hunk.start - 1].added_by == live[hunk.start].added_by:
-            marks.add(live[hunk.start].added_by)
-        return sum(not one.overlaps(writer) for one in NOBODY.union(*marks))
+            adders.add(live[hunk.start].added_by)
+        return sum(not adder.overlaps(writer) for adder in NOBODY.union(*adders))
 
     old = [line.text for line in live]
-    return _slid(definition_diff.hunks(old, texts), old, disturbed)
+    return _slid(definition_diff.hunks(old, texts), old, count_disturbed_writers)
 
 
 def hunks_against(head: Sequence[bytes], live: Sequence[Line]) -> list[Hunk]:
-    """The hunks from ``head`` to the file. Where one fits at several places, it covers one writer's lines."""
+    """Return the hunks from ``head`` to the present file, each placed to cover one writer's lines if possible."""
 
-    def misfits(hunk: Hunk) -> int:
-        marks = [line.added_by for line in live[hunk.start : hunk.end]]
-        return 2 * marks.count(NOBODY) + (len({*marks}) > 1)
+    def cost(hunk: Hunk) -> int:
+        adders = [line.added_by for line in live[hunk.start : hunk.end]]
+        # Covering a line that nobody has added is worse than covering the lines of several writers.
+        return 2 * adders.count(NOBODY) + (len({*adders}) > 1)
 
     texts = [line.text for line in live]
-    found, shift = [], 0
-    for start, end, removed in _slid(definition_diff.hunks(texts, head), texts, misfits):
-        found.append(Hunk(start + shift, start + shift + len(removed), texts[start:end]))
+    result, shift = [], 0
+    # Diff from the file to HEAD, so that the hunks refer to lines with owners. Then reverse each hunk.
+    for start, end, removed in _slid(definition_diff.hunks(texts, head), texts, cost):
+        result.append(Hunk(start + shift, start + shift + len(removed), texts[start:end]))
         shift += len(removed) - (end - start)
-    return found
+    return result
 
 
 def _slid(hunks: list[Hunk], old: Sequence[bytes], cost: Callable[[Hunk], int]) -> list[Hunk]:
-    """Each hunk at its cheapest place. One unchanged line stays between two hunks."""
+    """Slide each hunk to the position with the lowest cost. At least one unchanged line stays between two hunks."""
     for index, hunk in enumerate(hunks):
         if cost(hunk):
             low = hunks[index - 1].end + 1 if index else 0
@@ -56,7 +63,10 @@ def _slid(hunks: list[Hunk], old: Sequence[bytes], cost: Callable[[Hunk], int]) 
 
 
 def _starts_inside_a_block(hunk: Hunk, old: Sequence[bytes]) -> bool:
-    """Does the hunk begin with the end of the function above, because its own function ends with the same lines?"""
+    """Return true if the hunk's first line is indented more than one of its later lines.
+
+    That happens when two functions end with the same lines, and the hunk has slid into the end of the upper one.
+    """
     texts = [text for text in hunk.new or old[hunk.start : hunk.end] if text.strip()]
     depths = [len(line_matching.indentation(text)) for text in texts]
     return bool(depths) and depths[0] > min(depths)

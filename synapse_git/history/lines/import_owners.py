@@ -1,8 +1,12 @@
-"""Who added or removed each name of an import statement. Pure.
+"""Work out who added or removed each name of an import statement, so that each can be committed alone. Pure.
 
-Line owners keep the versions of a line that several writers have changed, and those tell who brought which name.
-The order of such changes does not matter. So to divide them, `reordered` rewrites the statement's history as if some
-had been made first. All that works on lines can then commit those, or undo the others.
+Say HEAD has `from m import a`. Ana adds `b` to the line, and Ben then adds `c`. A file's line history (a list of
+`Line`) keeps all three versions, each with who added and who removed it. `find` reads from them who added which name.
+An imported name is called an "entry".
+
+Line by line, Ben's version depends on Ana's. But the order of such changes does not matter. So `reordered` can rewrite
+the statement's history as if Ben had added `c` first. The code that works on whole lines can then commit his change, or
+undo hers.
 """
 
 from __future__ import annotations
@@ -18,17 +22,22 @@ from synapse_git.history.lines.writers import NOBODY, Writers
 
 
 class Retraction(NamedTuple):
+    """Who added an entry that HEAD lacks, and which other writer removed it again."""
+
     added_by: Writers
     removed_by: Writers
 
 
 class ChangedImport(NamedTuple):
-    """A statement of the file that differs from HEAD's, or has done so. A deleted one has no text and no entries.
+    """An import statement that differs from its version in HEAD, or that did so earlier.
 
-    ``lines``: those of all its versions, by index. ``in_head``: the entries that HEAD has.
-    ``earlier``: its versions that are on record as whole statements, oldest first.
-    ``changes``: who added each entry that HEAD lacks, and who removed each that only HEAD has.
-    ``retracted``: the entries that one writer has added and another has removed again.
+    Attributes:
+        statement: the present version. If the statement was deleted, this has no text and no entries.
+        lines: the lines of all its versions, by their index in the line history.
+        in_head: the entries that HEAD has.
+        earlier: the earlier versions that the line history has as complete statements, oldest first.
+        changes: who added each entry that HEAD lacks, and who removed each entry that only HEAD has.
+        retracted: the entries that one writer added and another removed again.
     """
 
     statement: Statement
@@ -40,21 +49,23 @@ class ChangedImport(NamedTuple):
 
     @property
     def key(self) -> Hashable:
-        """Identifies it in its file, also after other statements were reordered."""
+        """A value that identifies the statement in its file, even after other statements' histories were reordered."""
         return self.statement.row, frozenset(self.statement.entries or self.retracted)
 
     def counterpart(self, statements: Iterable[Statement]) -> Statement | None:
-        """Find it among the statements of another version of the file."""
+        """Find this statement in another version of the file: the nearest of ``statements`` with a common entry."""
         known = self.in_head.union(self.statement.entries, self.retracted)
         alike = [other for other in statements if not known.isdisjoint(other.entries)]
         return min(alike, key=lambda other: abs(other.row - self.statement.row), default=None)
 
 
 class FirstChanges(NamedTuple):
-    """The changes of a statement that come first, each with its owners. Those without owners are in HEAD.
+    """The changes of a statement that `reordered` should put first.
 
-    A retracted entry is forgotten unless it is among them.
-    ``result``: the statement with just these, if its text is known.
+    Attributes:
+        owners: who made the change, for each added or removed entry. A change without owners counts as committed. A
+            retracted entry that is not listed here is dropped from the history.
+        result: the statement with only these changes, if its text is known.
     """
 
     owners: Mapping[Imported, Writers]
@@ -69,7 +80,21 @@ class _Located(NamedTuple):
 
 
 def find(lines: Sequence[Line]) -> dict[Hashable, ChangedImport]:
-    """Find the changed statements, by key. One in which a writer has changed more than names of another is left out."""
+    r"""Return the file's changed import statements, by `ChangedImport.key`.
+
+    A statement is left out if one writer has changed more of another writer's version than its imported names.
+
+    >>> from synapse_git.history.lines.writers import Writer
+    >>> ana, ben = frozenset({Writer(("Ana",))}), frozenset({Writer(("Ben",))})
+    >>> lines = [
+    ...     Line(b"from m import a\n", removed_by=ana),
+    ...     Line(b"from m import a, b\n", added_by=ana, removed_by=ben),
+    ...     Line(b"from m import a, b, c\n", added_by=ben),
+    ... ]
+    >>> [changed] = find(lines).values()
+    >>> {entry.alias: writer.name for entry, (writer,) in changed.changes.items()}
+    {b'b': 'Ana', b'c': 'Ben'}
+    """
     replaced = _read(lines, lambda line: bool(line.added_by and line.removed_by))
     changed = []
     for present in _read(lines, lambda line: not line.removed_by):
@@ -81,23 +106,27 @@ def find(lines: Sequence[Line]) -> dict[Hashable, ChangedImport]:
     earlier = [*_read(lines, lambda line: not line.added_by), *replaced]
     versions = [_earlier_versions(lines, present, earlier) for present in changed]
     for last in reversed(replaced):
-        if not any(last in own for own in versions):  # it was deleted
+        # An uncommitted version that belongs to no present statement is from a statement that was deleted.
+        if not any(last in own_versions for own_versions in versions):
             row = len(line_owners.current(lines[: last.indexes[0]]))
             changed.append(_Located(Statement(row, b"", {}), ()))
             versions.append(_earlier_versions(lines, last, earlier))
-    found = {}
-    for present, own in zip(changed, versions, strict=True):
-        is_split = any(version in others for version in own for others in versions if others is not own)
-        statement = None if is_split else _with_owners(lines, present, own)
+    by_key = {}
+    for present, own_versions in zip(changed, versions, strict=True):
+        # If two statements share an earlier version, that version was split in two. Such statements are left out.
+        is_split = any(
+            version in others for version in own_versions for others in versions if others is not own_versions
+        )
+        statement = None if is_split else _with_owners(lines, present, own_versions)
         if statement and not _is_rewritten(statement, lines):
-            found[statement.key] = statement
-    return found
+            by_key[statement.key] = statement
+    return by_key
 
 
 def built_on(lines: Sequence[Line], *, with_retractions: bool = False) -> set[int]:
-    """The indexes of the uncommitted lines that another writer has replaced only to change its own names.
+    """Return the indexes of the uncommitted import lines that another writer replaced only to change its own entries.
 
-    ``with_retractions``: also where it has removed a name of the line's writer.
+    With ``with_retractions``, also include lines from which the other writer removed an entry of the line's writer.
     """
     replaced = {index for index, line in enumerate(lines) if line.added_by and line.removed_by}
     if not replaced:
@@ -110,33 +139,42 @@ def built_on(lines: Sequence[Line], *, with_retractions: bool = False) -> set[in
 
 
 def reordered(lines: Sequence[Line], choose: Callable[[ChangedImport], FirstChanges | None]) -> Sequence[Line]:
-    """The same file, as if the chosen changes of each statement had been made first. ``lines`` if there are none."""
+    """Rewrite the line history as if the changes that ``choose`` picks for each statement had been made first.
+
+    The file's present text stays the same. If nothing is reordered, ``lines`` itself is returned.
+    """
     original = lines
     for key, changed in find(original).items():
         first = choose(changed)
         history = _history(changed, first) if first else None
         if history is None:
             continue
-        located = changed if lines is original else find(lines).get(key)  # its indexes may have changed
+        # Reordering an earlier statement may have shifted this statement's indexes.
+        located = changed if lines is original else find(lines).get(key)
         if located:
             lines = _replaced(lines, located, history) or lines
     return lines
 
 
 def reorder_through(lines: Sequence[Line], texts: Sequence[bytes], *, is_head: bool = False) -> Sequence[Line]:
-    """Reorder the changes so that each statement has once been as in ``texts``. ``is_head``: that is HEAD's now."""
+    """Reorder the line history so that each import statement passes through the version that it has in ``texts``.
+
+    With ``is_head``, ``texts`` is the file's new content in HEAD, so the changes that it contains count as committed.
+    """
     statements = import_statements.read(texts)
 
     def choose(changed: ChangedImport) -> FirstChanges | None:
         target = changed.counterpart(statements) or Statement(0, b"", {})
-        # If several functions have the same import, only a diff can tell which one HEAD has got.
+        # If several functions have the same import, only a diff can tell which of them was committed.
         if target.text == changed.statement.text and (not is_head or _is_repeated(target, lines)):
             return None
-        made = changed.in_head.symmetric_difference(target.entries)
-        known = {entry: retraction.added_by for entry, retraction in changed.retracted.items()} | dict(changed.changes)
-        if not made or not made <= known.keys():
+        changed_in_target = changed.in_head.symmetric_difference(target.entries)
+        known_writers = {entry: retraction.added_by for entry, retraction in changed.retracted.items()} | dict(
+            changed.changes
+        )
+        if not changed_in_target or not changed_in_target <= known_writers.keys():
             return None
-        owners = {entry: writers for entry, writers in known.items() if entry in made}
+        owners = {entry: writers for entry, writers in known_writers.items() if entry in changed_in_target}
         return FirstChanges(dict.fromkeys(owners, NOBODY) if is_head else owners, target)
 
     return reordered(lines, choose)
@@ -150,13 +188,17 @@ def _is_repeated(statement: Statement, lines: Sequence[Line]) -> bool:
 
 
 def _read(lines: Sequence[Line], is_included: Callable[[Line], bool]) -> list[_Located]:
+    """Find the import statements in the text that consists of the included lines."""
     indexes = [index for index, line in enumerate(lines) if is_included(line)]
     texts = line_matching.with_ends([lines[index].text for index in indexes])
     return [_Located(found, indexes[found.row : found.rows.stop]) for found in import_statements.read(texts)]
 
 
 def _earlier_versions(lines: Sequence[Line], present: _Located, candidates: Sequence[_Located]) -> list[_Located]:
-    """Those that share a line with the statement, or an entry and a run of changed lines."""
+    """Return the ``candidates`` that are versions of the statement ``present``.
+
+    A version either shares a line with the statement, or shares an entry and is in the same run of changed lines.
+    """
     versions = []
     for other in candidates:
         if not set(other.indexes).isdisjoint(present.indexes):
@@ -171,37 +213,44 @@ def _earlier_versions(lines: Sequence[Line], present: _Located, candidates: Sequ
 
 
 def _with_owners(lines: Sequence[Line], present: _Located, earlier: Sequence[_Located]) -> ChangedImport | None:
+    """Work out who changed each entry of a statement. Return None if its history cannot be divided by entry."""
     indexes = set(range(present.indexes[0], present.indexes[-1] + 1) if present.indexes else ())
     in_head: set[Imported] = set()
     for version in earlier:
         indexes.update(version.indexes)
         if not lines[version.indexes[0]].added_by:
             in_head.update(version.statement.entries)
-    own = {index: lines[index] for index in sorted(indexes)}
-    renames = _renames(own.values())
-    if b"".join(line_owners.current(own.values())) != present.statement.text:
+    own_lines = {index: lines[index] for index in sorted(indexes)}
+    renames = _renames(own_lines.values())
+    if b"".join(line_owners.current(own_lines.values())) != present.statement.text:
         return None
-    retracted = _retracted(own, in_head, [*earlier, present])
-    if present.indexes and _lost_words(list(own.values())) - words(b" ".join(entry.path for entry in retracted)):
+    retracted = _retracted(own_lines, in_head, [*earlier, present])
+    # Give up if one writer has removed other words of another writer than those of the retracted entries.
+    if present.indexes and _lost_words(list(own_lines.values())) - words(b" ".join(entry.path for entry in retracted)):
         return None
+    # Give up if an uncommitted name was renamed, because that entry has two writers.
     if not {old for old, _ in renames} <= {entry.alias for entry in in_head}:
-        return None  # an uncommitted name was renamed, and so has two writers
+        return None
     renamers = {name: writers for swap, writers in renames.items() for name in swap}
     changes = {}
     for entry in sorted(in_head.symmetric_difference(present.statement.entries)):
-        holders = _lines_with(entry, own, [*earlier, present])
-        writers = holders[-1].removed_by if entry in in_head else holders[0].added_by
+        lines_with_entry = _lines_with(entry, own_lines, [*earlier, present])
+        writers = lines_with_entry[-1].removed_by if entry in in_head else lines_with_entry[0].added_by
         changes[entry] = renamers.get(entry.alias, writers)
+    # An entry has no writer if the statement's module has changed, but the entry's own line has not.
     if not all(changes.values()):
-        return None  # the module has changed, and not the line of the entry
+        return None
     if not present.indexes and not retracted:
         return None
     versions = [old.statement for old in earlier]
-    return ChangedImport(present.statement, own, frozenset(in_head), versions, changes, retracted)
+    return ChangedImport(present.statement, own_lines, frozenset(in_head), versions, changes, retracted)
 
 
 def _is_rewritten(changed: ChangedImport, lines: Sequence[Line]) -> bool:
-    """Has the file still a name whose entry was removed? Then that was corrected, as to another module."""
+    """Return true if the file still contains the name of a retracted entry.
+
+    The import was then corrected rather than dropped, for example to take the name from another module.
+    """
     if not changed.retracted:
         return False
     present = words(b" ".join(line_owners.current(lines)))
@@ -211,18 +260,18 @@ def _is_rewritten(changed: ChangedImport, lines: Sequence[Line]) -> bool:
 def _retracted(
     lines: Mapping[int, Line], in_head: set[Imported], versions: Sequence[_Located]
 ) -> dict[Imported, Retraction]:
-    """``versions``: the last is the present one."""
+    """Return the entries that one writer added and another removed. The last of ``versions`` is the present one."""
     retracted = {}
     for version in versions:
         for entry in sorted(version.statement.entries.keys() - in_head - versions[-1].statement.entries.keys()):
-            holders = _lines_with(entry, lines, versions)
-            if not overlap(holders[0].added_by, holders[-1].removed_by):
-                retracted[entry] = Retraction(holders[0].added_by, holders[-1].removed_by)
+            lines_with_entry = _lines_with(entry, lines, versions)
+            if not overlap(lines_with_entry[0].added_by, lines_with_entry[-1].removed_by):
+                retracted[entry] = Retraction(lines_with_entry[0].added_by, lines_with_entry[-1].removed_by)
     return retracted
 
 
 def _renames(lines: Iterable[Line]) -> dict[tuple[bytes, bytes], Writers]:
-    """Who has made each uncommitted rename in another writer's line."""
+    """Map each uncommitted rename in another writer's line, as (old name, new name), to the writers who made it."""
     renames: dict[tuple[bytes, bytes], Writers] = {}
     for _, touch_up in line_owners.touch_ups(lines):
         if not touch_up.committed:
@@ -231,25 +280,25 @@ def _renames(lines: Iterable[Line]) -> dict[tuple[bytes, bytes], Writers]:
 
 
 def _lines_with(entry: Imported, lines: Mapping[int, Line], versions: Sequence[_Located]) -> list[Line]:
-    """The lines that have the entry, oldest first."""
-    # A replaced line from the middle of a statement is in none of the versions.
+    """Return the lines that contain the entry, oldest first."""
+    # A replaced line from the middle of a multi-line statement is in none of the versions, so search for it by name.
     indexes = {index for index, line in lines.items() if entry.alias in words(line.text)}
     indexes.difference_update(*(version.indexes for version in versions))
-    for statement, own in versions:
+    for statement, version_indexes in versions:
         if entry in statement.entries:
-            indexes.add(own[statement.row_of(entry) - statement.row])
-    holders = [lines[index] for index in sorted(indexes)]
-    return sorted(holders, key=lambda line: (bool(line.added_by), not line.removed_by))
+            indexes.add(version_indexes[statement.row_of(entry) - statement.row])
+    matching = [lines[index] for index in sorted(indexes)]
+    return sorted(matching, key=lambda line: (bool(line.added_by), not line.removed_by))
 
 
 def _lost_words(lines: Sequence[Line]) -> set[bytes]:
-    """The uncommitted words of one writer that another has removed, as from a comment."""
+    """Return the uncommitted words that one writer added and another removed, for example in a comment."""
     lost = set()
     replaced = [line for line in lines if line.added_by and line.removed_by]
     remaining = words(b" ".join(line.text for line in lines if line not in replaced))
     for word in words(b" ".join(line.text for line in replaced)) - remaining:
-        holders = [line for line in replaced if word in words(line.text)]
-        if not overlap(holders[0].added_by, holders[-1].removed_by):
+        lines_with_word = [line for line in replaced if word in words(line.text)]
+        if not overlap(lines_with_word[0].added_by, lines_with_word[-1].removed_by):
             lost.add(word)
     return lost
 
@@ -258,7 +307,10 @@ def _lost_words(lines: Sequence[Line]) -> set[bytes]:
 
 
 def _history(changed: ChangedImport, first: FirstChanges) -> list[Line] | None:
-    """The statement's lines after one write of each writer. None if a version cannot be spelled."""
+    """Build a new line history for the statement: the ``first`` changes, then the others, one write for each writer.
+
+    Return None if the text of an intermediate version cannot be produced.
+    """
     history = line_owners.from_head(line.text for line in changed.lines.values() if not line.added_by)
     rest = {entry: writers for entry, writers in changed.changes.items() if entry not in first.owners}
     for entry in sorted(changed.retracted.keys() & first.owners.keys()):
@@ -267,14 +319,15 @@ def _history(changed: ChangedImport, first: FirstChanges) -> list[Line] | None:
     entries = set(changed.in_head)
     for writers, toggled in (*_by_writer(first.owners), *_by_writer(rest)):
         entries ^= toggled
-        text = _spelled(changed.statement, entries, known)
+        text = _text_with_entries(changed.statement, entries, known)
         if text is None:
             return None
-        history = _written(history, writers, text) if writers else line_owners.from_head(line_matching.split(text))
-    # A comment or a layout may still differ. That is the work of whoever wrote the statement last.
+        history = _with_write(history, writers, text) if writers else line_owners.from_head(line_matching.split(text))
+    # A comment or the layout may still differ from the present text. Attribute that to whoever wrote the statement
+    # last.
     present = [line for line in changed.lines.values() if not line.removed_by]
     last_writers = line_owners.owners(line for line in present if line.text not in line_owners.current(history))
-    return _written(history, last_writers or line_owners.owners(changed.lines.values()), changed.statement.text)
+    return _with_write(history, last_writers or line_owners.owners(changed.lines.values()), changed.statement.text)
 
 
 def _by_writer(changes: Mapping[Imported, Writers]) -> Iterator[tuple[Writers, set[Imported]]]:
@@ -282,7 +335,8 @@ def _by_writer(changes: Mapping[Imported, Writers]) -> Iterator[tuple[Writers, s
         yield writers, {entry for entry in changes if changes[entry] == writers}
 
 
-def _spelled(statement: Statement, entries: set[Imported], known: Sequence[Statement]) -> bytes | None:
+def _text_with_entries(statement: Statement, entries: set[Imported], known: Sequence[Statement]) -> bytes | None:
+    """Return the statement's text with exactly ``entries``, or None if that fails. A ``known`` version is preferred."""
     if not entries:
         return b""
     for version in known:
@@ -291,8 +345,11 @@ def _spelled(statement: Statement, entries: set[Imported], known: Sequence[State
     return import_statements.with_only(statement if statement.entries else known[-1], entries, known)
 
 
-def _written(history: Sequence[Line], writers: Writers, text: bytes) -> list[Line]:
-    """Unlike `line_owners.write`, this keeps each replaced line, and looks for no moves or touch-ups."""
+def _with_write(history: Sequence[Line], writers: Writers, text: bytes) -> list[Line]:
+    """Return ``history`` after ``writers`` have changed the statement to ``text``.
+
+    Unlike `line_owners.write`, this keeps every replaced line, and does not look for moves, renames or reformatting.
+    """
     result = list(history)
     present = [index for index, line in enumerate(history) if not line.removed_by]
     for start, end, new in reversed(line_matching.hunks(line_owners.current(history), line_matching.split(text))):
@@ -304,12 +361,13 @@ def _written(history: Sequence[Line], writers: Writers, text: bytes) -> list[Lin
 
 
 def _replaced(lines: Sequence[Line], changed: ChangedImport, history: Sequence[Line]) -> list[Line] | None:
-    """Put ``history`` in the place of the statement's lines. None if HEAD's lines would change their order."""
+    """Replace the statement's lines with ``history``. Return None if that would change the order of HEAD's lines."""
     start, end = min(changed.lines), max(changed.lines) + 1
     in_head = [index for index, line in changed.lines.items() if not line.added_by]
     first_present = next((index for index, line in changed.lines.items() if not line.removed_by), end)
     above, below = list(lines[:start]), list[Line]()
-    # A hunk lists all of its removed lines before the added ones, so other statements may stand in between.
+    # A hunk lists all its removed lines before its added lines. So lines of other statements may lie between this
+    # statement's versions. Move each of them above or below the new history.
     for index in range(start, end):
         line = lines[index]
         if index in changed.lines:

@@ -1,7 +1,10 @@
 """Read and edit the import statements of Python, JavaScript, TypeScript, Go, Rust and Java. Pure.
 
-This goes by their spelling, not by a parser: it runs in hooks, and must also read removed lines without their file.
-A statement in any other spelling is not found, and so counts as ordinary lines.
+`read` finds the statements and their "entries", which are the things that they import. `with_only` rewrites a statement
+to have other entries.
+
+This uses regular expressions instead of a parser, because it runs in hooks, and must also read removed lines without
+the rest of their file. A statement that the patterns do not match is treated as ordinary lines.
 """
 
 from __future__ import annotations
@@ -12,40 +15,51 @@ from typing import NamedTuple
 
 from synapse_git.history.lines import line_matching
 
-# These are compiled at their first use.
+# The patterns are compiled at their first use.
 _START = rb"(?m)^(?:\xef\xbb\xbf)?[ \t]*+(?=from |import\b|use |pub\b|(?:const|let|var) +(?:\{|[\w$]+ *= *require))"
 _COMMENT = rb"(?:#|//)[^\r\n]*+|/\*.*?\*/"
 _END = rb"[ \t]*;?[ \t]*(?:%b)?\r?(?:\n|\Z)" % _COMMENT
 _IN_PARENTHESES = rb"\((?:%b|\"[^\"\n]*\"|[\w\s,.\x80-\xff])*+\)" % _COMMENT
 _IN_BRACES = rb"\{(?:%b|[\w$\s,:\x80-\xff])*+\}" % _COMMENT
 _PATH = rb"""['"](?P<module>[^'"\n]+)['"]"""
-# Members of a required module, and calls with at most a string, as in `require('debug')('app')`.
+# What may follow `require(...)`: member accesses, and calls with at most a string, as in `require('debug')('app')`.
 _ACCESS = rb"""(?:\.[\w$]+|\((?:'[^'\n]*'|"[^"\n]*")?\))*+"""
 # One link of a chain such as `var a = require('a'), b = require('b')`.
 _LINK = rb"(?P<name>[\w$]+) *= *require\(%b\)(?P<kind>%b)" % (_PATH, _ACCESS)
 _UNNAMED_LINK = rb"""[\w$]+ *= *require\(['"][^'"\n]+['"]\)%b""" % _ACCESS
 _FORMS = {
+    # `from a.b import c, d as e`
     "from": rb"from +(?P<module>[\w.]+) +import *(?P<names>\*|%b|(?:[\w ,\x80-\xff]|\\\r?\n)++)" % _IN_PARENTHESES,
+    # `import static a.B.c;`
     "java": rb"import +(?P<kind>static +)?(?P<names>[\w$.*]+)(?=;)",
+    # `import a.b, c as d`
     "python": rb"import +(?P<names>[\w.]+(?: +as +\w+)?(?: *, *[\w.]+(?: +as +\w+)?)*)",
+    # `import a, { b } from 'c'`
     "es": rb"import *(?P<kind>type +)?(?P<names>[\w$*, ]*(?:%b)?)\s*from *%b(?: with \{.*\})?" % (_IN_BRACES, _PATH),
+    # `var a = require('a'), b = require('b')`
     "chain": rb"\w+ +(?P<names>%b(?:\s*+,\s*+%b)++)(?!\s*,)" % (_UNNAMED_LINK, _UNNAMED_LINK),
+    # `const { a, b } = require('c')`
     "require": rb"\w+ +(?P<names>[\w$]+|%b) *=\s*require\(%b\)(?P<kind>%b)" % (_IN_BRACES, _PATH, _ACCESS),
+    # `pub use std::io::{Read, Write};`
     "rust": rb"(?P<kind>pub(?:\([\w ]+\))? +)?use +(?P<names>(?:%b|[\w\s,:*{}])++)(?=;)" % _COMMENT,
+    # `import f "fmt"`, or several paths in parentheses
     "go": rb'import *(?P<names>%b|(?:[\w.]+ +)?"[^"\n]+")' % _IN_PARENTHESES,
 }
 _PIECE = rb'(?:"[^"\n]*"|[\w$.:*\x80-\xff]+)'
 _TOKEN = rb"%b|(?P<group>[\w:]*\{)|\}|(?P<name>%b(?: +%b)*)" % (_COMMENT, _PIECE, _PIECE)
 _WORD = rb"[\w$\x80-\xff]+"
-# By convention, the name of a Go package lacks these endings of its path.
+# By convention, a Go package's name omits these endings of its path: "gopkg.in/yaml.v3" is imported as `yaml`.
 _GO_ENDING = rb'(\.v\d+|/v(?!1")\d+|[-.]go)"$'
 
 
 class Imported(NamedTuple):
-    """One thing that a statement imports. It is equal in all layouts of that statement.
+    """One entry of an import statement. It compares equal however the statement is formatted.
 
-    ``module``: empty if ``path`` names it. ``path``: the entry, after the groups around it, as in ``std::io::Read``.
-    ``alias``: the name that it gets in the file. ``kind``: a modifier of the statement, such as ``type``.
+    Attributes:
+        module: the module from which it is imported. Empty if ``path`` includes the module.
+        path: the entry's text, prefixed with the groups around it. In ``use std::io::{Read}`` it is ``std::io::Read``.
+        alias: the name that the entry gets in the file.
+        kind: a modifier of the statement, such as ``type``.
     """
 
     module: bytes
@@ -55,7 +69,10 @@ class Imported(NamedTuple):
 
 
 class Spelling(NamedTuple):
-    """Where the text of a statement has an entry, in bytes. ``group``: the braces around it, with their prefixes."""
+    """The position of an entry in the text of its statement, as byte offsets.
+
+    ``group`` has the opening braces around the entry, each with its prefix, such as ``std::io::{``.
+    """
 
     start: int
     end: int
@@ -63,7 +80,7 @@ class Spelling(NamedTuple):
 
 
 class Statement(NamedTuple):
-    """An import that has its lines to itself. ``row``: that of the first, from 0."""
+    """An import statement that shares its lines with no other code. ``row`` is the index of its first line."""
 
     row: int
     text: bytes
@@ -81,7 +98,12 @@ class Statement(NamedTuple):
 
 
 def read(texts: Sequence[bytes]) -> list[Statement]:
-    """Find the statements in these lines."""
+    r"""Find the import statements in these lines.
+
+    >>> [statement] = read([b"x = 1\n", b"from os import path, sep as s\n"])
+    >>> statement.row, [(entry.module, entry.alias) for entry in statement.entries]
+    (1, [(b'os', b'path'), (b'os', b's')])
+    """
     content = b"".join(texts)
     statements = []
     row = counted = 0
@@ -97,7 +119,7 @@ def read(texts: Sequence[bytes]) -> list[Statement]:
 
 
 def extended(old: Sequence[bytes], new: Sequence[bytes]) -> Iterator[tuple[range, range]]:
-    """The old and the new rows of each statement that has gained names, and lost nothing."""
+    """Yield the old and the new rows of each statement that has gained entries, and has lost no entry or comment."""
     earlier = read(old)
     for after in read(new) if earlier else ():
         for before in earlier:
@@ -110,6 +132,7 @@ def words(text: bytes) -> set[bytes]:
 
 
 def _entries(form: str, statement: re.Match[bytes], offset: int) -> Iterator[tuple[Imported, Spelling]]:
+    """Yield the entries of a matched statement. Their positions are relative to ``offset``."""
     if form == "chain":
         for link in re.compile(_LINK).finditer(statement.string, *statement.span("names")):
             entry = Imported(link["module"], link["name"], link["name"], link["kind"])
@@ -132,6 +155,7 @@ def _entries(form: str, statement: re.Match[bytes], offset: int) -> Iterator[tup
 
 
 def _alias(form: str, path: bytes) -> bytes:
+    """Return the name that an entry binds, such as ``os`` for Python's ``os.path``, or ``b`` for ``a as b``."""
     found: list[bytes] = re.findall(_WORD, re.sub(_GO_ENDING, b"", path))
     if not found or path.endswith(b"*"):
         return b"*"
@@ -145,10 +169,15 @@ def _alias(form: str, path: bytes) -> bytes:
 
 
 def with_only(statement: Statement, wanted: set[Imported], earlier: Sequence[Statement]) -> bytes | None:
-    """Rewrite ``statement`` in its own layout, so that it has just these entries. None if that fails.
+    """Rewrite ``statement`` to have exactly the ``wanted`` entries, keeping its layout. Return None if that fails.
 
-    ``earlier``: its other versions, which supply the entries that it lacks.
+    Entries that the statement lacks are copied from its ``earlier`` versions.
+
+    >>> [statement] = read([b"use std::io::{Read, Write};"])
+    >>> with_only(statement, {entry for entry in statement.entries if entry.alias == b"Write"}, [])
+    b'use std::io::Write;'
     """
+    # Parse the text again after each edit. The list becomes empty if an edit leaves no valid statement.
     edited = [statement]
     for source in earlier:
         for entry in source.entries:
@@ -161,7 +190,10 @@ def with_only(statement: Statement, wanted: set[Imported], earlier: Sequence[Sta
 
 
 def _inserted(statement: Statement, entry: Imported, source: Statement) -> bytes:
-    """Put ``entry`` before the one that follows it in ``source``, or else at the end of its group."""
+    """Return the statement's text with ``entry`` added.
+
+    The entry goes before the one that follows it in ``source``, or else at the end of its group.
+    """
     spelling = source.entries[entry]
     name, text = source.text[spelling.start : spelling.end], statement.text
     siblings = {other: place for other, place in statement.entries.items() if place.group == spelling.group}
@@ -176,6 +208,7 @@ def _inserted(statement: Statement, entry: Imported, source: Statement) -> bytes
 
 
 def _separator(text: bytes, sibling: Spelling) -> bytes:
+    """Return the text to put between ``sibling`` and a new entry. It has a line break if ``sibling`` starts a line."""
     line_break = re.search(rb"\r?\n[ \t]*\Z", text[: sibling.start])
     if not line_break:
         return b", "
@@ -184,13 +217,15 @@ def _separator(text: bytes, sibling: Spelling) -> bytes:
 
 
 def _removed(text: bytes, start: int, end: int) -> bytes:
-    """Take the entry at these bytes out, with one comma."""
+    """Return ``text`` without the entry at ``start:end``, and without one comma next to it."""
     before, after = text[:start], text[end:]
     opening, closing = re.search(rb"[\w:]*\{\s*\Z", before), re.match(rb",?\s*\}", after)
-    if opening and closing:  # no empty braces stay
+    # The entry is alone in its braces, so remove the braces too.
+    if opening and closing:
         return _removed(text, opening.start(), end + closing.end())
     line_break = re.search(rb"\r?\n[ \t]*\Z", before)
     rest_of_line = re.match(rb"(,?)[ \t]*(?:%b|\\)?(?=\r?\n)" % _COMMENT, after)
+    # The entry has a line to itself, so remove the whole line.
     if line_break and rest_of_line:
         above = before[: line_break.start()]
         if not rest_of_line[1]:  # the list has no trailing comma
@@ -199,7 +234,8 @@ def _removed(text: bytes, start: int, end: int) -> bytes:
     follows_keyword = before.strip() in line_matching.DECLARATIONS
     if follows_keyword and (comma := re.match(rb"\s*,\s*", after)):
         return before + after[comma.end() :]
-    if comma := re.search(rb"(?:(?<=\))\s+)?, *\Z", before):  # a chain may have its commas at the start of a line
+    # A chain of `require` calls may have its commas at the start of a line. Remove the line break before the comma too.
+    if comma := re.search(rb"(?:(?<=\))\s+)?, *\Z", before):
         return before[: comma.start()] + after
     if comma := re.match(rb" *, *", after):
         return before + after[comma.end() :]
@@ -207,7 +243,7 @@ def _removed(text: bytes, start: int, end: int) -> bytes:
 
 
 def _tidied(text: bytes) -> bytes:
-    """Drop what gofmt and rustfmt would: the blank line of an empty group, and braces around one name."""
+    """Remove what gofmt and rustfmt would remove: the blank line of an empty group, and braces around a single name."""
     text = re.sub(rb"(\(\r?\n|\n\r?\n)\r?\n", rb"\1", text)
     text = re.sub(rb"\n\r?\n\)", b"\n)", text)
     return re.sub(rb"::\{([\w:]+)\}", rb"::\1", text.replace(b"::{self}", b""))

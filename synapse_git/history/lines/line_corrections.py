@@ -1,7 +1,8 @@
-"""Find the person's corrections in one hunk of a save. Pure.
+"""Find the user's corrections of an agent's lines, in one hunk of a saved file. Pure.
 
-A correction replaces an agent's uncommitted lines, or is written between two of them. It stays the person's change,
-but goes with that agent's commit. Only the save itself shows this, so the result is stored with the line owners.
+A correction replaces an agent's uncommitted lines, or is inserted between two of them. It remains the user's change,
+but it is included in that agent's commit. This can only be seen at the time of the save, so the result is stored with
+each line, in `Line.corrects`.
 """
 
 from __future__ import annotations
@@ -22,14 +23,20 @@ class Correctable(line_order.Marked, Protocol):
 
 
 class Corrections(NamedTuple):
-    """The corrected agents, by the index of each line that the hunk removes or adds."""
+    """The agents whom a hunk corrects, by the index of each line that it removes or adds."""
 
     removed: dict[int, Writers]
     added: dict[int, Writers]
 
 
 def find(leaving: Mapping[int, Correctable], arriving: Mapping[int, bytes], around: Writers) -> Corrections:
-    """``leaving``, ``arriving``: the hunk's lines by their indexes. ``around``: from `enclosing_agents`."""
+    """Return which agents each line of the user's hunk corrects.
+
+    Args:
+        leaving: the lines that the hunk removes, by index.
+        arriving: the lines that the hunk adds, by index.
+        around: the agents who wrote the lines on both sides of the hunk, from `enclosing_agents`.
+    """
     if around and arriving:
         return Corrections(dict.fromkeys(leaving, around), dict.fromkeys(arriving, around))
     removed = {index: _agents_of(line) for index, line in leaving.items()}
@@ -38,18 +45,22 @@ def find(leaving: Mapping[int, Correctable], arriving: Mapping[int, bytes], arou
         return Corrections(removed, {})
     if all(line_order.overlap(agents, replaced[0]) for agents in replaced):
         return Corrections(removed, dict.fromkeys(_replacement(leaving, arriving), replaced[0]))
-    # The hunk also changes other lines, so only the edits of the agent's own count.
+    # The hunk replaces an agent's lines together with other lines. A new line then counts as a correction only if it is
+    # an edited version of an agent's line.
     old_indexes, new_indexes = list(leaving), list(arriving)
     old_texts = [line.text for line in leaving.values()]
-    found = Corrections({}, {})
+    corrections = Corrections({}, {})
     for at_old, at_new in edited_pairs(old_texts, list(arriving.values())):
         old, new = old_indexes[at_old], new_indexes[at_new]
-        found.removed[old] = found.added[new] = removed[old]
-    return found
+        corrections.removed[old] = corrections.added[new] = removed[old]
+    return corrections
 
 
 def _replacement(leaving: Mapping[int, Correctable], arriving: Mapping[int, bytes]) -> list[int]:
-    """The indexes of the new lines that stand for ``leaving``. A new blank line sets the person's own work apart."""
+    """Return the indexes of the new lines that replace ``leaving``.
+
+    Lines beyond a new blank line are left out, because they are a separate addition by the user.
+    """
     indexes, new_texts = list(arriving), list(arriving.values())
     old_texts = [line.text for line in leaving.values()]
     blanks = [at for at, text in enumerate(new_texts) if not text.strip()]
@@ -64,7 +75,10 @@ def _replacement(leaving: Mapping[int, Correctable], arriving: Mapping[int, byte
 
 
 def enclosing_agents(above: Iterable[Correctable], below: Iterable[Correctable]) -> Writers:
-    """The agent that has written the lines on both sides of a hunk. Each side begins with the nearest line."""
+    """Return the agents who wrote the lines on both sides of a hunk, or `NOBODY` if the sides have different writers.
+
+    ``above`` and ``below`` each begin with the line nearest to the hunk.
+    """
     upper = _nearest(above)
     if line_order.overlap(upper, _nearest(below)):
         return upper
@@ -72,7 +86,10 @@ def enclosing_agents(above: Iterable[Correctable], below: Iterable[Correctable])
 
 
 def _nearest(lines: Iterable[Correctable]) -> Writers:
-    """A diff may take a blank line or a bracket of the agent for one of HEAD, so those are skipped."""
+    """Return the agents of the first line that is still in the file.
+
+    Blank lines and lone brackets without an agent are skipped: a diff may have mistaken the agent's line for HEAD's.
+    """
     for line in lines:
         if not line.removed_by and (_agents_of(line) or is_significant(line.text)):
             return _agents_of(line)
@@ -80,7 +97,7 @@ def _nearest(lines: Iterable[Correctable]) -> Writers:
 
 
 def _agents_of(line: Correctable) -> Writers:
-    """The agents whose commit has this line."""
+    """Return the agents whose commit would include this line."""
     agents = set(line.corrects)
     for writer in line.added_by:
         if writer.agents and writer.how != "git" and not writer.is_uncertain:

@@ -1,4 +1,4 @@
-"""Compare lines: which changed, and which are the same line reformatted or edited. Pure."""
+"""Compare two lists of lines: find what changed, and which new line is an old line reformatted or edited. Pure."""
 
 from __future__ import annotations
 
@@ -15,26 +15,28 @@ _LAYOUT = b" \t\r\n\f\v,;"
 _QUOTES = bytes.maketrans(b"'", b'"')
 # Formatters also add and drop these when they wrap a line.
 _WRAPPING = b"()\\"
-_WORD = re.compile(rb"[0-9A-Za-z\x00\x80-\xff]")
-# An apostrophe in a word begins no string, but a prefix such as Python's `f` or `rb` does.
+_WORD_CHARACTER = re.compile(rb"[0-9A-Za-z\x00\x80-\xff]")
+# A string literal on one line. A quote directly after a word is an apostrophe, unless the word is a prefix such as
+# Python's `f` or `rb`.
 _STRING = re.compile(rb"""(?<!\w)[bBfFrRuU]{0,2}(?:"((?:\\.|[^"\\\n])*)"|'((?:\\.|[^'\\\n])*)'|`([^`\n]*)`)""")
-_FIRST_WORD = re.compile(rb"[0-9A-Za-z_\x80-\xff]+")
+_WORD = re.compile(rb"[0-9A-Za-z_\x80-\xff]+")
 
 DECLARATIONS = frozenset({b"var", b"let", b"const", b"val"})
 
 
-_SIMILAR = 0.6
-# The share of their letter pairs that a line and an edit of it have in common, at least.
-_EDITED = 0.4
+# The least `SequenceMatcher.ratio` at which `similar_pairs` takes one line for an edit of another.
+_MIN_SIMILARITY = 0.6
+# The least share of pairs of adjacent letters that a line and its edited version have in common, for `edited_pairs`.
+_MIN_LIKENESS = 0.4
 _COMPARED_BYTES = 200
-# Bounds on the quadratic steps, for one hunk.
+# Limits on the steps that take quadratic time, for one hunk.
 _MAX_COMPARISONS = 2000
 _MAX_ALIGNED_PAIRS = 10_000
 _MAX_SEARCHED_BYTES = 100_000_000
 
 
 class Hunk(NamedTuple):
-    """Lines ``start`` to ``end`` of the old text are replaced by ``new``."""
+    """A replacement of ``old[start:end]`` by the lines ``new``."""
 
     start: int
     end: int
@@ -42,7 +44,7 @@ class Hunk(NamedTuple):
 
 
 def split(content: bytes) -> list[bytes]:
-    """The lines with their ends. As in Git, only a line feed ends one."""
+    """Split ``content`` into lines, keeping the line endings. As in Git, only a line feed ends a line."""
     return io.BytesIO(content).readlines()
 
 
@@ -51,7 +53,10 @@ def without_end(line: bytes) -> bytes:
 
 
 def with_ends(lines: Sequence[bytes]) -> list[bytes]:
-    """A line that was the last one gets a line end, like those of the others, if another follows it now."""
+    """Add a line ending to each line that lacks one, except the last. Use CRLF if any line does.
+
+    A file's last line may have no ending, and needs one when other lines are put after it.
+    """
     if all(line.endswith(b"\n") for line in lines[:-1]):
         return list(lines)
     end = b"\r\n" if any(line.endswith(b"\r\n") for line in lines) else b"\n"
@@ -59,18 +64,22 @@ def with_ends(lines: Sequence[bytes]) -> list[bytes]:
 
 
 def fingerprint(line: bytes) -> bytes:
-    """The line without what a formatter changes."""
+    """Return the line without what a formatter changes: whitespace, commas, semicolons and the kind of quotes.
+
+    >>> fingerprint(b"  f('a', b);")
+    b'f("a"b)'
+    """
     return line.translate(_QUOTES, _LAYOUT)
 
 
 def strings(text: bytes) -> tuple[bytes, ...]:
-    """The contents of the string literals that begin and end on one line. Layout counts inside of them."""
+    """Return the contents of the single-line string literals in ``text``. Unlike a fingerprint, they keep spaces."""
     contents = map(b"".join, _STRING.findall(text))
     return tuple(content.translate(_QUOTES, b"\\") for content in contents if content)
 
 
 def canonical(line: bytes) -> tuple[bytes, ...]:
-    """Equal for two lines that differ only in layout outside of strings."""
+    """Return a key that is equal for two lines if they differ only in layout outside of strings."""
     return fingerprint(line), *strings(line)
 
 
@@ -79,22 +88,26 @@ def indentation(line: bytes) -> bytes:
 
 
 def opens_list(line: bytes) -> bool:
-    """Does the line end with the bracket of a call or a list, whose items follow?"""
+    """Return true if the line ends with the opening bracket of a call or a list."""
     return line.rstrip().endswith((b"(", b"["))
 
 
 def unwrapped(text: bytes) -> bytes:
-    """The same, also without what a formatter adds when it wraps a line."""
+    """Return the `fingerprint` without the parentheses and backslashes that a formatter adds when it wraps a line."""
     return fingerprint(text).translate(None, _WRAPPING)
 
 
 def is_significant(line: bytes) -> bool:
-    """Blank lines and lone brackets are nobody's work."""
-    return bool(_WORD.search(line))
+    """Return true if the line has a letter or digit. Blank lines and lone brackets count as nobody's change."""
+    return bool(_WORD_CHARACTER.search(line))
 
 
 def hunks(old: Sequence[bytes], new: Sequence[bytes]) -> list[Hunk]:
-    """What turns ``old`` into ``new``, by Git's patience diff."""
+    r"""Return the hunks that turn ``old`` into ``new``, using Git's patience diff.
+
+    >>> hunks([b"a\n", b"b\n"], [b"a\n", b"c\n"])
+    [Hunk(start=1, end=2, new=[b'c\n'])]
+    """
     if not old or not new:
         return [Hunk(0, len(old), list(new))] if old or new else []
     from synapse_git.base.libgit2 import pygit2  # slow to load, and most commands only read the history
@@ -102,17 +115,25 @@ def hunks(old: Sequence[bytes], new: Sequence[bytes]) -> list[Hunk]:
     option = pygit2.enums.DiffOption
     flags = option.FORCE_TEXT | option.PATIENCE | option.INDENT_HEURISTIC
     old, new, offset = diff_window.around_change(old, new)
-    texts = b"".join(old), b"".join(new)  # the patch points into them
-    found = []
+    # The patch points into these buffers, so a variable has to keep them alive.
+    texts = b"".join(old), b"".join(new)
+    result = []
     for hunk in pygit2.Patch.create_from(*texts, context_lines=0, flag=flags).hunks:
+        # Git counts lines from 1. For an empty side of a hunk, it gives the number of the line above.
         start = offset + hunk.old_start - bool(hunk.old_lines)
         first = hunk.new_start - bool(hunk.new_lines)
-        found.append(Hunk(start, start + hunk.old_lines, list(new[first : first + hunk.new_lines])))
-    return found
+        result.append(Hunk(start, start + hunk.old_lines, list(new[first : first + hunk.new_lines])))
+    return result
 
 
 def equivalent_hunks(hunk: Hunk, old: Sequence[bytes], low: int, high: int) -> Iterator[Hunk]:
-    """The same insertion or deletion at each place between ``low`` and ``high`` that gives the same text."""
+    """Yield ``hunk``, then each shifted version of it between ``low`` and ``high`` that produces the same text.
+
+    Only a pure insertion or deletion can be shifted.
+
+    >>> list(equivalent_hunks(Hunk(2, 2, [b"b", b"}"]), [b"a", b"}"], 0, 2))
+    [Hunk(start=2, end=2, new=[b'b', b'}']), Hunk(start=1, end=1, new=[b'}', b'b'])]
+    """
     yield hunk
     if hunk.new and hunk.start < hunk.end:
         return
@@ -127,7 +148,7 @@ def equivalent_hunks(hunk: Hunk, old: Sequence[bytes], low: int, high: int) -> I
 
 
 def equal_pairs(old: Sequence[bytes], new: Sequence[bytes]) -> Iterator[tuple[int, int]]:
-    """The indexes of lines that are in both, in order."""
+    """Yield the old and the new index of each line that a diff leaves unchanged, in order."""
     return _pairs_in(_equal_runs(old, new))
 
 
@@ -138,7 +159,7 @@ def _pairs_in(runs: Iterable[tuple[int, int, int]]) -> Iterator[tuple[int, int]]
 
 
 def _equal_runs(old: Sequence[bytes], new: Sequence[bytes]) -> Iterator[tuple[int, int, int]]:
-    """For each run of lines that are in both: its start in ``old`` and in ``new``, and its length."""
+    """Yield each run of unchanged lines, as its start in ``old``, its start in ``new``, and its length."""
     at_old = at_new = 0
     ended = [[line if line.endswith(b"\n") else line + b"\0\n" for line in side] for side in (old, new)]
     for hunk in (*hunks(*ended), Hunk(len(old), len(old), [])):
@@ -148,33 +169,43 @@ def _equal_runs(old: Sequence[bytes], new: Sequence[bytes]) -> Iterator[tuple[in
 
 
 def reindenting_hunks(old: Sequence[bytes], new: Sequence[bytes]) -> list[Hunk] | None:
-    """What turns ``old`` into ``new`` if that indents more lines anew than it edits or removes; else None.
+    """Diff a change that mostly reindents lines. Return None unless it reindents more lines than it edits or removes.
 
-    A plain diff takes the `end` of an inner block for that of the outer one, which has its indentation now.
+    When code is wrapped in a new block, the `end` of an inner block gets the indentation that the outer `end` had. A
+    plain diff takes the two for the same line. So this function matches lines without their indentation.
     """
     runs = list(_equal_runs([line.lstrip(b" \t") for line in old], [line.lstrip(b" \t") for line in new]))
+    # Most edits reindent nothing. Comparing slices finds that out without a pass over each pair of lines.
     if all(old[at_old : at_old + length] == new[at_new : at_new + length] for at_old, at_new, length in runs):
-        return None  # the usual edit, which needs no pass over each pair
+        return None
     pairs = list(_pairs_in(runs))
     unchanged = [(at_old, at_new) for at_old, at_new in pairs if old[at_old] == new[at_new]]
     reindented, removed = len(pairs) - len(unchanged), len(old) - len(pairs)
     if reindented <= removed:
         return None
-    found = []
+    result = []
     for (old_above, new_above), (old_end, new_end) in pairwise([(-1, -1), *unchanged, (len(old), len(new))]):
         if old_above + 1 < old_end or new_above + 1 < new_end:
-            found.append(Hunk(old_above + 1, old_end, list(new[new_above + 1 : new_end])))
-    return found
+            result.append(Hunk(old_above + 1, old_end, list(new[new_above + 1 : new_end])))
+    return result
 
 
 def rewrapped(old: Sequence[bytes], new: Sequence[bytes]) -> dict[int, list[int]]:
-    """For each new line that consists only of old lines or their pieces, the indexes of those."""
+    """Find lines that were only wrapped or joined. Map each such new line's index to the indexes of its old lines.
+
+    A new line qualifies if it consists entirely of old lines, or of pieces of them.
+
+    >>> rewrapped([b"f(a, b)"], [b"f(a,", b"  b)", b"g()"])
+    {0: [0], 1: [0]}
+    """
     old_texts = [unwrapped(line) for line in old]
     new_texts = [unwrapped(line) for line in new]
     joined = b"".join(new_texts)
     if len(old) * len(joined) > _MAX_SEARCHED_BYTES:
         return {}
     ends = list(accumulate(map(len, new_texts)))
+    # Search for each old line, in order, in the concatenated new lines. `covered` marks the bytes that were matched,
+    # and `spans` has the new lines over which each old line extends.
     covered = bytearray(len(joined))
     spans: dict[int, range] = {}
     at = 0
@@ -184,56 +215,67 @@ def rewrapped(old: Sequence[bytes], new: Sequence[bytes]) -> dict[int, list[int]
             at = start + len(text)
             covered[start:at] = b"\1" * len(text)
             spans[index] = range(bisect_right(ends, start), bisect_right(ends, at - 1) + 1)
-    whole = [0 not in covered[end - len(text) : end] for text, end in zip(new_texts, ends, strict=True)]
-    found: dict[int, list[int]] = {}
+    is_fully_covered = [0 not in covered[end - len(text) : end] for text, end in zip(new_texts, ends, strict=True)]
+    sources: dict[int, list[int]] = {}
     for index, span in spans.items():
-        if all(whole[line] for line in span):
+        if all(is_fully_covered[line] for line in span):
             for line in span:
-                found.setdefault(line, []).append(index)
-    return found
+                sources.setdefault(line, []).append(index)
+    return sources
 
 
 def merges(old: Sequence[bytes], new: Sequence[bytes]) -> Iterator[tuple[int, list[int]]]:
-    """Each new line that merges several old ones: its index and theirs.
+    """Yield the index of each new line that merges several old lines, with the indexes of those lines.
 
-    It has exactly their words, and all of them start with the same word.
+    The new line must have exactly the words of the old lines, and all the lines must start with the same word.
+
+    >>> list(merges([b"from m import a", b"from m import b"], [b"from m import a, b"]))
+    [(0, [0, 1])]
     """
     if len(old) * len(new) > _MAX_ALIGNED_PAIRS:
         return
-    free = {index: words for index, line in enumerate(old) if (words := _FIRST_WORD.findall(line))}
-    for index, words in enumerate(map(_FIRST_WORD.findall, new)):
-        whole = set(words)
-        parts = [at for at, part in free.items() if part[:1] == words[:1] and whole.issuperset(part)]
-        if len(parts) > 1 and whole == {word for at in parts for word in free[at]}:
+    unused = {index: words for index, line in enumerate(old) if (words := _WORD.findall(line))}
+    for index, words in enumerate(map(_WORD.findall, new)):
+        new_words = set(words)
+        parts = [at for at, part in unused.items() if part[:1] == words[:1] and new_words.issuperset(part)]
+        if len(parts) > 1 and new_words == {word for at in parts for word in unused[at]}:
             yield index, parts
-            free = {at: part for at, part in free.items() if at not in parts}
+            unused = {at: part for at, part in unused.items() if at not in parts}
 
 
 def similar_pairs(old: Sequence[bytes], new: Sequence[bytes]) -> Iterator[tuple[int, int]]:
-    """The indexes of old lines and of the new lines that are edits of them, each line at most once."""
+    """Yield the old and the new index of lines that are similar enough to be an edit, using each line at most once.
+
+    Unlike in `edited_pairs`, the lines may have changed their order.
+    """
     from difflib import SequenceMatcher  # slow to load, and most commands only read the history
 
-    free = [index for index, line in enumerate(new) if is_significant(line)]
+    unpaired = [index for index, line in enumerate(new) if is_significant(line)]
     window = max(1, _MAX_COMPARISONS // max(1, len(old)))
     matcher = SequenceMatcher(None, b"", b"", autojunk=False)
     for index, line in enumerate(old):
-        if not free:
+        if not unpaired:
             return
         if not is_significant(line):
             continue
         matcher.set_seq2(fingerprint(line)[:_COMPARED_BYTES])
-        for candidate in free[:window]:
+        for candidate in unpaired[:window]:
             matcher.set_seq1(fingerprint(new[candidate])[:_COMPARED_BYTES])
-            if matcher.quick_ratio() >= _SIMILAR and matcher.ratio() >= _SIMILAR:
-                free.remove(candidate)
+            if matcher.quick_ratio() >= _MIN_SIMILARITY and matcher.ratio() >= _MIN_SIMILARITY:
+                unpaired.remove(candidate)
                 yield index, candidate
                 break
 
 
 def edited_pairs(old: Sequence[bytes], new: Sequence[bytes]) -> list[tuple[int, int]]:
-    """The indexes of old lines and of the new lines that have taken their places, both ascending."""
+    """Pair old lines with the new lines that are versions of them. Both indexes ascend from pair to pair.
+
+    >>> edited_pairs([b"limit = 30", b"run()"], [b"import os", b"limit = 25", b"run()"])
+    [(0, 1), (1, 2)]
+    """
     if not old or not new:
         return []
+    # First pair the lines that are equal apart from layout. Then align the lines between each two such pairs.
     same = equal_pairs([*map(fingerprint, old)], [*map(fingerprint, new)])
     pairs = []
     for (old_above, new_above), (old_end, new_end) in pairwise([(-1, -1), *same, (len(old), len(new))]):
@@ -244,30 +286,34 @@ def edited_pairs(old: Sequence[bytes], new: Sequence[bytes]) -> list[tuple[int, 
 
 
 def _aligned(old: Sequence[bytes], new: Sequence[bytes]) -> list[tuple[int, int]]:
-    """The ascending pairs with the highest total likeness.
+    """Return the ascending pairs of old and new indexes that have the highest total likeness.
 
-    Unless all lines pair up, an edit keeps the first word or the shape: `result = f(x)` is no edit of `return f(x)`.
+    A pair must have the same first word, or be the same code with other names: `result = f(x)` is not an edit of
+    `return f(x)`. That is not required if every old line resembles the new line at the same index.
     """
     old_letters, new_letters = [*map(_letter_pairs, old)], [*map(_letter_pairs, new)]
-    in_step = [(index, index) for index in range(len(old))]
+    same_index_pairs = [(index, index) for index in range(len(old))]
     renamed = [*map(_is_renamed, old, new)] if len(old) == len(new) else []
     if renamed and all(renamed):
-        return in_step
-    is_in_step = bool(renamed) and all(renamed[at] or _likeness(old_letters[at], new_letters[at]) for at, _ in in_step)
+        return same_index_pairs
+    all_match_by_index = bool(renamed) and all(
+        renamed[at] or _likeness(old_letters[at], new_letters[at]) for at, _ in same_index_pairs
+    )
     if len(old) * len(new) > _MAX_ALIGNED_PAIRS:
-        return in_step if is_in_step else []
+        return same_index_pairs if all_match_by_index else []
     new_words = [*map(_first_word, new)]
     old_skeletons, new_skeletons = [*map(_skeleton, old)], [*map(_skeleton, new)]
-    # For each number of new lines: the best total, and its pairs.
+    # Dynamic programming, as for a longest common subsequence. `best[n]` has the highest total likeness, and its pairs,
+    # for the old lines so far and the first n new lines.
     best: list[tuple[float, tuple[tuple[int, int], ...]]] = [(0.0, ())] * (len(new) + 1)
     for at_old, word in enumerate(map(_first_word, old)):
         row = best[:1]
         for at_new, (total, pairs) in enumerate(best[:-1]):
             choices = [row[-1], best[at_new + 1]]
             is_alike = old_skeletons[at_old] == new_skeletons[at_new] and _is_renamed(old[at_old], new[at_new])
-            may_pair = is_alike or word == new_words[at_new] or (is_in_step and at_old == at_new)
-            at_least = _EDITED / 2 if is_alike else 0.0
-            if may_pair and (likeness := _likeness(old_letters[at_old], new_letters[at_new]) or at_least):
+            may_pair = is_alike or word == new_words[at_new] or (all_match_by_index and at_old == at_new)
+            fallback_likeness = _MIN_LIKENESS / 2 if is_alike else 0.0
+            if may_pair and (likeness := _likeness(old_letters[at_old], new_letters[at_new]) or fallback_likeness):
                 choices.append((total + likeness, (*pairs, (at_old, at_new))))
             row.append(max(choices, key=lambda choice: choice[0]))
         best = row
@@ -275,15 +321,19 @@ def _aligned(old: Sequence[bytes], new: Sequence[bytes]) -> list[tuple[int, int]
 
 
 def _is_renamed(old: bytes, new: bytes) -> bool:
-    """Is it the same code with other names? By their letters, short lines such as `f(x)` and `g(x)` are not alike."""
+    """Return true if the lines differ only in some of their words, and keep a word or a declaration keyword.
+
+    This finds short lines such as `f(x)` and `g(x)`, which have too few letters for `_likeness` to be reliable.
+    """
     if _skeleton(old) != _skeleton(new):
         return False
-    word_pairs = zip(_FIRST_WORD.findall(old), _FIRST_WORD.findall(new), strict=True)
+    word_pairs = zip(_WORD.findall(old), _WORD.findall(new), strict=True)
     return any(before == after or DECLARATIONS.issuperset((before, after)) for before, after in word_pairs)
 
 
 def _skeleton(line: bytes) -> bytes:
-    return _FIRST_WORD.sub(b"w", line).strip()
+    """Return the line with each word replaced by ``w``, so that `f(x)` becomes `w(w)`."""
+    return _WORD.sub(b"w", line).strip()
 
 
 def _letter_pairs(line: bytes) -> set[tuple[int, int]]:
@@ -291,12 +341,16 @@ def _letter_pairs(line: bytes) -> set[tuple[int, int]]:
 
 
 def _likeness(old: set[tuple[int, int]], new: set[tuple[int, int]]) -> float:
-    """The Dice coefficient, or 0 if it is too low for an edit."""
+    """Return the share of letter pairs that two lines have in common, or 0 if that is too low for an edit.
+
+    This is the Dice coefficient.
+    """
     likeness = 2 * len(old & new) / (len(old) + len(new) or 1)
-    return likeness if likeness >= _EDITED else 0.0
+    return likeness if likeness >= _MIN_LIKENESS else 0.0
 
 
 def _first_word(line: bytes) -> bytes:
-    word = _FIRST_WORD.search(line)
+    """Return the line's first word in lower case. All declaration keywords, such as ``let``, count as ``var``."""
+    word = _WORD.search(line)
     first = word[0].lower() if word else b""
     return b"var" if first in DECLARATIONS else first

@@ -1,6 +1,10 @@
-"""Lines of HEAD that a writer has only touched up, as a rename or a formatter does all over a project. Pure.
+"""Find the committed lines that a writer has only reformatted, or in which it has only renamed something. Pure.
 
-They are that writer's, but they are no work that others could build on or destroy. So they tie no commits together.
+A rename or a formatter changes such "refactored lines" all over a project. They belong to that writer, but they contain
+nothing that others could build on or destroy. So they do not make one writer's commit depend on another's.
+
+The functions take a file's line history, which includes removed lines. A "swap" is the replacement of one name by
+another within a line.
 """
 
 from __future__ import annotations
@@ -14,12 +18,15 @@ from synapse_git.history.lines.line_matching import indentation
 from synapse_git.history.lines.line_owners import Line, is_reformatted
 from synapse_git.history.lines.line_touch_ups import Swap
 
-# A line of prose has none of these.
+# Characters and name styles that mark a line as code. A line of prose has none of them.
 _CODE = re.compile(rb"[(,;=@<]|\w_\w|[a-z][A-Z]")
 
 
 def find_originals(block: Sequence[Line]) -> dict[int, bytes]:
-    """HEAD's text of such lines in a run of changed lines, by index. One that was replaced since counts too."""
+    """Map the index of each refactored line in a run of changed lines to the text that it has in HEAD.
+
+    A refactored line that has since been replaced is included.
+    """
     originals_by_index = {}
     for writers in {line.added_by for line in block if line.added_by}:
         originals = [line.text for line in block if not line.added_by and line_order.overlap(line.removed_by, writers)]
@@ -33,9 +40,10 @@ def find_originals(block: Sequence[Line]) -> dict[int, bytes]:
 
 
 def free_to_replace(lines: Sequence[Line], new: Sequence[bytes]) -> set[bytes]:
-    """The texts of such lines that lose nothing if the file becomes ``new``.
+    """Return the texts of the refactored lines that can be replaced without loss when the file becomes ``new``.
 
-    A name that was changed in one line only may be a bug fix, so that line is free only if the new text keeps the name.
+    A name that was changed in only one line may be a bug fix. That line is returned only if the new text keeps the
+    name.
     """
     blocks = ([*block] for _, block in groupby(lines, lambda line: bool(line.added_by or line.removed_by)))
     changes = [(original, block[index].text) for block in blocks for index, original in find_originals(block).items()]
@@ -53,13 +61,15 @@ def free_to_replace(lines: Sequence[Line], new: Sequence[bytes]) -> set[bytes]:
 
 
 def replaced(lines: Sequence[Line]) -> Iterator[int]:
-    """The indexes of such lines in whose place another writer has put its own. HEAD's line stands before each.
+    """Yield the indexes of the refactored lines that another writer has replaced. HEAD's version precedes each.
 
-    One that was only reformatted or renamed also counts if it was removed without a replacement.
+    A line that was only reformatted, or is part of a rename, also counts if it was removed without a replacement.
     """
     for index, (original, line) in enumerate(pairwise(lines), start=1):
-        is_chain = not original.added_by and line.removed_by and line_order.overlap(original.removed_by, line.added_by)
-        if not is_chain:
+        replaced_head_then_was_removed = (
+            not original.added_by and line.removed_by and line_order.overlap(original.removed_by, line.added_by)
+        )
+        if not replaced_head_then_was_removed:
             continue
         needs_no_replacement = line.is_crossing or is_reformatted(original, line)
         if not (needs_no_replacement or find_originals([original, line])):
@@ -69,7 +79,7 @@ def replaced(lines: Sequence[Line]) -> Iterator[int]:
 
 
 def _is_part_of_rename(lines: Sequence[Line], index: int) -> bool:
-    """Has the writer of this removed line put its new names into other lines too, which are still there?"""
+    """Return true if the writer of this removed line also put its new names into other lines that are still there."""
     original, line = lines[index - 1 : index + 1]
     new_names = {swap.new for swap in line_touch_ups.swaps(original.text, line.text) or ()}
     others = [other.text for other in lines if other.added_by == line.added_by and not other.removed_by]
@@ -77,15 +87,18 @@ def _is_part_of_rename(lines: Sequence[Line], index: int) -> bool:
 
 
 def _is_refactoring(original: bytes, text: bytes, renames: set[Swap]) -> bool:
-    """One name in a line of code needs no evidence here: the other places of a rename may be in other files."""
+    """Return true if ``text`` is indented like ``original``, and its changed names can be explained as renames.
+
+    In a line of code, one swap need not be among the known ``renames``: the rest of that rename may be in other files.
+    """
     swaps = line_touch_ups.swaps(original, text) or ()
-    doubtful = [swap for swap in swaps if swap not in renames and not line_touch_ups.is_keyword_swap(swap)]
+    unexplained = [swap for swap in swaps if swap not in renames and not line_touch_ups.is_keyword_swap(swap)]
     allowed = 1 if _CODE.search(original) else 0
-    return len(doubtful) <= allowed and indentation(original) == indentation(text)
+    return len(unexplained) <= allowed and indentation(original) == indentation(text)
 
 
 def _has_replacement(lines: Sequence[Line], index: int) -> bool:
-    """Has the remover of this line added one in the same run of changed lines?"""
+    """Return true if the remover of this line added a line, which is still there, in the same run of changed lines."""
     for step in (1, -1):
         at = index + step
         while 0 <= at < len(lines) and (lines[at].added_by or lines[at].removed_by):
