@@ -1,1 +1,1 @@
-"""What the hub looks up in checkouts and their repositories."""
+"""Look up the state of Git checkouts for the hub: changed paths, moves of HEAD, the index and conflicts."""

@@ -1,6 +1,10 @@
-"""Which paths a commit, a merge, an update of a reference or a push changes, by Git's own word.
+"""Ask Git which paths a commit, a merge, an update of a reference or a push changes.
 
-Paths are what Git calls them, relative to the root of the checkout.
+The hooks check these paths against agents' claims. A claim counts in a "tree": either in one checkout, or in the
+"shared tree", which stands for all checkouts of a project.
+
+Paths are spelled as Git spells them, relative to the root of the checkout. ``env`` is the environment in which Git
+runs, and selects the repository and the index.
 """
 
 from __future__ import annotations
@@ -18,117 +22,138 @@ from synapse_git.repo.checkout import Checkout
 _NAMES = ("-z", "--name-only", "--no-renames", "--no-relative", "--ignore-submodules=none")
 _STAGED = ("diff-index", "--cached", *_NAMES, "--ita-invisible-in-index")
 _BETWEEN = ("diff-tree", "-r", *_NAMES)
-_EACH = ("diff-tree", "--stdin", "--root", "--no-commit-id", "-r", *_NAMES)
-# A merge changes a checkout by all that it brings, in whatever order its parents stand; a shared tree only by what it
-# adds to them.
-_IN_TREE, _IN_SHARED = "-m", "-c"
-_MERGED = "AUTO_MERGE"  # the last result of Git's usual merge strategy
+_PER_COMMIT = ("diff-tree", "--stdin", "--root", "--no-commit-id", "-r", *_NAMES)
+# Two ways for `git diff-tree` to list the paths of a merge commit. In a checkout, a merge changes every file that it
+# brings in, whatever the order of its parents. In the shared tree, only the files that differ from all parents count.
+_DIFF_EACH_PARENT, _DIFF_ALL_PARENTS = "-m", "-c"
+# Git stores the last result of its default merge strategy under this reference.
+_MERGED = "AUTO_MERGE"
 
 
 class Paths:
-    """A set of paths, asked whether another one overlaps any of them."""
+    """A set of paths that can quickly test whether another path overlaps any of them."""
 
     def __init__(self, paths: Sequence[str]) -> None:
         self._paths = frozenset(paths)
         self._above = frozenset(above for path in self._paths for above in repo_paths.upwards(path))
 
     def touch(self, path: str) -> bool:
-        """Does any of them lie at, beneath or above ``path``?"""
+        """Return true if the set has ``path`` itself, a path inside it, or a directory above it."""
         return path in self._above or any(above in self._paths for above in repo_paths.upwards(path))
 
 
 class ChangedPaths(NamedTuple):
-    """``paths`` change in the checkout, ``shared`` of them in the tree that all checkouts of a project share."""
+    """The paths that a Git operation changes.
+
+    Attributes:
+        paths: all paths that change in the checkout.
+        shared: the subset that also changes in the shared tree. It omits files that a merge only takes from a parent.
+    """
 
     paths: list[str]
     shared: list[str]
 
 
 def staged(env: Mapping[str, str], merged: Sequence[str]) -> ChangedPaths:
-    """What the index changes against ``HEAD``, and against every parent if it is a merge with the commits ``merged``.
+    """Return the paths that a commit of the index would change.
+
+    For a merge commit, ``merged`` names the parents other than ``HEAD``. A path then counts as `ChangedPaths.shared`
+    only if it differs from every parent.
 
     Raises:
         CheckoutError: Git cannot tell.
     """
-    questions = [git.GitProcess([*_STAGED, parent, "--"], env) for parent in ("HEAD", *merged)]
-    answers = [question.finish() for question in questions]
+    processes = [git.GitProcess([*_STAGED, parent, "--"], env) for parent in ("HEAD", *merged)]
+    answers = [process.finish() for process in processes]
     if answers[0][0] and not _resolved(env, "HEAD"):
         answers[0] = git.ask([*_STAGED, empty_tree(env), "--"], env)  # before the first commit everything is new
     paths, *others = [_split(_output(*answer)) for answer in answers]
     if not others:
         return ChangedPaths(paths, paths)
-    known = [frozenset(found) for found in others]
-    return ChangedPaths(paths, [path for path in paths if all(path in found for found in known)])
+    changed_per_parent = [frozenset(changed) for changed in others]
+    return ChangedPaths(paths, [path for path in paths if all(path in changed for changed in changed_per_parent)])
 
 
 def staged_since(env: Mapping[str, str], commit: str) -> set[str]:
-    """The paths in which the index differs from ``commit``. Raises: CheckoutError."""
+    """Return the paths in which the index differs from ``commit``. Raises: CheckoutError."""
     return set(_split(git.run([*_STAGED, commit, "--"], env)))
 
 
 def is_overtaken(env: Mapping[str, str], root: str, paths: Sequence[str]) -> bool:
-    """Has another commit come in since this ``git commit FILE`` began? Then it seems to undo that one, and would fail.
+    """Return true if somebody else has committed since the running ``git commit FILE`` began.
 
-    Git reads ``HEAD`` before it locks the index, and builds the commit on what it read. ``paths``: what is `staged`.
+    Git reads ``HEAD`` before it locks the index, and builds the commit on what it read. If another commit comes in
+    between, the running commit seems to undo that commit, and would fail. ``paths`` are the paths that `staged` has
+    returned for the running commit.
     """
+    # `git commit FILE` uses a temporary index with this name.
     if "/next-index-" not in env.get("GIT_INDEX_FILE", ""):
         return False
-    again = set(paths).intersection(committed(env, ["--max-count=1", "HEAD"]))
-    # A file that the commit names goes in as it is on the disk.
-    asked = ["-C", root, "ls-files", "-z", "--modified", "--others", "--", *uncommitted.specs(again)]
-    return bool(again) and not again.isdisjoint(_split(git.run(asked, env)))
+    also_in_last_commit = set(paths).intersection(committed(env, ["--max-count=1", "HEAD"]))
+    # A file that the command names is committed as it is on the disk. So if a file of the last commit is staged in
+    # another version than the disk has, that version comes from the outdated ``HEAD``.
+    arguments = ["-C", root, "ls-files", "-z", "--modified", "--others", "--", *uncommitted.specs(also_in_last_commit)]
+    return bool(also_in_last_commit) and not also_in_last_commit.isdisjoint(_split(git.run(arguments, env)))
 
 
 def empty_tree(env: Mapping[str, str]) -> str:
-    """The name of the tree without entries, which depends on the repository's hash."""
+    """Return the id of the empty tree, which depends on the repository's hash algorithm."""
     return git.run(["hash-object", "-t", "tree", "/dev/null"], env).decode("ascii").strip()
 
 
 def between(env: Mapping[str, str], old: str, new: str) -> list[str]:
-    """The paths that differ between two commits. Raises: CheckoutError."""
+    """Return the paths that differ between two commits. Raises: CheckoutError."""
     return _split(_output(*git.ask([*_BETWEEN, old, new, "--"], env)))
 
 
 def brought_in(env: Mapping[str, str], here: Checkout, ref: str, old: str, new: str) -> ChangedPaths:
-    """What an update of ``ref`` changes by commits that come or go with it.
+    """Return the paths that an update of ``ref`` changes through the commits that it adds or drops.
 
-    Nothing where all commits were there already, so that nobody edits anything. ``old`` '': whatever ``ref`` is now.
+    If the update adds no commit that is new to the repository, nobody has edited anything, and the result is empty. An
+    empty ``old`` stands for the present value of ``ref``.
 
     Raises:
         CheckoutError: Git cannot tell.
     """
-    brought = [new, "--not", "--all", "--reflog", *_fetched(here)]
-    if not _output(*commit_lists.start(git.Access(env), *brought, missing="skip", limit=1).finish()):
+    new_commits = [new, "--not", "--all", "--reflog", *_fetched(here)]
+    if not _output(*commit_lists.start(git.Access(env), *new_commits, missing="skip", limit=1).finish()):
         return ChangedPaths([], [])
-    in_tree, in_shared = (_each(kind, brought, env) for kind in (_IN_TREE, _IN_SHARED))
+    in_tree, in_shared = (
+        _changed_by_commits(merge_option, new_commits, env) for merge_option in (_DIFF_EACH_PARENT, _DIFF_ALL_PARENTS)
+    )
     old = old or _resolved(env, ref + "^{commit}")
-    dropped = _each(_IN_SHARED, [old, "--not", new], env) if old else frozenset[str]()
+    dropped = _changed_by_commits(_DIFF_ALL_PARENTS, [old, "--not", new], env) if old else frozenset[str]()
     differing = frozenset(between(env, old or empty_tree(env), new))
     return ChangedPaths(sorted(differing & (in_tree | dropped)), sorted(differing & (in_shared | dropped)))
 
 
 def pushed(env: Mapping[str, str], tips: Sequence[str], known: Sequence[str], remote: str) -> list[str]:
-    """What commits of ``tips`` change that ``remote`` does not have, by its branches as last seen and ``known``.
+    """Return the paths that a push of ``tips`` changes, counting only the commits that ``remote`` lacks.
+
+    The remote is taken to have the commits in ``known``, and those on its remote-tracking branches.
 
     Raises:
         CheckoutError: Git cannot tell.
     """
-    # A remote without a name is given by its URL, and has no branches here.
-    seen = [f"--remotes={remote}"] if remote and not set(remote) & set("*?[:\\") else []
-    return sorted(_each(_IN_SHARED, [*tips, "--not", *seen, *known], env))
+    # In `git push URL`, the remote has no name, and so no remote-tracking branches.
+    tracking_branches = [f"--remotes={remote}"] if remote and not set(remote) & set("*?[:\\") else []
+    return sorted(_changed_by_commits(_DIFF_ALL_PARENTS, [*tips, "--not", *tracking_branches, *known], env))
 
 
 def committed(env: Mapping[str, str], revisions: Sequence[str]) -> list[str]:
-    """What these commits change; of a merge what it adds to its parents.
+    """Return the paths that these commits change. For a merge, only paths that differ from all parents count.
 
     Raises:
         CheckoutError: Git cannot tell.
     """
-    return sorted(_each(_IN_SHARED, revisions, env))
+    return sorted(_changed_by_commits(_DIFF_ALL_PARENTS, revisions, env))
 
 
 def merged_in(env: Mapping[str, str], picked: Sequence[str]) -> set[str]:
-    """What an operation that is under way has taken over from ``picked``, also into files that were renamed."""
+    """Return the paths that an unfinished operation, such as a merge, has taken from the commits ``picked``.
+
+    If Git has applied a change to a renamed file, the file's new path is included.
+    """
     if not picked:
         return set()
     result = _resolved(env, _MERGED)
@@ -136,49 +161,59 @@ def merged_in(env: Mapping[str, str], picked: Sequence[str]) -> set[str]:
 
 
 def staged_as_merged(env: Mapping[str, str], picked: Sequence[str]) -> set[str]:
-    """The files of ``picked`` over which nobody has staged anything since, as far as Git can tell."""
+    """Return the files that the commits ``picked`` change, and that are still staged as Git merged them.
+
+    If Git has not recorded the result of its merge, all files of ``picked`` are returned.
+    """
     result = _resolved(env, _MERGED)
     return {*committed(env, picked)} - {*(_split(git.run([*_STAGED, result, "--"], env)) if result else ())}
 
 
 def as_picked(env: Mapping[str, str], git_dir: str, commit: str = "") -> frozenset[str]:
-    """List the files that a running pick or rebase takes from the picked commit exactly as they are there.
+    """List the files that a running cherry-pick or rebase takes unchanged from the picked commit.
 
-    A commit that HEAD already has does not count: a merge would bring nothing, but a pick can undo later work.
-    ``commit``: the result of the pick, or '' if that is still in the index. Raises: CheckoutError.
+    ``commit`` is the result of the pick, or '' if the result is still in the index.
+
+    Raises: CheckoutError.
     """
     picked = operations.picked_commit(git_dir)
     if not picked:
         return frozenset()
     differing = between(env, picked, commit) if commit else staged_since(env, picked)
-    return _each(_IN_TREE, [f"{picked}^!", "^HEAD"], env).difference(differing)
+    # `^HEAD` leaves out a commit that HEAD already has. Merging such a commit would change nothing, but picking it
+    # again can undo later changes.
+    return _changed_by_commits(_DIFF_EACH_PARENT, [f"{picked}^!", "^HEAD"], env).difference(differing)
 
 
 def conflicted(directory: str) -> frozenset[str]:
-    """Where a merge, rebase or the like that is under way met conflicts, resolved or not."""
+    """Return the files in which an unfinished merge, rebase or the like had conflicts, resolved or not."""
     return frozenset(left_markers.conflicts(directory))
 
 
 def in_tree(paths: Sequence[str], here: Checkout) -> list[str]:
-    """``paths`` as the claims of the tree of ``here`` spell them: same number, same order."""
+    """Convert ``paths`` to the spelling that claims use in the checkout ``here``. Keep their number and order."""
     if not paths or not (here.prefix or here.folds()):
         return list(paths)
     prefix = f"{here.prefix}/" if here.prefix else ""
-    # Folding knows no path: it treats each stretch between NULs as if that stood alone.
+    # `fold` normalises case and accents, and treats the text between NULs independently. So one call can fold all
+    # paths.
     return here.fold(prefix + f"\0{prefix}".join(paths)).split("\0")
 
 
-def _each(kind: str, revisions: Sequence[str], env: Mapping[str, str]) -> frozenset[str]:
-    """The paths that commits change, by plumbing: ``git log`` stumbles over settings that are of no concern."""
-    # Git keeps no list of what it was told to fetch and may since have thrown away.
+def _changed_by_commits(merge_option: str, revisions: Sequence[str], env: Mapping[str, str]) -> frozenset[str]:
+    """Return the paths that the commits selected by ``revisions`` change.
+
+    This uses plumbing commands, because unrelated Git settings can make ``git log`` fail.
+    """
+    # ``revisions`` may name a commit that Git once fetched and has since discarded, so skip missing commits.
     listed = commit_lists.start(git.Access(env), *revisions, missing="skip")
-    found = git.GitProcess([*_EACH, kind, "--"], env, reads=listed).finish()
+    diff = git.GitProcess([*_PER_COMMIT, merge_option, "--"], env, reads=listed).finish()
     _output(*listed.finish())
-    return frozenset(_split(_output(*found)))
+    return frozenset(_split(_output(*diff)))
 
 
 def _resolved(env: Mapping[str, str], name: str) -> str:
-    """The object that ``name`` stands for, '' if there is none."""
+    """Return the id of the object that ``name`` refers to, or '' if there is none."""
     return git.run(["rev-parse", "--quiet", "--verify", name], env, ok=(0, 1)).decode("ascii").strip()
 
 
@@ -193,7 +228,7 @@ def _output(status: int, output: bytes, complaint: str) -> bytes:
 
 
 def _fetched(here: Checkout) -> list[str]:
-    """The commits that the last fetch brought: made elsewhere, even where no reference names them yet."""
+    """Return the commits that the last fetch got from other repositories, even if no reference names them yet."""
     try:
         with open(f"{here.git_dir}/FETCH_HEAD", "rb") as file:
             lines = [os.fsdecode(line.rstrip(b"\n")).split("\t", 2) for line in file]
@@ -203,19 +238,20 @@ def _fetched(here: Checkout) -> list[str]:
 
 
 def _is_from_here(source: str, here: Checkout) -> bool:
-    """Does ``branch 'x' of URL`` name this repository or one of its worktrees, as after ``git fetch .``?
+    """Return true if a source in FETCH_HEAD is this repository or one of its worktrees, as after ``git fetch .``.
 
-    Git drops ``.git`` from the end of the URL, so ``../api`` may also mean ``../api.git``. If one of the two is
-    another repository, the fetch counts as coming from there.
+    ``source`` has the form ``branch 'x' of URL``.
     """
     url = source.split("' of ", 1)[-1]
     path = os.path.join(here.root, url.removeprefix("file://"))
+    # Git drops `.git` from the end of the URL, so `../api` may also mean `../api.git`. If either path is another
+    # repository, the fetch counts as coming from there.
     repositories = {_repository_at(path), _repository_at(f"{path}.git")} - {None}
     return repositories == {os.path.realpath(here.common_dir)}
 
 
 def _repository_at(path: str) -> str | None:
-    """The real common dir of the checkout or git dir at ``path``, or None if it is neither."""
+    """Return the resolved common dir of the checkout or git dir at ``path``, or None if it is neither."""
     for git_dir in (checkout.at(path), path):
         if os.path.lexists(f"{git_dir}/HEAD"):
             return os.path.realpath(checkout.shared(git_dir))
@@ -226,7 +262,10 @@ def _repository_at(path: str) -> str | None:
 
 
 class RefUpdate(NamedTuple):
-    """``ref`` goes from ``old`` ('': whatever it is now) to ``new``, which moves the checkout of ``git_dir``."""
+    """An update of ``ref`` that moves the checkout of ``git_dir`` from the commit ``old`` to ``new``.
+
+    An empty ``old`` stands for the present value of ``ref``.
+    """
 
     git_dir: str
     ref: str
@@ -235,34 +274,42 @@ class RefUpdate(NamedTuple):
 
 
 def moved_checkouts(here: Checkout, lines: str) -> list[RefUpdate]:
-    """Of ``OLD NEW REF`` lines the last for each checkout of this repository that gets another commit."""
-    return list({update.git_dir: update for update in _concerning(here, lines)}.values())
+    """Return the last update of each checkout of this repository that the updates move to another commit.
+
+    ``lines`` has one ``OLD NEW REF`` line for each update, like the input of Git's ``reference-transaction`` hook.
+    """
+    return list({update.git_dir: update for update in _checkout_updates(here, lines)}.values())
 
 
-def _concerning(here: Checkout, lines: str) -> Iterator[RefUpdate]:
-    standing = []
+def _checkout_updates(here: Checkout, lines: str) -> Iterator[RefUpdate]:
+    """Yield an update for each ``OLD NEW REF`` line and each checkout whose HEAD or branch the line moves."""
+    checked_out_branches = []
     for git_dir in checkout.all_git_dirs(here.common_dir) if "refs/heads/" in lines else []:
         with suppress(git.GitFailed):  # a worktree that is half made or half removed is on no branch
-            standing.append((git_dir, f"refs/heads/{refs.branch(git_dir)}"))
+            checked_out_branches.append((git_dir, f"refs/heads/{refs.branch(git_dir)}"))
     for line in lines.split("\n"):
         old, _, rest = line.partition(" ")
         new, _, ref = rest.partition(" ")
+        # Skip an unchanged reference, a deleted one (its new id is all zeros), and a symbolic one.
         if old == new or not new.strip("0") or new.startswith("ref:"):
             continue
-        known = old if old.strip("0") and not old.startswith("ref:") else ""
-        if git_dir := _headed(here, ref):
-            yield RefUpdate(git_dir, ref, known, new)
-        for git_dir, branch in standing:
+        old_commit = old if old.strip("0") and not old.startswith("ref:") else ""
+        if git_dir := _git_dir_of_head(here, ref):
+            yield RefUpdate(git_dir, ref, old_commit, new)
+        for git_dir, branch in checked_out_branches:
             if branch == ref:
-                yield RefUpdate(git_dir, ref, known, new)
+                yield RefUpdate(git_dir, ref, old_commit, new)
 
 
-def _headed(here: Checkout, ref: str) -> str:
-    """The git dir of the checkout whose HEAD is called ``ref`` here, '' if that is none."""
+def _git_dir_of_head(here: Checkout, ref: str) -> str:
+    """Return the git dir of the checkout whose HEAD is ``ref``, or '' if ``ref`` is no checkout's HEAD.
+
+    Git calls the HEAD of another checkout ``main-worktree/HEAD`` or ``worktrees/NAME/HEAD``.
+    """
     if ref == "HEAD":
         return here.git_dir
-    owner, _, last = ref.rpartition("/")
-    if last != "HEAD" or (owner != "main-worktree" and os.path.dirname(owner) != "worktrees"):
+    prefix, _, last = ref.rpartition("/")
+    if last != "HEAD" or (prefix != "main-worktree" and os.path.dirname(prefix) != "worktrees"):
         return ""
-    found = here.common_dir if owner == "main-worktree" else f"{here.common_dir}/{owner}"
-    return found if os.path.isdir(found) else ""
+    git_dir = here.common_dir if prefix == "main-worktree" else f"{here.common_dir}/{prefix}"
+    return git_dir if os.path.isdir(git_dir) else ""

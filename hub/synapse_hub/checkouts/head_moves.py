@@ -1,6 +1,7 @@
-"""How ``HEAD`` of a checkout has moved since the last look, according to its reflog.
+"""Read a checkout's reflog to find out how ``HEAD`` has moved since the last check.
 
-This sees every commit, also one that skipped the hooks, and needs no hook after a commit.
+The reflog shows every commit, even one that skipped the hooks, so no post-commit hook is needed. Git keeps the reflog
+in a text file or in its "reftable" format. Start at `HeadMoves.new_moves`.
 """
 
 from __future__ import annotations
@@ -12,17 +13,20 @@ from typing import NamedTuple
 
 from synapse_git.repo import refs
 
-_NONE = "0" * 40
+_NULL_ID = "0" * 40
 _COMMITTING = ("commit", "cherry-pick", "revert", "am", "rebase", "merge", "pull")
 # Steps of a rebase that only move HEAD.
 _MOVING_STEPS = ("start", "finish", "abort", "reset")
-# How much of a reflog in reftable is read at a time.
+# How many reflog entries to read at a time from a reftable.
 _WINDOW_ENTRIES = 200
 _LAST_ENTRIES = 25
 
 
 class ReflogMessage(NamedTuple):
-    """A reflog message ``VERB ARGUMENTS (STEP): DETAIL``. The detail is often a commit's subject, so any text."""
+    """A parsed reflog message of the form ``VERB ARGUMENTS (STEP): DETAIL``.
+
+    The detail is often a commit's subject, so it can be any text.
+    """
 
     verb: str
     step: str = ""
@@ -31,17 +35,18 @@ class ReflogMessage(NamedTuple):
     @classmethod
     def parse(cls, message: str) -> ReflogMessage:
         command, _, detail = message.partition(": ")
+        # Matches the end of `rebase (pick)`, `rebase finished` and `am --abort`.
         step = re.search(r" \((\w[\w -]*)\)$| (finish)ed$| --(abort)$", command)
         return cls(command.partition(" ")[0], step[step.lastindex or 0] if step else "", detail)
 
     @property
     def commits(self) -> bool:
-        """Was a commit made here, rather than fetched or moved to?"""
+        """True if the command created a commit, and did not just move HEAD to an existing or fetched one."""
         return self.verb in _COMMITTING and self.step not in _MOVING_STEPS and not self._fast_forwards
 
     @property
     def merges(self) -> bool:
-        """Was another branch taken in?"""
+        """True if the command merged or pulled another branch."""
         return self.verb in ("merge", "pull") or self.step == "merge"
 
     @property
@@ -58,7 +63,12 @@ class ReflogMessage(NamedTuple):
 
 
 class ReflogMove(NamedTuple):
-    """``HEAD`` went from commit ``old`` to ``new``. ``how``: the reflog message. ``at``: the log's size before."""
+    """A move of ``HEAD`` from the commit ``old`` to ``new``.
+
+    Attributes:
+        how: the reflog message.
+        at: the entry's position, which is the size of the reflog before the move.
+    """
 
     old: str
     new: str
@@ -74,8 +84,15 @@ class ReflogMove(NamedTuple):
         return self.action.commits
 
 
-class _Seen(NamedTuple):
-    """``size``: in bytes of a log file, in entries for reftable, where ``recent`` has the last ones, newest first."""
+class _LogPosition(NamedTuple):
+    """How far a reflog has been read.
+
+    Attributes:
+        stamp: the result of `refs.stamp` at that time, which changes when HEAD moves.
+        head: the commit that HEAD was at.
+        size: the size of the reflog: bytes for a text file, entries for a reftable.
+        recent: for a reftable, the last entries, newest first.
+    """
 
     stamp: object
     head: str
@@ -85,16 +102,17 @@ class _Seen(NamedTuple):
 
 
 class HeadMoves:
-    """Remembers how far the reflog of each git dir was read. The first look finds nothing.
+    """A reader that remembers how far it has read the reflog of each git dir.
 
-    With reftable, `log_size` and `new_moves` ask Git and may raise CheckoutError.
+    The first call of `new_moves` for a git dir only notes the position, and returns no moves. With a reftable,
+    `log_size` and `new_moves` run Git and may raise CheckoutError.
     """
 
     def __init__(self) -> None:
-        self._seen: dict[str, _Seen] = {}
+        self._seen: dict[str, _LogPosition] = {}
 
     def log_size(self, git_dir: str) -> int:
-        """The position that the next move will have as `ReflogMove.at`."""
+        """Return the position that the next move will have as `ReflogMove.at`."""
         if git_dir not in self._seen:
             self.new_moves(git_dir)
         if refs.uses_reftable(git_dir):
@@ -106,15 +124,16 @@ class HeadMoves:
             return 0
 
     def stand_still(self, git_dir: str) -> bool:
-        """Is it certain that `new_moves` would find nothing? Starts no process."""
+        """Return true if `new_moves` is certain to find nothing. This starts no process."""
         seen = self._seen.get(git_dir)
         return seen is not None and seen.stamp == refs.stamp(git_dir)
 
     def new_moves(self, git_dir: str) -> list[ReflogMove]:
-        """The moves since the last look, oldest first."""
+        """Return the moves since the last call, oldest first."""
         read = _read_tables if refs.uses_reftable(git_dir) else _read_file
         seen, moves = read(git_dir, self._seen.get(git_dir))
-        # Git logs a move before it makes it. Until then, the files would be compared with the old commit.
+        # Git logs a move before it updates HEAD. A caller that acted in between would compare the files with the old
+        # commit. So leave these moves for a later call.
         if moves and os.path.exists(f"{git_dir}/HEAD.lock") and refs.head(git_dir) != moves[-1].new:
             return []
         self._seen[git_dir] = seen
@@ -122,12 +141,14 @@ class HeadMoves:
 
 
 def last_moves(git_dir: str) -> list[ReflogMove]:
-    """About the last 25 entries of HEAD's reflog, oldest first. Raises: CheckoutError.
+    """Return roughly the last 25 entries of HEAD's reflog, oldest first.
 
-    With reftable, Git is asked, and `ReflogMove.at` is the entry's Unix time.
+    With a reftable this runs Git, and `ReflogMove.at` is the entry's Unix time.
+
+    Raises: CheckoutError.
     """
     if refs.uses_reftable(git_dir):
-        moves, old = [], _NONE
+        moves, old = [], _NULL_ID
         for entry in reversed(refs.head_log(git_dir, _LAST_ENTRIES)):
             moves.append(ReflogMove(old, entry.commit, entry.message, entry.at))
             old = entry.commit
@@ -135,73 +156,89 @@ def last_moves(git_dir: str) -> list[ReflogMove]:
     try:
         with open(git_dir + "/logs/HEAD", "rb") as file:
             start = file.seek(max(0, os.fstat(file.fileno()).st_size - 4096))
-            return _parsed(file.read(), start)
+            return _parse_log(file.read(), start)
     except OSError:
         return []
 
 
 def last_move(git_dir: str) -> ReflogMove | None:
-    """The newest entry of HEAD's reflog, if there is one. Raises: CheckoutError."""
+    """Return the newest entry of HEAD's reflog, if there is one. Raises: CheckoutError."""
     moves = last_moves(git_dir)
     return moves[-1] if moves else None
 
 
-def _read_file(git_dir: str, seen: _Seen | None) -> tuple[_Seen, list[ReflogMove]]:
+def _read_file(git_dir: str, seen: _LogPosition | None) -> tuple[_LogPosition, list[ReflogMove]]:
+    """Read a reflog that is a text file. Return the new position, and the moves after ``seen``."""
     stamp = refs.stamp(git_dir)
     try:
         with open(git_dir + "/logs/HEAD", "rb") as log:
-            found = os.fstat(log.fileno())
-            whole = seen is not None and found.st_ino == seen.inode and found.st_size >= seen.size
-            start = seen.size if seen and whole else max(0, found.st_size - 4096)
+            stat = os.fstat(log.fileno())
+            is_same_log = seen is not None and stat.st_ino == seen.inode and stat.st_size >= seen.size
+            start = seen.size if seen and is_same_log else max(0, stat.st_size - 4096)
             log.seek(start)
-            moves = _parsed(log.read(found.st_size - start), start)
+            moves = _parse_log(log.read(stat.st_size - start), start)
     except OSError:
         return _without_log(git_dir, seen, stamp)
-    head = moves[-1].new if moves else seen.head if seen else _NONE
-    now = _Seen(stamp, head, found.st_size, found.st_ino)
-    if whole:
-        return now, moves
-    # A log that was rewritten also holds what was read before.
-    return now, [ReflogMove(seen.head, head, moves[-1].how if moves else "")] if seen and seen.head != head else []
+    previous_head = seen.head if seen else _NULL_ID
+    head = moves[-1].new if moves else previous_head
+    position = _LogPosition(stamp, head, stat.st_size, stat.st_ino)
+    if is_same_log:
+        return position, moves
+    if not seen or seen.head == head:
+        return position, []
+    # The reflog was rewritten, so `moves` may include entries that were read before. Report one move instead, from the
+    # last known commit to the present one.
+    return position, [ReflogMove(seen.head, head, moves[-1].how if moves else "")]
 
 
-def _read_tables(git_dir: str, seen: _Seen | None) -> tuple[_Seen, list[ReflogMove]]:
+def _read_tables(git_dir: str, seen: _LogPosition | None) -> tuple[_LogPosition, list[ReflogMove]]:
+    """Read a reflog that is in a reftable. Return the new position, and the moves after ``seen``."""
     stamp = refs.stamp(git_dir)
     recent = refs.head_log(git_dir, _WINDOW_ENTRIES)
     if not recent:
         return _without_log(git_dir, seen, stamp)
     if seen is None:
-        return _Seen(stamp, recent[0].commit, recent=recent), []
+        return _LogPosition(stamp, recent[0].commit, recent=recent), []
     moves = []
     old = seen.head
     for position, entry in enumerate(reversed(recent[: _count_new(recent, seen.recent)]), seen.size):
         moves.append(ReflogMove(old, entry.commit, entry.message, position))
         old = entry.commit
-    return _Seen(stamp, recent[0].commit, seen.size + len(moves), recent=recent), moves
+    return _LogPosition(stamp, recent[0].commit, seen.size + len(moves), recent=recent), moves
 
 
 def _count_new(recent: Sequence[refs.LogEntry], known: Sequence[refs.LogEntry]) -> int:
-    """How many entries precede the ``known`` ones. Both lists are newest first, and may have lost old entries."""
+    """Return how many entries of ``recent`` were added after ``known`` was read.
+
+    Both lists are newest first, and either may have lost old entries.
+    """
     for count in range(len(recent) if known else 0):
         rest = iter(known)
-        # An entry in the middle may have expired, but the order is kept.
+        # The old part of `recent` begins where its next three entries all occur in `known`, in the same order. They
+        # need not be adjacent there, since an entry between them may have expired. `in` consumes the iterator, which
+        # checks the order.
         if all(entry in rest for entry in recent[count : count + 3][: len(known)]):
             return count
     return len(recent)
 
 
-def _without_log(git_dir: str, seen: _Seen | None, stamp: object) -> tuple[_Seen, list[ReflogMove]]:
-    head = refs.head(git_dir) or _NONE
-    return _Seen(stamp, head), [ReflogMove(seen.head, head, "commit")] if seen and seen.head != head else []
+def _without_log(git_dir: str, seen: _LogPosition | None, stamp: object) -> tuple[_LogPosition, list[ReflogMove]]:
+    """Handle a checkout without a reflog: return the new position, and report a changed HEAD as one commit."""
+    head = refs.head(git_dir) or _NULL_ID
+    return _LogPosition(stamp, head), [ReflogMove(seen.head, head, "commit")] if seen and seen.head != head else []
 
 
-def _parsed(lines: bytes, at: int) -> list[ReflogMove]:
-    """Of ``OLD NEW NAME <MAIL> TIME ZONE<TAB>MESSAGE`` lines, the first of which begins ``at`` there; no half ones."""
+def _parse_log(lines: bytes, at: int) -> list[ReflogMove]:
+    """Parse reflog lines of the form ``OLD NEW NAME <MAIL> TIME ZONE<TAB>MESSAGE``.
+
+    ``at`` is the offset of ``lines`` in the file. A line that does not begin with two whole ids is skipped, since
+    reading may have started in the middle of a line.
+    """
     moves = []
     for line in lines.splitlines(keepends=True):
         fields, _, how = line.decode("utf-8", "replace").partition("\t")
         old, new, *_ = [*fields.split(" ", 2), ""]
-        if len(old) == len(new) >= len(_NONE):
+        if len(old) == len(new) >= len(_NULL_ID):
             moves.append(ReflogMove(old, new, how.rstrip("\n"), at))
         at += len(line)
     return moves

@@ -17,19 +17,19 @@ UNMERGED = "unmerged"
 
 
 class FileEntries(NamedTuple):
-    """What HEAD and the index have of a file: ``MODE ID``, or one of the constants above."""
+    """A file's entries in HEAD and in the index. Each is ``MODE ID``, or one of the constants above."""
 
     head: str
     staged: str
 
 
 def read(root: str, paths: Collection[str], env: Mapping[str, str]) -> dict[str, TreeEntry]:
-    """The entries of ``paths`` in the index that ``env`` names."""
+    """Return the entries of ``paths`` in the index that ``env`` selects."""
     if not paths:
         return {}
-    asked = ["-C", root, "ls-files", "--stage", "-z", "--", *uncommitted.specs(paths)]
+    arguments = ["-C", root, "ls-files", "--stage", "-z", "--", *uncommitted.specs(paths)]
     entries = {}
-    for line in repo_paths.from_bytes(git.run(asked, env)).split("\0")[:-1]:
+    for line in repo_paths.from_bytes(git.run(arguments, env)).split("\0")[:-1]:
         fields, _, path = line.partition("\t")
         mode, blob, _ = fields.split()
         entries[path] = TreeEntry(int(mode, 8), blob)
@@ -37,26 +37,30 @@ def read(root: str, paths: Collection[str], env: Mapping[str, str]) -> dict[str,
 
 
 def of_changed_files(root: str, paths: Collection[str]) -> dict[str, FileEntries]:
-    """The entries of those ``paths`` that differ from HEAD in the index or on the disk."""
+    """Return the entries of those ``paths`` that differ from HEAD in the index or on the disk."""
     if not paths:
         return {}
     options = ("--porcelain=v2", "-z", "--untracked-files=all", "--no-renames", "--ignore-submodules=dirty")
     printed = uncommitted.ask(root, ["status", *options, "--", *uncommitted.specs(paths)])
-    found = {}
+    entries = {}
     for line in repo_paths.from_bytes(printed).split("\0"):
+        # Git marks a changed file with "1", an unmerged file with "u", and an untracked file with "?".
         if line.startswith("1 "):
             _, status, _, head_mode, index_mode, _, head_id, index_id, path = line.split(" ", 8)
             index = INTENT_TO_ADD if status.endswith("A") else _entry(index_mode, index_id)
-            found[path] = FileEntries(_entry(head_mode, head_id), index)
+            entries[path] = FileEntries(_entry(head_mode, head_id), index)
         elif line.startswith("u "):
-            found[line.split(" ", 10)[-1]] = FileEntries(UNMERGED, UNMERGED)
+            entries[line.split(" ", 10)[-1]] = FileEntries(UNMERGED, UNMERGED)
         elif line.startswith("? "):
-            found.setdefault(line[2:].removesuffix("/"), FileEntries(ABSENT, ABSENT))
-    return {path: found[path] for path in paths if path in found}
+            entries.setdefault(line[2:].removesuffix("/"), FileEntries(ABSENT, ABSENT))
+    return {path: entries[path] for path in paths if path in entries}
 
 
 def restore(root: str, entries: Mapping[str, str]) -> None:
-    """Give each path an earlier `FileEntries.staged`, which must not be `UNMERGED`. No file is written."""
+    """Set each path's index entry to an earlier value of `FileEntries.staged`, which must not be `UNMERGED`.
+
+    The files on the disk do not change.
+    """
     removed, intended, replaced = [], [], []
     for path, entry in entries.items():
         if entry in (ABSENT, INTENT_TO_ADD):

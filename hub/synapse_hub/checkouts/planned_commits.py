@@ -1,4 +1,8 @@
-"""Describe the commits that a command line will make, so that `merge_conflicts` can make them on trial. Pure."""
+"""Describe the commits that a command line will make, so that `merge_conflicts` can try them out. Pure.
+
+In ``git commit -am fix && git merge main``, the merge starts from a commit that does not exist yet when the line is
+checked.
+"""
 
 from __future__ import annotations
 
@@ -7,7 +11,12 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, eq=False)
 class PlannedCommit:
-    """A commit with the files of ``staged``, and the uncommitted work of the checkout at ``work_root``, if any."""
+    """A commit that does not exist yet.
+
+    Attributes:
+        staged: the revision whose files the commit has.
+        work_root: the root of a checkout whose uncommitted changes the commit also includes, or ''.
+    """
 
     parent: Revision
     staged: Revision
@@ -16,7 +25,7 @@ class PlannedCommit:
 
 @dataclass(frozen=True, eq=False)
 class PlannedMerge:
-    """The result of ``git VERB SOURCES`` on ``parent``. ``verb``: merge, cherry-pick or revert."""
+    """The result of running ``git VERB SOURCES`` on ``parent``. The verb is merge, cherry-pick or revert."""
 
     parent: Revision
     verb: str

@@ -1,7 +1,11 @@
-"""Notice a commit that reverts another branch's changes because a reset has moved HEAD there without the files.
+"""Detect a commit that accidentally reverts another branch's changes after a reset.
 
-The reflog does not tell a soft or mixed reset from a hard one. So a file is watched after any reset, until it is seen
-to equal HEAD. Whatever is taken out of it after that is taken out on purpose.
+Say an agent squashes its commits with ``git reset --soft main``, but main has moved on. HEAD now has main's new
+changes, while the index and the files lack them. The next commit would revert those changes. Start at
+`ResetReverts.find`.
+
+The reflog does not distinguish a soft or mixed reset from a hard one. So after any reset, each affected file is
+"watched" until it is seen to equal HEAD. Lines that are removed from the file after that are removed on purpose.
 """
 
 from __future__ import annotations
@@ -30,7 +34,12 @@ _STEPS_BACK = ("HEAD~", "HEAD^", "@~", "@^")
 
 
 class Reverted(NamedTuple):
-    """``target``: of the reset, as it was typed. ``merge_base``: of that and the tip before the reset."""
+    """The files in which a commit would revert changes, and the reset that is the cause.
+
+    Attributes:
+        target: the target of the reset, as written on the command line.
+        merge_base: the merge base of the target and the commit that HEAD was at before the reset.
+    """
 
     target: str
     merge_base: str
@@ -39,7 +48,11 @@ class Reverted(NamedTuple):
 
 @dataclass
 class _Reset:
-    """``watched``: the files in which it brought changes, and that were not yet seen to have them."""
+    """A reset in the reflog.
+
+    ``watched`` has the files in which the reset brought changes into HEAD, and which have not yet been seen to equal
+    HEAD.
+    """
 
     move: ReflogMove
     merge_base: str
@@ -47,14 +60,20 @@ class _Reset:
 
 
 class ResetReverts:
-    """It starts no Git unless the reflog has a recent reset. Thread-safe. Methods may raise `CheckoutError`."""
+    """A tracker of the recent resets in each checkout, and of their watched files.
+
+    It starts no Git process unless the reflog has a recent reset. Thread-safe. Methods may raise `CheckoutError`.
+    """
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
         self._resets: dict[tuple[str, ReflogMove], _Reset] = {}
 
     def find(self, here: Checkout, env: Mapping[str, str], target: str = "HEAD") -> Reverted | None:
-        """What a commit of the index in ``env`` would revert. ``target``: where a soft reset moves HEAD first."""
+        """Return what a commit of the index in ``env`` would revert, or None.
+
+        If a soft reset will move HEAD before the commit, ``target`` is the target of that reset.
+        """
         self.drop_clean_files(here)
         resets = self._recent(here)
         if target == "HEAD" and not resets:
@@ -71,7 +90,11 @@ class ResetReverts:
         return None
 
     def taken_back_by(self, here: Checkout, target: str) -> str:
-        """The commit that a watched reset went to, if ``target`` is its merge base or the tip before it; else ''."""
+        """If a reset to ``target`` would undo a watched reset, return the commit that the watched reset went to.
+
+        ``target`` undoes a reset if it is that reset's merge base, or the commit that HEAD was at before. Otherwise
+        return ''.
+        """
         for reset in self._recent(here):
             if git.commit_id(here.root, target) in (reset.merge_base, reset.move.old):
                 return reset.move.new
@@ -81,13 +104,15 @@ class ResetReverts:
         """Stop watching the files that equal HEAD, on the disk and in the index."""
         for reset in self._recent(here):
             changed = set(index_entries.of_changed_files(here.root, reset.watched))
-            for entry in refs.stash(here.common_dir)[:1]:  # a pop would bring the old content back
+            # A file may be clean only because it was stashed. `git stash pop` would bring its old content back, so keep
+            # watching the files of the newest stash entry.
+            for entry in refs.stash(here.common_dir)[:1]:
                 changed.update(changed_paths.between(_git_env(here), f"{entry}^", entry))
             reset.watched &= changed
 
     def _recent(self, here: Checkout) -> list[_Reset]:
-        """The resets with watched files since the last switch, merge or rebase, oldest first."""
-        found = []
+        """Return the resets since the last switch, merge or rebase that still have watched files, oldest first."""
+        resets = []
         for move in reversed(head_moves.last_moves(here.git_dir)):
             if move.old == move.new or move.how.startswith("commit"):
                 continue
@@ -98,8 +123,8 @@ class ResetReverts:
                 self._resets[here.git_dir, move] = reset
                 trim(self._resets, _MAX_RESETS)
             if reset.watched:
-                found.append(reset)
-        return found[::-1]
+                resets.append(reset)
+        return resets[::-1]
 
 
 def _examine(here: Checkout, move: ReflogMove) -> _Reset:
@@ -115,7 +140,7 @@ def _examine(here: Checkout, move: ReflogMove) -> _Reset:
 
 
 def _was_made_on_this_branch(here: Checkout, commit: str) -> bool:
-    """Is it an earlier tip, such as the commit before an amend?"""
+    """Return true if ``commit`` was created on the current branch, like the commit that an amend has replaced."""
     ref = reflogs.head_ref(here.common_dir, here.git_dir)
     if branch := refs.branch(here.git_dir):
         ref = f"refs/heads/{branch}"
@@ -127,29 +152,40 @@ def _was_made_on_this_branch(here: Checkout, commit: str) -> bool:
 def _reverted_files(
     here: Checkout, env: Mapping[str, str], reset: _Reset, parent: str, paths: Sequence[str]
 ) -> list[str]:
-    """Those of ``paths`` whose staged version lacks a change that ``parent`` has from the reset."""
+    """Return those ``paths`` whose staged version lacks a change that the reset has brought into ``parent``."""
     if not paths:
         return []
     staged = index_entries.read(here.root, paths, env)
     own_range = f"{reset.merge_base}..{reset.move.old}"
     own_commits = commit_lists.ids(here.root, own_range, pathspecs=uncommitted.specs(paths))
-    found = []
+    reverted = []
     with closing(GitObjects(here.common_dir)) as objects:
         for path in paths:
             base = objects.entry(reset.merge_base, path)
             old = objects.entry(reset.move.old, path)
             new = objects.entry(parent, path)
-            # After a squash merge, the other branch has a version that this one wrote itself.
+            # Skip a file that the other branch has not changed. Also skip a version that this branch wrote itself: the
+            # other branch has such a version after a squash merge.
             if new == base or any(objects.entry(commit, path) == new for commit in own_commits):
                 continue
             versions = (base, old, new, staged.get(path))
             if base == old == staged.get(path) or _lacks_hunk(*(_lines(objects, entry) for entry in versions)):
-                found.append(path)
-    return found
+                reverted.append(path)
+    return reverted
 
 
 def _lacks_hunk(base: list[bytes], old: list[bytes], new: list[bytes], staged: list[bytes]) -> bool:
-    """Is there a hunk from ``base`` to ``new`` whose lines are still as frequent in ``staged`` as in ``old``?"""
+    """Return true if the staged version lacks a change that the other branch has made.
+
+    A hunk from ``base`` to ``new`` is lacking if each line that it adds or removes occurs as often in ``staged`` as in
+    ``old``.
+
+    Args:
+        base: the file's lines at the merge base.
+        old: its lines in HEAD before the reset.
+        new: its lines in HEAD after the reset.
+        staged: its lines in the index.
+    """
     in_base, in_old, in_new, in_staged = map(Counter, (base, old, new, staged))
     for hunk in line_matching.hunks(base, new):
         gained = [line for line in hunk.new if in_new[line] > max(in_base[line], in_old[line])]
@@ -161,7 +197,7 @@ def _lacks_hunk(base: list[bytes], old: list[bytes], new: list[bytes], staged: l
 
 
 def _lines(objects: GitObjects, entry: TreeEntry | None) -> list[bytes]:
-    """A file's lines. A submodule or a very large file is one line, its id."""
+    """Return a file's lines. A submodule or a very large file counts as a single line, which is its object id."""
     if entry is None:
         return []
     content = objects.read(entry.id, HISTORY_MAX_FILE_BYTES)

@@ -1,8 +1,12 @@
-"""Notice an index that a move of its branch has left behind, so that the next commit would revert that move.
+"""Detect an index that was not updated when its branch moved, so that the next commit would revert the move.
 
-From the index alone that looks like a deliberate ``git rm --cached``. So it counts only right after a move that did not
-go through the index: one by plumbing or from elsewhere, which the reflog tells, or a commit from a private index, which
-is noted in the git dir.
+For example, ``git update-ref`` moves the current branch to a commit that adds a.py. The index lacks a.py, so the next
+commit would delete that file. Start at `reverted`.
+
+From the index alone, this looks like a deliberate ``git rm --cached a.py``. So an index counts as stale only right
+after a move that bypassed it. There are two kinds of such moves. The reflog reveals a move by a plumbing command or
+from outside this checkout. A commit from a private index (``GIT_INDEX_FILE``) is recorded in the "note", a file in the
+git dir that names the commit before the move.
 """
 
 from __future__ import annotations
@@ -19,30 +23,35 @@ from synapse_git.repo import ancestry, git, refs, uncommitted
 from synapse_hub.checkouts import changed_paths, head_moves
 
 _NOTE = "synapse/index-behind"
-# Tools that commit from a private index bring the real one up to date right afterwards.
+# Tools that commit from a private index update the real index right afterwards. Check for that after this time.
 _CATCH_UP_S = 2.0
 _MAX_NOTE_BYTES = 128
-# The first words in the reflog of commands that take care of the index.
+# A reflog message that begins with one of these words comes from a command that keeps the index up to date.
 _PORCELAIN = "am branch checkout cherry-pick clone commit initial merge pull rebase reset revert synapse-git"
 
 
 class Stale(NamedTuple):
-    """``behind``: files that are as old on the disk as in the index; ``staged``: those that are old only in it."""
+    """The files whose index entries are still as they were before the branch moved.
+
+    Attributes:
+        behind: the files that are outdated both in the index and on the disk.
+        staged: the files that are outdated only in the index.
+    """
 
     behind: list[str]
     staged: list[str]
 
 
 class _Move(NamedTuple):
-    """HEAD has left the commit ``old`` at the Unix time ``at``."""
+    """A move of HEAD away from the commit ``old``, at the Unix time ``at``."""
 
     old: str
     at: float
 
 
 def note_private_commit(git_dir: str) -> None:
-    """A commit is about to be made from another index than the checkout's."""
-    if _noted(git_dir) or not (head := refs.head(git_dir)):
+    """Record that a commit is about to be made from an index other than the checkout's own."""
+    if _read_note(git_dir) or not (head := refs.head(git_dir)):
         return
     _write_note(git_dir, head)
     timer = threading.Timer(_CATCH_UP_S, _forget_if_caught_up, [git_dir], {"pending": True})
@@ -51,37 +60,48 @@ def note_private_commit(git_dir: str) -> None:
 
 
 def remember(git_dir: str) -> None:
-    """Note a move by plumbing, which the reflog stops telling with the next commit. Raises: CheckoutError."""
-    if not _noted(git_dir) and (move := _by_plumbing(git_dir)):
+    """Write the note if the last move bypassed the index. After the next commit, the reflog would not reveal that.
+
+    Raises: CheckoutError.
+    """
+    if not _read_note(git_dir) and (move := _move_bypassing_index(git_dir)):
         _write_note(git_dir, move.old)
         _forget_if_caught_up(git_dir)
 
 
 def reverted(root: str, git_dir: str, env: Mapping[str, str]) -> Stale | None:
-    """What a commit of the index in ``env`` would revert unawares. It starts no Git after ordinary commands.
+    """Return the files that a commit of the index in ``env`` would revert by accident, or None.
+
+    If the last move of HEAD came from an ordinary command, this starts no Git process.
 
     Raises: CheckoutError.
     """
     _forget_if_caught_up(git_dir)
-    move = _noted(git_dir) or _by_plumbing(git_dir)
+    move = _read_note(git_dir) or _move_bypassing_index(git_dir)
     moved = _moved_paths(move.old, env) if move else set()
     if not move or not moved:
         return None
-    not_as_now = changed_paths.staged_since(env, "HEAD")
-    old = sorted(moved & not_as_now - changed_paths.staged_since(env, move.old))
-    asked = ["-C", root, "ls-files", "-z", "--modified", "--others", "--", *uncommitted.specs(old)]
-    differing = set(repo_paths.from_bytes(git.run(asked, env)).split("\0")) if old else set()
-    # It is on purpose if a file was put back after the move, or if the move has reached other files.
-    behind = [path for path in old if path not in differing and files.written_at(f"{root}/{path}") <= move.at]
-    stale = Stale(behind if _noted(git_dir) or moved <= not_as_now else [], [path for path in old if path in differing])
+    unlike_head = changed_paths.staged_since(env, "HEAD")
+    outdated = sorted(moved & unlike_head - changed_paths.staged_since(env, move.old))
+    arguments = ["-C", root, "ls-files", "-z", "--modified", "--others", "--", *uncommitted.specs(outdated)]
+    unlike_disk = set(repo_paths.from_bytes(git.run(arguments, env)).split("\0")) if outdated else set()
+    # If a file was written after the move, somebody has put its old version back on purpose.
+    behind = [path for path in outdated if path not in unlike_disk and files.written_at(f"{root}/{path}") <= move.at]
+    # If the index has some of the moved files as HEAD has them, the move did reach the index, and the other files were
+    # put back on purpose. This does not apply while there is a note.
+    is_accidental = _read_note(git_dir) or moved <= unlike_head
+    stale = Stale(behind if is_accidental else [], [path for path in outdated if path in unlike_disk])
     return stale if stale.behind or stale.staged else None
 
 
-def _by_plumbing(git_dir: str) -> _Move | None:
+def _move_bypassing_index(git_dir: str) -> _Move | None:
+    """Return the last move of HEAD if a plumbing command made it, or a command outside this checkout."""
     last = head_moves.last_move(git_dir)
     if last is None:
         return None
-    if last.new != refs.head(git_dir):  # only commands in this checkout write to its reflog
+    # Only commands in this checkout write to its reflog. If the reflog ends at another commit than HEAD, the branch was
+    # moved from elsewhere.
+    if last.new != refs.head(git_dir):
         old = last.new
     elif last.action.verb.lower() not in _PORCELAIN.split():
         old = last.old
@@ -97,15 +117,21 @@ def _by_plumbing(git_dir: str) -> _Move | None:
 
 
 def _moved_paths(old: str, env: Mapping[str, str]) -> set[str]:
-    """What HEAD has gained since ``old``. Nothing for a step back, as ``git reset --soft`` takes it."""
+    """Return the paths that have changed from ``old`` to HEAD.
+
+    The result is empty if HEAD has gone back to an ancestor of ``old``, as with ``git reset --soft HEAD~``.
+    """
     if ancestry.contains(git.Access(env), old, "HEAD", if_missing=True):
         return set()
     return set(changed_paths.between(env, old, "HEAD"))
 
 
 def _forget_if_caught_up(git_dir: str, *, pending: bool = False) -> None:
-    """``pending``: the private commit may be still to come."""
-    move = _noted(git_dir)
+    """Delete the note if the index has caught up with the move.
+
+    If ``pending``, the commit from the private index may still be to come, so keep the note while HEAD has not moved.
+    """
+    move = _read_note(git_dir)
     env = git.scrubbed(os.environ) | {"GIT_DIR": git_dir}
     with suppress(OSError, CheckoutError):
         if not move or (pending and move.old == refs.head(git_dir)):
@@ -121,7 +147,8 @@ def _write_note(git_dir: str, old: str) -> None:
         files.write(f"{git_dir}/{_NOTE}", old.encode(), 0o600)
 
 
-def _noted(git_dir: str) -> _Move | None:
+def _read_note(git_dir: str) -> _Move | None:
+    """Return the move that the note records, or None if there is no valid note."""
     with suppress(OSError, UnicodeDecodeError):
         old = files.read(f"{git_dir}/{_NOTE}", _MAX_NOTE_BYTES).decode("ascii")
         return _Move(old, files.written_at(f"{git_dir}/{_NOTE}")) if old.isalnum() else None

@@ -1,4 +1,6 @@
-"""Hubs of several machines as one team: one of them grants in a namespace, and the others ask it.
+"""Connect the hubs of several machines as a team.
+
+One hub, the "owner", grants all claims in a namespace (a project). The other hubs are its "members", and ask the owner.
 
 An agent keeps its short name on its own machine, so that joining or leaving a team breaks no running script.
 """

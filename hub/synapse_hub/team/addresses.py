@@ -15,27 +15,32 @@ _BRIDGES = ("docker", "br-", "virbr", "veth", "podman", "cni", "lxcbr", "lxdbr",
 
 
 def urls_of(place: ListenAddress) -> list[str]:
-    """List the URLs of a listener at ``place``, the most likely first. Without a network that is the loopback address.
+    """List the URLs of a listener that is bound to ``place``, the one most likely to work first.
 
-    The host name is not used, since often only the machine itself can resolve it.
+    Without a network, the only URL has the loopback address. The machine's host name is not used, since often only the
+    machine itself can resolve it.
     """
     if place.host not in ANYWHERE:
         return [f"https://{place}"]
     hosts = _own_addresses(socket.AF_INET)
-    if ":" in place.host:  # such a socket accepts both families
+    # An IPv6 wildcard socket accepts IPv4 connections too.
+    if ":" in place.host:
         hosts += _own_addresses(socket.AF_INET6)
     return [f"https://{ListenAddress(host, place.port)}" for host in hosts or ["127.0.0.1"]]
 
 
 def url_of(place: ListenAddress | None) -> str:
-    """The first of `urls_of`, or '' for a hub that does not listen yet."""
+    """Return the first URL of `urls_of`, or '' for a hub that does not listen yet."""
     if place is None or not place.port:
         return ""
     return urls_of(place)[0]
 
 
 def is_lost(address: str) -> bool:
-    """Is this numeric address no longer one of this machine's? A socket that is bound to it reports no error."""
+    """Return true if this IP address no longer belongs to this machine.
+
+    A socket that is already bound to such an address reports no error, so this tries to bind a new socket.
+    """
     family = socket.AF_INET6 if ":" in address else socket.AF_INET
     try:
         with socket.socket(family) as probe:
@@ -46,9 +51,10 @@ def is_lost(address: str) -> bool:
 
 
 def _own_addresses(family: socket.AddressFamily) -> list[str]:
+    """List this machine's external addresses. Those of the default route's interface come first, bridges last."""
     interfaces, states = psutil.net_if_addrs(), psutil.net_if_stats()
     default = _default_interface()
-    found = []
+    addresses = []
     for name in sorted(interfaces, key=lambda name: (name != default, name.startswith(_BRIDGES), name)):
         if name in states and not states[name].isup:
             continue
@@ -57,12 +63,15 @@ def _own_addresses(family: socket.AddressFamily) -> list[str]:
                 continue
             address = ipaddress.ip_address(entry.address)
             if not address.is_loopback and not address.is_link_local:
-                found.append(entry.address)
-    return found
+                addresses.append(entry.address)
+    return addresses
 
 
 def _default_interface() -> str:
-    """The interface of the default route on Linux, else ''. On macOS, ``en0`` sorts first by its name."""
+    """Return the interface of the default route on Linux, else ''.
+
+    macOS needs no lookup, since ``en0`` sorts first by its name.
+    """
     try:
         with open("/proc/net/route", encoding="utf-8", errors="replace") as routes:
             for route in routes:

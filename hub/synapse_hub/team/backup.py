@@ -1,7 +1,11 @@
-"""Export and import a hub: its journal, and on request its key and ``hub.toml``, by which its team knows it.
+"""Back up and restore a hub.
 
-The key is optional because existing scripts may put exports where others can read them. After a team's import, epochs
-continue from the clock: a fixed jump would repeat them if one backup were restored twice.
+A backup has the journal, which is the hub's database of claims and messages. On request it also has the hub's key and
+``hub.toml``, which the hub needs to be recognised by its team. The key is optional because existing scripts may put
+backups where others can read them.
+
+Each grant of a claim has a rising number, its "epoch". After a team's hub is restored, epochs continue from the clock.
+Skipping a fixed number of epochs would repeat them if the same backup were restored twice.
 """
 
 from __future__ import annotations
@@ -23,31 +27,39 @@ from synapse_hub.journal.export_and_repair import ArchiveError
 from synapse_hub.journal.sqlite_store import StoreError, sync_file
 
 _KEY = "identity.pem"
-# In the order of a restore: hub.toml comes last, since a hub that has a team but no key makes a new one.
-# Invitations are left out, or a restore would revive those that were revoked or used up.
+# The files are restored in this order. hub.toml comes last, because a hub that has a team but no key generates a new
+# key. Invitations are left out, or a restore would revive those that were revoked or used up.
 _FILES = ("token", _KEY, "certificate.pem", hub_config.NAME)
 _IN_A_FILE = "file"
 
 LastSeq = Callable[[str], int]
-"""Finds the number of the last event in the database at a URL, or 0. Raises: StoreError, ValueError."""
+"""A function that returns the number of the last event in the database at a URL, or 0 if there is none.
+
+Raises: StoreError, ValueError.
+"""
 
 
 def export(directory: str, target: str, *, with_key: bool) -> dict[str, Any]:
-    """Write a backup to the new file ``target``, also while the hub runs. Raises: ArchiveError, HubFileBroken."""
+    """Write a backup to the new file ``target``. The hub may be running. Raises: ArchiveError, HubFileBroken."""
     if not with_key:
-        has_settings = Path(directory, hub_config.NAME).exists()  # without them, no other hub knows the key
+        # Without hub.toml no other hub knows the key, so the key is not reported as lacking.
+        has_settings = Path(directory, hub_config.NAME).exists()
         lacks = [name for name in (_KEY, hub_config.NAME) if has_settings and Path(directory, name).exists()]
         return export_and_repair.export(directory, target) | {"with_key": False, "lacks": lacks}
-    hub_config.read(directory)  # a backup of a broken file would restore no team
+    # Raise if hub.toml is broken, since such a backup could not restore the team.
+    hub_config.read(directory)
     saved = _read_files(directory)
     return export_and_repair.export(directory, target, saved) | {"with_key": _KEY in saved, "lacks": []}
 
 
 def restore(directory: str, source: str, journal: str, last_seq: LastSeq) -> dict[str, Any]:
-    """Import ``source`` as `export_and_repair.import_journal` does, and the key and settings if it has them.
+    """Restore the journal from the backup ``source``, and also the key and settings if the backup has them.
 
-    ``journal``: a database's URL or ``file``, in place of the backup's setting; '' keeps that. The caller holds the
-    hub's lock. An interrupted restore can be repeated.
+    See `export_and_repair.import_journal` for ``source``. The caller holds the hub's lock. An interrupted restore can
+    be repeated.
+
+    Args:
+        journal: where to keep the journal: a database's URL, ``file`` for a local file, or '' for the backup's setting.
 
     Raises:
         ArchiveError: nothing was changed.
@@ -59,26 +71,26 @@ def restore(directory: str, source: str, journal: str, last_seq: LastSeq) -> dic
     else:
         saved = _settings_for_plain_import(directory, source, journal, last_seq)
 
-    done = export_and_repair.import_journal(directory, source)
+    result = export_and_repair.import_journal(directory, source)
     for name in _FILES:
         if name in saved:
             with suppress(FileNotFoundError):
-                shutil.copyfile(os.path.join(directory, name), os.path.join(done["kept"], name))
+                shutil.copyfile(os.path.join(directory, name), os.path.join(result["kept"], name))
             files.write(os.path.join(directory, name), saved[name], 0o600)
     sync_file(directory)
 
     settings = _present_settings(directory)
-    missing = [name for name in done.pop("teams") if name not in settings.namespaces]
+    missing = [name for name in result.pop("teams") if name not in settings.namespaces]
     team = None
     if has_team and saved and settings.id:
         team = {"id": settings.id, "listen": str(settings.listen or ""), "peers": sorted(settings.peers)}
-    return done | {"team": team, "missing_teams": missing}
+    return result | {"team": team, "missing_teams": missing}
 
 
 def _settings_for_plain_import(directory: str, source: str, journal: str, last_seq: LastSeq) -> dict[str, bytes]:
-    """Check an import without a team against this hub's database, and return the files to write.
+    """Check that a backup without team settings can be imported here, and return the files to write.
 
-    Raises: ArchiveError; HubFileBroken, if a broken ``hub.toml`` may name a database.
+    Raises: ArchiveError. HubFileBroken, if ``hub.toml`` is broken and may name a database.
     """
     if b"postgres" in _read_files(directory).get(hub_config.NAME, b""):
         hub_config.read(directory)
@@ -89,7 +101,8 @@ def _settings_for_plain_import(directory: str, source: str, journal: str, last_s
         settings = replace(settings, journal="" if journal == _IN_A_FILE else journal)
         contents[hub_config.NAME] = hub_config.render(settings).encode()
     if settings.journal:
-        # A repair keeps the intact part of this hub's copy, so only later events would be lost.
+        # An import without a source repairs this hub's own copy of the journal, and keeps its intact part. So only the
+        # database's events after that part would be lost.
         is_repair = not source and not journal
         kept_seq = export_and_repair.verify(directory)["events"] if is_repair else 0
         _check_database_is_empty(settings, last_seq, after_seq=kept_seq)
@@ -97,12 +110,17 @@ def _settings_for_plain_import(directory: str, source: str, journal: str, last_s
 
 
 def _files_to_restore(directory: str, saved: Mapping[str, bytes], journal: str, last_seq: LastSeq) -> dict[str, bytes]:
-    """Check that the backup's team may come back here, and return the files to write. Raises: ArchiveError."""
+    """Check that the backup's team settings can be restored here, and return the files to write.
+
+    Raises: ArchiveError.
+    """
     present, contents = _present_settings(directory), _read_files(directory)
-    # A hub that still has its team knows of later joins and removals.
+    # If the hub still has its team and the same key, keep its present settings. Unlike the backup, they include the
+    # members that have joined or been removed since.
     is_intact = bool(present.namespaces) and contents.get(_KEY) == saved.get(_KEY)
     if is_intact and not journal:
-        if present.journal:  # a standby may lead by now
+        # A standby hub that shares the database may have taken over and added events.
+        if present.journal:
             _check_database_is_empty(present, last_seq)
         return {}
     if not is_intact:
@@ -131,7 +149,10 @@ def _check_no_team_is_lost(present: HubFile, restored: HubFile) -> None:
 
 
 def _check_database_is_empty(settings: HubFile, last_seq: LastSeq, after_seq: int = 0) -> None:
-    """Refuse a database with later events, since the imported journal would replace them at the next start."""
+    """Raise ArchiveError if the database has events after ``after_seq``, or cannot be read.
+
+    The imported journal would replace those events when the hub next starts.
+    """
     try:
         is_in_use = last_seq(settings.journal) > after_seq
     except (StoreError, ValueError) as error:
@@ -157,7 +178,7 @@ def _read_files(directory: str) -> dict[str, bytes]:
 
 
 def _present_settings(directory: str) -> HubFile:
-    """The settings in ``directory``; empty if ``hub.toml`` is missing or broken."""
+    """Return the settings in ``directory``, or empty settings if ``hub.toml`` is missing or broken."""
     try:
         return hub_config.read(directory) or HubFile()
     except HubFileBroken:

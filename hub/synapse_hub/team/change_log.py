@@ -1,4 +1,7 @@
-"""Track which keys have changed since a revision. One log serves all readers, and each reader keeps only a number."""
+"""Track which keys have changed since a revision.
+
+One log serves all readers. Each reader only needs to remember the last revision that it has seen.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +32,7 @@ class ChangeLog(Generic[Key]):
         return self._revisions.pop(next(iter(self._revisions)))
 
     def since(self, revision: int) -> list[tuple[Key, int]]:
-        """List the keys that changed after ``revision``, each with its own, oldest first."""
+        """List the keys that changed after ``revision``, each with the revision of its last change, oldest first."""
         changes = []
         for key, changed_at in reversed(self._revisions.items()):
             if changed_at <= revision:

@@ -1,6 +1,7 @@
-"""Encode the claims and messages of a feed.
+"""Encode claims and messages for the feed, the stream of changes that this hub sends to each peer hub.
 
-A peer gets only its own agents' checkpoints and mail, and no principals.
+Each claim is for one task, so changes are tracked by task. A peer gets the messages and checkpoints (saved progress
+notes) of its own agents only. It never gets a claim's principal, which identifies a user.
 """
 
 from __future__ import annotations
@@ -20,12 +21,16 @@ from synapse_hub.team.change_log import ChangeLog
 from synapse_hub.team.feed_lines import Claimed, FeedMessage, Freed, encode_line
 from synapse_hub.team.membership import Membership
 
-# A peer that is behind by more tasks gets a snapshot.
+# The log keeps this many changed tasks. A peer that is further behind gets a snapshot of all claims.
 _MAX_LOGGED = 10_000
 
 
 class _SharedLine(NamedTuple):
-    """A claim's line for all peers but ``hosts``, whose own agents it names."""
+    """A claim's encoded line, which is the same for all peers except ``hosts``.
+
+    ``hosts`` are the hubs whose agents the claim names. They need their own line, since they know those agents by other
+    names.
+    """
 
     claim: Claim
     hosts: frozenset[str]
@@ -33,22 +38,26 @@ class _SharedLine(NamedTuple):
 
 
 class ClaimRelay:
-    """Logs which tasks change, and encodes each claim once for all peers. ``state``: the last one published."""
+    """A log of the tasks that have changed, with a cache that encodes each claim only once for all peers.
+
+    ``state`` is the state that was last passed to `publish`.
+    """
 
     def __init__(self, state: State, team: Membership) -> None:
         self.state = state
         self._team = team
         self._log = ChangeLog[TaskKey]()
-        # The log has all changes after this event.
+        # The log has every change after the event with this number.
         self._logged_from = state.seq
         self._lines: dict[TaskKey, _SharedLine] = {}
-        self._lines_file = team.settings
+        self._lines_settings = team.settings
         self._mail: Mail | None = None
         self._mail_by_host: dict[str, list[Message]] = {}
 
     def publish(self, events: Sequence[Event], state: State) -> None:
         """Log the events that have led to ``state``."""
-        if state.seq - len(events) != self.state.seq:  # some were missed, as after a reload of the journal
+        # If events were missed, as after a reload of the journal, the log is incomplete. Start a new one.
+        if state.seq - len(events) != self.state.seq:
             self._log, self._logged_from = ChangeLog(), state.seq - len(events)
         self.state = state
         for key in _tasks(events):
@@ -58,7 +67,10 @@ class ClaimRelay:
             self._logged_from = self._log.drop_oldest()
 
     def changed(self, seq: int, state: State) -> list[TaskKey] | None:
-        """List the tasks that have changed between event ``seq`` and ``state``. None if the log cannot tell."""
+        """List the tasks that have changed between event ``seq`` and ``state``.
+
+        Return None if the log does not cover that range.
+        """
         if seq == state.seq:
             return []
         if self._logged_from <= seq < state.seq <= self.state.seq:
@@ -66,12 +78,13 @@ class ClaimRelay:
         return None
 
     def line(self, peer: str, key: TaskKey, state: State) -> bytes:
-        """Encode for ``peer`` who holds a task in ``state``."""
+        """Return the line that tells ``peer`` who holds the task ``key`` in ``state``, or that the task is free."""
         claim = state.claims.get(key)
         if claim is None:
             return encode_line(Freed(*key))
-        if self._lines_file is not self._team.settings:  # agents' names depend on the peers
-            self._lines, self._lines_file = {}, self._team.settings
+        # Agents' names in a line depend on the list of peers, so a change of hub.toml invalidates the cache.
+        if self._lines_settings is not self._team.settings:
+            self._lines, self._lines_settings = {}, self._team.settings
         shared = self._lines.get(key)
         if shared and shared.claim is claim and peer not in shared.hosts:
             return shared.line
@@ -84,7 +97,7 @@ class ClaimRelay:
         return line
 
     def letters(self, peer: str, state: State, after: int) -> list[FeedMessage]:
-        """List the messages that wait for agents of ``peer``, from the one after number ``after`` on."""
+        """List the waiting messages for agents of ``peer`` whose numbers are greater than ``after``."""
         if state.mail is not self._mail:
             self._mail, self._mail_by_host = state.mail, _by_host(state.mail)
         return [self._letter(peer, message) for message in self._mail_by_host.get(peer, ()) if message.seq > after]
@@ -102,7 +115,7 @@ class ClaimRelay:
 
 
 def _tasks(events: Iterable[Event]) -> Iterator[TaskKey]:
-    """The tasks that events are about."""
+    """Yield the key of each task that the events concern."""
     for event in events:
         if isinstance(event, ClaimGranted | TaskHandedOff):
             yield event.claim.key

@@ -1,6 +1,7 @@
-"""Send requests to peers, and track which of them answer. This is a circuit breaker for optional requests.
+"""Send requests to the other hubs of a team ("peers"), and track which of them answer.
 
-Checks stop waiting after two timeouts, since one may be a lost packet. Claims and releases always ask, or a script
+This is a circuit breaker for optional requests, such as the check of an edit. Those requests stop waiting for a peer
+after two timeouts, since a single timeout may be a lost packet. Claims and releases are always sent. Otherwise a script
 would fail just after the network has returned.
 """
 
@@ -15,13 +16,18 @@ from synapse_git.base.constants import OWNER_DEADLINE_SECONDS
 from synapse_hub.team.membership import Membership
 from synapse_hub.team.peer_client import JSON, PING_ROUTE, Reply, TimedOut, Unreachable
 
-# A failure that takes this long counts as a timeout, as "no route to host" does after a few seconds.
+# A failure that takes this long counts as a timeout. For example, "no route to host" can take a few seconds.
 _SLOW_FAILURE_S = 0.5
 
 
 @dataclass
 class _Outage:
-    """A peer's timeouts. ``since``: the monotonic time of the first. ``is_repeated``: a later request had one too."""
+    """A period in which requests to a peer time out.
+
+    Attributes:
+        since: the monotonic time of the first timeout.
+        is_repeated: whether a request that was sent after the first timeout has timed out too.
+    """
 
     error: str
     since: float
@@ -29,7 +35,7 @@ class _Outage:
 
 
 class Contact:
-    """Sends requests, and pings each peer that has timed out until it answers. On the event loop only."""
+    """A sender of requests that pings each peer that has timed out until it answers. Use it on the event loop only."""
 
     def __init__(self, team: Membership) -> None:
         self._team = team
@@ -38,12 +44,12 @@ class Contact:
         self._next_answers: dict[str, asyncio.Event] = {}
 
     def outage(self, peer: str) -> str:
-        """The error of a request that timed out, or '' if ``peer`` was heard since."""
+        """Return the error of a request to ``peer`` that timed out, or '' if the peer has no outage now."""
         outage = self._outages.get(peer)
         return outage.error if outage else ""
 
     def is_away(self, peer: str) -> bool:
-        """Have two requests in a row timed out? Then nothing should wait for ``peer`` that can do without it."""
+        """Return true if two requests in a row have timed out. Optional requests should then not wait for ``peer``."""
         outage = self._outages.get(peer)
         return outage is not None and outage.is_repeated
 
@@ -56,7 +62,8 @@ class Contact:
             if isinstance(error, TimedOut) or time.monotonic() - sent_at > _SLOW_FAILURE_S:
                 self._note_timeout(peer, str(error), sent_at)
             else:
-                self._outages.pop(peer, None)  # asking again costs nothing, and finds a restarted hub at once
+                # The failure was quick, so trying again costs nothing, and finds a restarted hub at once.
+                self._outages.pop(peer, None)
             raise
         self.note_heard(peer)
         return reply
@@ -68,20 +75,22 @@ class Contact:
             answered.set()
 
     def next_answer(self, peer: str) -> asyncio.Event:
-        """An event that is set when ``peer`` next answers a request."""
+        """Return an event that is set when ``peer`` next answers a request."""
         return self._next_answers.setdefault(peer, asyncio.Event())
 
     def _note_timeout(self, peer: str, error: str, sent_at: float) -> None:
         outage = self._outages.setdefault(peer, _Outage(error, time.monotonic()))
-        if sent_at >= outage.since:  # concurrent requests count once
+        # Requests that were in flight at the same time count as one timeout.
+        if sent_at >= outage.since:
             outage.is_repeated = True
         if peer not in self._probes or self._probes[peer].done():
             self._probes[peer] = asyncio.create_task(self._probe(peer))
 
     async def _probe(self, peer: str) -> None:
-        """Ping until the outage ends. A ping also outlasts a slow handshake, and leaves its connection open.
+        """Ping ``peer`` until its outage ends.
 
-        It needs no pause, since only slow failures keep an outage going.
+        A ping waits long enough for a slow handshake, and leaves the connection open. The loop needs no pause, because
+        a quick failure ends the outage.
         """
         while peer in self._outages:
             with suppress(Unreachable):

@@ -1,4 +1,7 @@
-"""Recognise that an owner has removed this hub or ended the team, and say what to do then."""
+"""Recognise that a team's owner has removed this hub or ended the team, and tell the user what to do.
+
+The owner is the hub that grants the team's claims.
+"""
 
 from __future__ import annotations
 
@@ -6,16 +9,17 @@ from synapse_git.base import texts
 from synapse_hub.core.refusals import Refusal
 from synapse_hub.team.peer_client import Reply
 
-# Released owners have no reason code for this, so their words count. The same codes also mean a bad signature.
+# Released versions have no reason code for a dismissal, and use these codes for other faults too, such as a bad
+# signature. So each entry has a reason code, and words that must occur in the refusal's detail.
 _ANSWERS = (
-    ("NOT_AUTHORISED", "no member is called "),  # it shares no team with this hub any more
-    ("NOT_AUTHORISED", " may not ask here for claims in "),  # it has removed this hub from one of several teams
-    ("UNGOVERNED", "hub.toml names no owner"),  # it has left one of several teams
+    ("NOT_AUTHORISED", "no member is called "),  # the owner shares no team with this hub any more
+    ("NOT_AUTHORISED", " may not ask here for claims in "),  # the owner has removed this hub from one of several teams
+    ("UNGOVERNED", "hub.toml names no owner"),  # the owner has left one of several teams
 )
 
 
 def is_dismissal(reply: Reply | Refusal) -> bool:
-    """Does the owner answer that this hub is no member?"""
+    """Return true if the owner's reply says that this hub is no longer a member."""
     if isinstance(reply, Refusal):
         return False
     detail = str(reply.document.get("detail"))

@@ -1,10 +1,13 @@
-"""Stream this hub's changes to the other hubs of its teams.
+"""Stream this hub's changes to the other hubs of its teams ("peers"). Start at `Feed.stream`.
 
-A peer first gets all that it lacks in the namespaces that the two share, and then each change. A batch ends with its
-position. Nothing is queued for a peer: it has a position in the logs of `claim_relay` and `outline_relay`.
+The stream, or "feed", carries claims, messages and outlines. An outline lists the line ranges that a worktree or branch
+has changed and not yet merged. A peer first gets all that it lacks in the namespaces that the two hubs share, and then
+each change, in batches. Nothing is queued for a peer. It only has a position in the logs of `claim_relay` and
+`outline_relay`.
 
-A feed is reopened every ten minutes to compare the clocks, on which cached leases depend. Its cursor ends with the
-owner's process, since outlines are not stored and the journal may have been restored.
+Each batch ends with that position, as a cursor from which a later connection can resume. A cursor is valid only until
+this process ends, since outlines are not stored and the journal may have been restored. A peer reopens its feed every
+ten minutes to compare the two hubs' clocks, on which its cached leases depend.
 """
 
 from __future__ import annotations
@@ -32,19 +35,28 @@ from synapse_hub.team.pacer import Pacer
 from synapse_hub.writer import Hub
 
 _PAGE_BYTES = 64 << 10
-# Between two batches with outlines, to whichever peers. A full one takes about a third of this to send.
+# The pause between two batches with outlines, counted over all peers. Sending a full batch takes about a third of this
+# time.
 _OUTLINES_PAUSE_S = 0.002
-# Changes are batched for this long. It grows with the team, since each batch costs a write to each peer.
+# Changes are collected for this long before a batch is sent. The time grows with the team, since each batch costs a
+# write to each peer.
 _BATCH_S = 0.03
 _BATCH_PER_PEER_S = 0.0005
+# A cursor is `SCOPE.EVENT_NUMBER.OUTLINE_REVISION`.
 _CURSOR = re.compile(r"(\w+)\.(\d{1,18})\.(\d{1,18})", re.ASCII)
 
 
 @dataclass(frozen=True)
 class _Sharing:
-    """What ``file`` means for one peer. ``edits`` has that setting for each namespace that the peer is sent.
+    """What this hub shares with one peer, according to one version of hub.toml.
 
-    ``scope`` identifies this process and those namespaces. A position is valid only in its scope.
+    Attributes:
+        file: that version of hub.toml.
+        scope: a hash of this process's id and the shared namespaces. A feed position is valid only in its scope.
+        edits: each namespace that is sent to the peer, with its ``edits`` setting.
+        owned: all namespaces that this hub owns.
+        moved: the peer's namespaces that this hub has transferred to another owner.
+        machines: the members of the shared namespaces.
     """
 
     file: HubFile
@@ -57,10 +69,15 @@ class _Sharing:
 
 @dataclass
 class Listener:
-    """One peer's open feed, and what it has been sent.
+    """One peer's open feed, and what the peer has been sent.
 
-    ``state``: that of the last batch, which was the present at ``now``. ``seq``: the event up to which the peer has
-    all claims. ``letters``: the number of its last message. ``sharing``: None before the first batch.
+    Attributes:
+        state: the hub's state from which the last batch was made.
+        scope: the `_Sharing.scope` in which ``seq`` and ``outlines`` are valid.
+        seq: the number of the event up to which the peer has all claims.
+        letters: the number of the last message that was sent to the peer.
+        now: the time up to which ``state`` is known to have been current.
+        sharing: None before the first batch.
     """
 
     state: State
@@ -73,7 +90,7 @@ class Listener:
 
 
 class Feed:
-    """Streams changes to the other hubs of this hub's teams. On the event loop only."""
+    """The sending side of all feeds to this hub's peers. Use it on the event loop only."""
 
     def __init__(self, hub: Hub, team: Membership, outlines: OutlineBoard) -> None:
         self._hub = hub
@@ -91,7 +108,7 @@ class Feed:
         self.connections = Counter[str]()
 
     def publish(self, events: Sequence[Event], state: State) -> None:
-        """Log ``events``, which have led to ``state``, and schedule a batch. Call it for each publication, in order."""
+        """Log ``events``, which have led to ``state``, and schedule a batch. Call it for each new state, in order."""
         self._claims.publish(events, state)
         self.wake()
 
@@ -108,18 +125,22 @@ class Feed:
 
     def _wake_streams(self) -> None:
         self._is_waking = False
-        for news in self._streams:
-            news.set()
+        for wakeup in self._streams:
+            wakeup.set()
         if self._streams:
-            self._wake_after(FEED_IDLE_SECONDS)  # the keep-alive
+            # Even if nothing changes, send a batch as a keep-alive.
+            self._wake_after(FEED_IDLE_SECONDS)
 
     def close(self) -> None:
-        """End all streams, since the hub stops."""
+        """End all streams, because the hub is stopping."""
         self._closed = True
         self._wake_streams()
 
     def listen(self, state: State, cursor: str = "") -> Listener:
-        """Begin a feed at ``state``, for a peer that has all up to ``cursor``. With a bad cursor it gets everything."""
+        """Begin a feed at ``state``, for a peer that already has everything up to ``cursor``.
+
+        If the cursor is invalid, the peer gets everything.
+        """
         if found := _CURSOR.fullmatch(cursor):
             scope, seq, revision = found.groups()
             return Listener(state, scope, int(seq), RelayPosition(int(revision)))
@@ -130,52 +151,64 @@ class Feed:
 
         A slow peer pauses only its own stream.
         """
-        listener, news = self.listen(self._hub.state, cursor), asyncio.Event()
-        self._streams.add(news)
+        listener, wakeup = self.listen(self._hub.state, cursor), asyncio.Event()
+        self._streams.add(wakeup)
         if len(self._streams) == 1:
             self._wake_streams()
         self.connections[peer] += 1
         try:
             while not self._closed and peer in self._team.peers:
-                news.clear()
+                wakeup.clear()
                 self._outlines.log_changes()
-                with_outlines = self._outlines.has_updates(listener.outlines) and self._pacer.take_turn(news)
+                with_outlines = self._outlines.has_updates(listener.outlines) and self._pacer.take_turn(wakeup)
                 lines = self.batch(peer, listener, with_outlines=with_outlines)
                 while page := _next_page(lines):
+                    # Another hub that shares this journal may have taken over. The peer must get its feed from that
+                    # hub.
                     if self._hub.behind:
-                        return  # the hub that leads now tells it
+                        return
                     yield page
                     if len(page) >= _PAGE_BYTES:
-                        async with self._paging:  # one more page in each round of the loop, however many wait
+                        # However many streams are waiting, let only one go on in each iteration of the event loop.
+                        async with self._paging:
                             await asyncio.sleep(0)
                 if listener.outlines.revision < self._outlines.revision:
-                    self._pacer.queue(news)
-                await news.wait()
+                    self._pacer.queue(wakeup)
+                await wakeup.wait()
         finally:
-            self._streams.discard(news)
-            self._pacer.remove(news)
+            self._streams.discard(wakeup)
+            self._pacer.remove(wakeup)
             self.connections[peer] -= 1
 
     def batch(self, peer: str, listener: Listener, *, with_outlines: bool = False) -> Iterator[bytes]:
-        """Yield the lines that ``peer`` has not been sent yet. The state is immutable, so this may take its time."""
+        """Yield the lines that ``peer`` has not been sent yet.
+
+        The state is immutable, so the caller may consume the lines slowly.
+        """
         clock = self._hub.known_until()
         if self._claims.state.seq >= listener.state.seq:
             listener.state = self._claims.state
         state = listener.state
-        # If the hub knows more, that is about to be published here.
+        # If the hub has a newer state, that state is about to be passed to `publish`. This batch is then only known to
+        # be current up to its own last event.
         known_until = clock if self._hub.state.seq == state.seq else state.last_at
         listener.now = max(listener.now, known_until)
 
-        before = listener.sharing
-        # Read before anything is yielded, since a transfer changes all of it.
-        sharing = before if before and before.file is self._team.settings else self._sharing(peer)
+        previous_sharing = listener.sharing
+        # Read the settings before the first `yield`. A transfer of a namespace to another owner could change all of
+        # them in the middle of the batch.
+        sharing = (
+            previous_sharing
+            if previous_sharing and previous_sharing.file is self._team.settings
+            else self._sharing(peer)
+        )
         if listener.scope == sharing.scope:
             changed = self._claims.changed(listener.seq, state)
         else:
             changed, listener.outlines = None, RelayPosition()
         listener.sharing, listener.scope, listener.seq = sharing, sharing.scope, state.seq
 
-        if before is None or changed is None:
+        if previous_sharing is None or changed is None:
             yield encode_line(FeedStart(self._hub.hub_id, state.seq, clock, resumed=changed is not None))
             listener.letters = 0
         for key in state.claims if changed is None else changed:
@@ -189,7 +222,7 @@ class Feed:
             updates += self._outlines.updates(peer, sharing.edits, listener.outlines)
         for update in updates:
             yield encode_line(Outlines(msgspec.Raw(msgspec.json.encode(update))))
-        yield encode_line(self._end(listener, sharing, before))
+        yield encode_line(self._batch_end(listener, sharing, previous_sharing))
 
     def _sharing(self, peer: str) -> _Sharing:
         team = self._team
@@ -204,8 +237,8 @@ class Feed:
             machines=tuple(sorted(team.members_of(shared))),
         )
 
-    def _end(self, listener: Listener, sharing: _Sharing, before: _Sharing | None) -> UpTo:
-        knows_machines = before is not None and before.machines == sharing.machines
+    def _batch_end(self, listener: Listener, sharing: _Sharing, previous_sharing: _Sharing | None) -> UpTo:
+        knows_machines = previous_sharing is not None and previous_sharing.machines == sharing.machines
         return UpTo(
             listener.seq,
             listener.now,
