@@ -1,7 +1,13 @@
-"""One call had Git bring lines into a file and then wrote or moved it, as ``git stash pop && sed -i …`` does.
+"""Separate Git's changes from an agent's own when one tool call has made both in the same file.
 
-Where Git's result is known, it is recorded as a version of its own. Otherwise its lines are found by their text. Where
-neither works, the change is doubtful, so that no undo takes Git's lines for the agent's.
+In ``git stash pop && sed -i … a.py``, Git brings lines into a.py, and then the agent edits the file. The recorder sees
+only the end result. If all of it counted as the agent's work, an undo of that work would remove the popped lines too.
+
+If Git's result is known, it is recorded as a separate, earlier version (`MixedCalls.version_by_git`). Otherwise Git's
+lines are recognised by their text. If neither works, `MixedCalls.cause` marks the change as doubtful: it may be the
+agent's or somebody else's.
+
+A `Reading` is the current state of one file, and a `Cause` says who changed the file.
 """
 
 from __future__ import annotations
@@ -36,13 +42,20 @@ from synapse_git.repo.git_objects import GITLINK, TreeEntry
 
 @dataclass
 class _Untraced:
-    """What Git has brought, and no version on record has. ``has_moved_file``: one of ``paths`` is gone."""
+    """The changes that Git has brought from one stash entry or merge, and that no known version of their file has.
+
+    Attributes:
+        paths: the files that those changes belong to.
+        lines: the fingerprints of the added lines that were not found.
+        has_moved_file: one of ``paths`` no longer exists, so the call may have renamed it.
+    """
 
     paths: set[str] = field(default_factory=set)
     lines: set[bytes] = field(default_factory=set)
     has_moved_file: bool = False
 
     def may_be_in(self, reading: Reading) -> bool:
+        """Return true if the file may contain some of these changes, perhaps in edited form."""
         is_new_file = not (reading.base or reading.old)
         if reading.path in self.paths or (is_new_file and self.has_moved_file):
             return True
@@ -50,9 +63,10 @@ class _Untraced:
 
 
 class MixedCalls:
-    """Separates Git's part of a change from the call's own.
+    """Separates Git's part of each change from the part that the tool call wrote itself.
 
-    For one pass, which has found ``readings``. Methods may raise `CheckoutError`.
+    An instance serves one pass of the recorder, which has found the changed files ``readings``. Methods may raise
+    `CheckoutError`.
     """
 
     def __init__(
@@ -75,11 +89,14 @@ class MixedCalls:
         self._merges: dict[float, str] = {}
 
     def version_by_git(self, reading: Reading, cause: Cause) -> tuple[Reading, Cause] | None:
-        """The file as the call's stash, pop or merge left it, if that is known and the call has written it again."""
+        """Return the file as the call's stash, pop or merge left it, with the cause to record for that version.
+
+        Return None if that version is not known, or if the call has not changed the file afterwards.
+        """
         by_git = cause._replace(writer=replace(cause.writer, doubt=""), kind=CallKind.ONLY_GIT, quoted=False)
         if self._was_stashed(reading, cause):
             return self._version(reading, reading.base, by_git)
-        if not _may_be_mixed(reading, cause) or not _can_take_a_version(reading):
+        if not _may_be_mixed(reading, cause) or not _can_record_gits_version(reading):
             return None
         if merge := self._merge(cause):
             result = self._tree.objects.entry(merge, reading.path)
@@ -91,9 +108,10 @@ class MixedCalls:
         return self._version(reading, result, by_git)
 
     def version_before_stash(self, reading: Reading, cause: Cause) -> tuple[Reading, Cause] | None:
-        """The file as the call stashed it, if the call had first replaced some of its uncommitted lines.
+        """Return the file as the call stashed it, if the call had first replaced some of its uncommitted lines.
 
-        Recorded as one change, the removal of all other uncommitted lines would be the call's too.
+        An example is ``sed -i … a.py && git stash``. If the edit and the stash were recorded as one change, the removal
+        of all the other uncommitted lines would count as the call's edit too.
         """
         old, objects = reading.old, self._tree.objects
         if not (reading.clean and _may_stash_and_write(cause)) or old is None or old.base != reading.base_key:
@@ -112,6 +130,10 @@ class MixedCalls:
         return None
 
     def _version(self, reading: Reading, result: TreeEntry | None, cause: Cause) -> tuple[Reading, Cause] | None:
+        """Return a copy of ``reading`` with the content of ``result``, together with ``cause``.
+
+        Return None if ``result`` is not a readable regular file, or if the file still has that content.
+        """
         if result is None or not stat.S_ISREG(result.mode):
             return None
         content = self._tree.objects.read(result.id, HISTORY_MAX_FILE_BYTES)
@@ -122,7 +144,10 @@ class MixedCalls:
         return shares.with_content(reading, content), cause
 
     def _was_stashed(self, reading: Reading, cause: Cause) -> bool:
-        """Has the call left the recorded version in the stash? Then the file was as HEAD has it in between."""
+        """Return true if the call has moved the file's last recorded version into the stash, and left it there.
+
+        The file then matched HEAD between the stash and the call's next write.
+        """
         old, objects = reading.old, self._tree.objects
         if not _may_stash_and_write(cause) or old is None or old.base != reading.base_key:
             return False
@@ -131,16 +156,21 @@ class MixedCalls:
         for entry, seen in self._stashes.recent():
             if seen < cause.began or entry.id in dropped or not (is_plain_deletion or _is_plain(reading)):
                 continue
-            # With --keep-index or with paths, an entry also has staged changes that stay in the file.
+            # With --keep-index or with paths, a stash entry also has staged changes that stay in the file. So a file
+            # with staged changes need not have been reset to HEAD.
             was_staged = objects.entry(entry.staged, reading.path) != reading.base
             stashed = self._content(objects.entry(entry.id, reading.path))
             if not was_staged and stashed.blob == (old.stored or old.copy.blob):
-                # The entry may be another worktree's, or made by `git stash create`, which leaves the file.
+                # The entry may come from another worktree, or from `git stash create`, which does not reset the file.
+                # So check that the changes have really left the file.
                 return not self._is_still_there(reading, old.copy.blob, stashed)
         return False
 
     def _is_still_there(self, reading: Reading, blob: str, stashed: Content) -> bool:
-        """Has the file the stashed changes? If it is gone, any file of this pass may be it under a new name."""
+        """Return true if the file still has the content ``blob``, or a line that ``stashed`` adds to HEAD.
+
+        If the file is gone, it may have been renamed, so every changed file of this pass is checked.
+        """
         in_head = _parts(self._content(reading.base))
         added = _parts(stashed) - in_head
         successors = [reading] if reading.mode else self._readings.values()
@@ -153,7 +183,11 @@ class MixedCalls:
         return False
 
     def _popped(self, reading: Reading, cause: Cause) -> TreeEntry | None:
-        """A pop onto the version that the entry was made of gives the entry's. Git drops the entry only on success."""
+        """Return the version of the file that the call's ``git stash pop`` produced, or None if it is not known.
+
+        It is known if the entry was made on top of the version that HEAD has now, because the result is then the
+        entry's own version. The entry must also have been dropped, which Git does only after a successful pop.
+        """
         dropped = self._stashes.dropped_since(cause.began)
         for stash in self._stashes.recent():
             entry = stash.commit
@@ -163,12 +197,13 @@ class MixedCalls:
         return None
 
     def cause(self, reading: Reading, cause: Cause) -> Cause:
-        """Mark ``cause`` as doubtful if the file may have lines from Git that cannot be told from the call's own."""
+        """Return ``cause``, marked as doubtful if the file may mix Git's lines inseparably with the call's own."""
         if not _may_be_mixed(reading, cause):
             return cause
         applied = (*cause.stashes, *self._stashes.dropped_since(cause.began))
         sources = [stash.commit for stash in self._stashes.recent() if stash.commit.id in applied]
         if reading.old is None and (merge := self._merge(cause)):
+            # Treat the merge result like a stash entry that was made on top of HEAD.
             sources.append(StashCommit(merge, at=0.0, parent=self._head, untracked=""))
         mixed = [source for source in sources if self._untraced_of(source).may_be_in(reading)]
         if all(self._is_own(source, cause.writer) for source in mixed):
@@ -177,7 +212,7 @@ class MixedCalls:
         return cause._replace(writer=writer, divide=None, stashes=applied)
 
     def _is_own(self, entry: StashCommit, writer: Writer) -> bool:
-        """Is it a stash entry with nobody's lines but those of ``writer``?"""
+        """Return true if ``writer`` made this stash entry, and the entry has nobody else's lines."""
         key = entry.id, writer.agents
         if key not in self._own_entries:
             maker = makers.of(self._store, "stash", entry.id)
@@ -190,7 +225,7 @@ class MixedCalls:
         return self._own_entries[key]
 
     def _merge(self, cause: Cause) -> str:
-        """The tree that a merge, pick or squash of this call has written; '' for none."""
+        """Return the id of the tree that a merge, cherry-pick or squash in this call has written, or '' if none."""
         if self._merged and self._head and cause.began not in self._merges:
             self._merges[cause.began] = self._merged.written_since(cause.began - CLOCK_STEP_S, self._head)
         return self._merges.get(cause.began, "")
@@ -204,12 +239,14 @@ class MixedCalls:
         return self._untraced[source.id]
 
     def _trace(self, source: StashCommit, path: str, untraced: _Untraced) -> None:
-        """Add the file to ``untraced``, unless it has or had the change of ``source`` word for word."""
+        """Add ``path`` to ``untraced``, unless the file has or had the change from ``source`` word for word."""
         objects, reading = self._tree.objects, self._readings.get(path)
         base, result = objects.entry(source.parent, path), source.entry(objects, path)
         is_gone = not os.path.lexists(self._tree.full(path))
         # A new file that was moved at once has no reading under its own name.
         if result is None or (reading is None and (base or not is_gone)):
+            # A file without a reading has not changed. The exception is a new file that the call moved right after Git
+            # created it: that file has no reading under its first name either.
             return
         if reading and (has_content(result, reading.stored) or b"\n>>>>>>> " in (reading.raw or b"")):
             return
@@ -224,6 +261,7 @@ class MixedCalls:
             untraced.has_moved_file |= is_gone
 
     def _seen_versions(self, reading: Reading | None) -> list[Content]:
+        """Return the file's current content, and its last recorded content if there is one."""
         if reading is None:
             return []
         now = content_of(reading.stored, reading.mode)
@@ -236,26 +274,36 @@ class MixedCalls:
 
 
 def _may_stash_and_write(cause: Cause) -> bool:
+    """Return true if the cause is a tool call that may have both stashed changes and written files."""
     return bool(cause.began) and not cause.exact and cause.kind in (CallKind.TYPES, CallKind.UNKNOWN)
 
 
 def _may_be_mixed(reading: Reading, cause: Cause) -> bool:
+    """Return true if the call may have had Git bring lines into this file, and may also have written the file."""
     if not cause.began or cause.restores or cause.writer.how == "git" or reading.clean or reading.ignored:
         return False
     return cause.kind in (CallKind.RESTORES, CallKind.UNKNOWN)
 
 
-def _can_take_a_version(reading: Reading) -> bool:
-    """Git merges only into files without changes, so a recorded one has not been merged into since."""
+def _can_record_gits_version(reading: Reading) -> bool:
+    """Return true if Git's result can be recorded as an earlier version of this file.
+
+    Git merges only into files without uncommitted changes. If the history already has a record of the file (``old``),
+    the file had such changes, so Git has not merged into it since.
+    """
     return _is_plain(reading) and reading.old is None
 
 
 def _is_plain(reading: Reading) -> bool:
+    """Return true for a regular file that was read, and whose content no Git filter (such as LFS) changes."""
     return stat.S_ISREG(reading.mode) and bool(reading.blob) and not shares.is_filtered(reading)
 
 
 def _parts(content: Content) -> Counter[bytes]:
-    """The fingerprints of its significant lines, or of the whole if it is no text."""
+    """Return the fingerprints of the content's lines, or one fingerprint of the whole content if it is not text.
+
+    A line's fingerprint is its text without what a formatter changes. Blank lines and lone brackets are left out.
+    """
     if content.texts is None:
         return Counter([content.whole] if content.blob else [])
     return fingerprints(Counter(filter(is_significant, content.texts)))

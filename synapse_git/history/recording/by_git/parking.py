@@ -1,4 +1,11 @@
-"""The person's lines stay theirs while an agent parks them in Git, whichever of Git's commands brings them back."""
+"""Keep the user as the owner of uncommitted lines that an agent "parks": stores in Git for a while.
+
+Say the user has edited a.py, and an agent makes a temporary commit that includes the edit. Later the agent brings the
+lines back, with a reset, a cherry-pick or any other Git command. They must not become the agent's work.
+
+`note` remembers the lines when they leave. `give_back` and `give_back_edited` restore their owner when they return. A
+`Draft` is a change of one file that is about to be recorded.
+"""
 
 from __future__ import annotations
 
@@ -19,22 +26,25 @@ from synapse_git.repo import operations
 
 
 def note(store: Store, worktree: int, old_head: str, draft: Draft) -> None:
-    """Remember the person's lines if HEAD's version of their file has changed during an agent's call."""
+    """Remember the user's uncommitted lines if HEAD's version of their file has changed during an agent's call."""
     old, sessions = draft.reading.old, sessions_of(draft.cause.writer.agents)
     if old is None or old.ignored or old.base == draft.reading.base_key or not sessions:
         return
-    persons = {owner for owner in old.ownership.owners if YOU in owner.candidates and owner.how != "git"}
-    if not persons:
+    user_writers = {owner for owner in old.ownership.owners if YOU in owner.candidates and owner.how != "git"}
+    if not user_writers:
         return
     lines = old.ownership.with_text(draft.old.texts).lines or ()
     changes = (*line_owners.added_hunks(lines), *line_owners.removed_hunks(lines))
-    if hunks := tuple(hunk for hunk in changes if hunk.owners & persons):
+    if hunks := tuple(hunk for hunk in changes if hunk.owners & user_writers):
         path, after_entry = repo_paths.to_bytes(draft.path), store.newest_entry_id()
         parked_lines.put(store, Parked(sessions[0], worktree, path, old.copy, old.base, old_head, hunks, after_entry))
 
 
 def give_back(store: Store, tree: WorkingTree, draft: Draft) -> None:
-    """Give the person the parked lines that Git writes, as by ``cherry-pick -n`` or ``checkout COMMIT -- FILE``."""
+    """Make the user the owner of parked lines that Git has written back into the file.
+
+    Examples are ``git cherry-pick -n`` and ``git checkout COMMIT -- FILE``.
+    """
     if not draft.cause.from_git or draft.reading.clean or draft.popped:
         return
     session = sessions_of(draft.cause.writer.agents)[0]
@@ -44,13 +54,18 @@ def give_back(store: Store, tree: WorkingTree, draft: Draft) -> None:
         return
     added, removed = line_owners.fresh_change(draft.owned.lines or ())
     hunks = dict.fromkeys(hunk for parked in records for hunk in parked.hunks)
-    if back := divide(hunks, added, removed).found:
-        draft.returned += back
+    if returned_hunks := divide(hunks, added, removed).found:
+        draft.returned += returned_hunks
         draft.unparked = True
 
 
 def give_back_edited(store: Store, draft: Draft) -> None:
-    """After a reset, record that the agent has built on a parked line which it edited while that was committed."""
+    """Restore the history of parked lines that the agent edited while they were committed.
+
+    Say the agent commits the user's line, edits that line, and then resets the commit. Compared with HEAD, the edited
+    line looks like the agent's work alone. Record instead that the user added the original, and that the agent replaced
+    it.
+    """
     writer, old = draft.cause.writer, draft.reading.old
     has_new_base = old is None or old.base != draft.reading.base_key
     if not writer.agents or not has_new_base or draft.reading.clean or draft.owned.lines is None:
@@ -68,15 +83,18 @@ def give_back_edited(store: Store, draft: Draft) -> None:
 
 
 def is_under_way(tree: WorkingTree) -> bool:
-    """Is a rebase or merge in progress? Raises: CheckoutError."""
+    """Return true if a rebase or merge is in progress. Raises: CheckoutError."""
     return operations.is_rebasing(tree.git_dir) or bool(operations.merged_heads(tree.git_dir))
 
 
 def _with_originals(lines: Sequence[Line], hunk: Undone, parked_texts: Sequence[bytes]) -> list[Line]:
-    """Put each missing line of ``hunk`` above the agent's line that is an edit of it, as removed by that agent."""
+    """Return ``lines`` with the parked lines of ``hunk`` reinserted where an agent has edited them.
+
+    Each original goes above its edited form, and is marked as removed by that agent.
+    """
     missing = set(hunk.added).difference(fingerprint(line.text) for line in lines)
     originals = [text for text in parked_texts if fingerprint(text) in missing]
-    rows = [row for row, line in enumerate(lines) if _is_agents(line.added_by) and not line.removed_by]
+    rows = [row for row, line in enumerate(lines) if _includes_an_agent(line.added_by) and not line.removed_by]
     pairs = line_matching.similar_pairs(originals, [lines[row].text for row in rows])
     original_at = {rows[edit]: originals[original] for original, edit in pairs}
     result = []
@@ -88,7 +106,10 @@ def _with_originals(lines: Sequence[Line], hunk: Undone, parked_texts: Sequence[
 
 
 def _with_removers(lines: Sequence[Line], hunks: Sequence[Undone]) -> list[Line]:
-    """Give the person back the removals of HEAD's lines, which went to whoever had replaced them last."""
+    """Return ``lines`` with the user credited again for the lines of HEAD that the parked ``hunks`` removed.
+
+    Those removals had been credited to whoever replaced the lines last.
+    """
     removers = {text: hunk.owners for hunk in hunks for text in hunk.removed}
     result = []
     for line in lines:
@@ -98,5 +119,5 @@ def _with_removers(lines: Sequence[Line], hunks: Sequence[Undone]) -> list[Line]
     return result
 
 
-def _is_agents(owners: Writers) -> bool:
+def _includes_an_agent(owners: Writers) -> bool:
     return any(owner.agents and owner.how != "git" for owner in owners)

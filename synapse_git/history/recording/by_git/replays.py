@@ -1,7 +1,8 @@
-"""Notice a rebase that has ended and was reset between two passes, as in ``git rebase main && git reset HEAD~``.
+"""Detect a rebase that finished and was then reset between two passes of the recorder.
 
-A pass during the rebase has recorded the last commit's lines as Git's. After the reset, HEAD and the files look just as
-they did then, so those lines would stay nobody's.
+Take ``git rebase main && git reset HEAD~``. A pass during the rebase sees the last commit's lines in the files, and
+records them as written by Git. After the reset, HEAD and the files look just as they did during that pass. The next
+pass would find no change, so those lines would never get their real owners back.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ _MAX_MOVES = 20
 
 
 class Replays:
-    """For one worktree. Methods may raise `CheckoutError`."""
+    """Tracks the files that a rebase has written in one worktree. Methods may raise `CheckoutError`."""
 
     def __init__(self, store: Store, worktree: int, tree: WorkingTree) -> None:
         self._store = store
@@ -33,7 +34,11 @@ class Replays:
             self._paths.update(paths)
 
     def catch_up(self) -> str:
-        """Record those files as committed, and return the commit that the reset has left. '' if there was none."""
+        """If the rebase has finished and was reset, record the files from `note` as committed.
+
+        Return the commit that HEAD was at before the reset, or '' if there was no such reset. The caller takes that
+        commit as the previous HEAD, and so sees an ordinary reset.
+        """
         if not self._paths or operations.is_rebasing(self._tree.git_dir):
             return ""
         paths, self._paths = self._paths, set()
@@ -45,6 +50,7 @@ class Replays:
         return tip
 
     def _tip_before_reset(self) -> str:
+        """Return the commit at which the latest rebase finished, if the next move of HEAD was a reset. Else ''."""
         for later, move in pairwise(refs.head_log(self._tree.git_dir, _MAX_MOVES)):
             if "(finish):" in later.message or "(abort):" in later.message:
                 break

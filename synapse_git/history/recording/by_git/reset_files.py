@@ -1,6 +1,10 @@
-"""Find the files that one call took out of a commit and then moved or edited, as ``git reset HEAD~ && git mv`` does.
+"""Find the files that one tool call took out of a commit, and then moved or edited.
 
-The commit's version is recorded first. So its lines get their earlier writers, and only the rest is the call's work.
+After ``git reset HEAD~ && git mv a.py b.py``, the recorder sees only the end result, which looks like the agent's work.
+So the commit's version of each such file is recorded first. Its lines then get their earlier writers back, and only the
+remaining difference counts as the call's work.
+
+Start at `ResetFiles.versions`.
 """
 
 from __future__ import annotations
@@ -21,11 +25,15 @@ from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.repo import git
 from synapse_git.repo.git_objects import TreeEntry
 
+# The state of a changed file, and who changed it.
 Found = tuple[Reading, Cause]
 
 
 class ResetFiles:
-    """For one pass, which has ``found`` these changes. Methods may raise `CheckoutError`."""
+    """Finds such files among the changes ``found`` by one pass of the recorder.
+
+    Methods may raise `CheckoutError`.
+    """
 
     def __init__(self, tree: WorkingTree, head: str, head_path: HeadPath, found: Sequence[Found]) -> None:
         self._tree = tree
@@ -36,7 +44,10 @@ class ResetFiles:
         self._gained: dict[str, set[bytes]] = {}
 
     def versions(self, is_recorded: Callable[[str], object]) -> Iterator[tuple[Found, Found]]:
-        """Each such file as it is now, and as the reset left it. Files with a record need no other version."""
+        """Yield a pair for each such file: the file as it is now, and the file as the reset left it.
+
+        A path for which ``is_recorded`` is true already has a record in the history, and needs no extra version.
+        """
         if not self._written:
             return
         first, call = self._written[0]
@@ -47,7 +58,8 @@ class ResetFiles:
                 base = self._tree.objects.entry(self._head, path)
                 if base and path not in self._found:
                     continue
-                # A file that the commit had added leaves nothing to read once it has moved.
+                # If the commit had added the file and the call has moved it away, neither HEAD nor the disk has this
+                # path. The pass then has no reading of it, so use one that says the file is missing.
                 missing = Reading(path, None, None, first.changed_at, clean=True)
                 reading, cause = self._found.get(path, (missing, call))
                 if cause.began and (version := self._version(reading, self._tree.objects.entry(commit, path))):
@@ -59,6 +71,7 @@ class ResetFiles:
         return []
 
     def _version(self, reading: Reading, committed: TreeEntry | None) -> Reading | None:
+        """Return the file with the ``committed`` content, or None if that version should not be recorded."""
         if committed is None or not stat.S_ISREG(committed.mode) or has_content(committed, reading.stored):
             return None
         is_plain = stat.S_ISREG(reading.mode) and bool(reading.blob) and not shares.is_filtered(reading)
@@ -70,11 +83,16 @@ class ResetFiles:
         return shares.with_content(replace(reading, mode=reading.mode or committed.mode), content)
 
     def _has_moved_or_edited(self, reading: Reading, content: bytes) -> bool:
-        """The reflog does not say whether a reset was hard. It was not if the commit's lines are still around."""
+        """Return true if the reset left the commit's ``content`` in the file, and the call then moved or edited it.
+
+        The reflog does not say whether a reset was hard. If the commit's lines are still in the checkout, it was not.
+        """
         added = _lines(content) - _lines(self._content(reading.base))
         missing = added - _lines(reading.stored or b"")
         if reading.mode and not missing:
-            # They are in place, and are found by their text. But a script could get the commit's deletions.
+            # All lines that the commit added are still in this file, so their writers can be found by their text. The
+            # extra version is needed only for the lines that the commit deleted. Without it, a script in the call could
+            # be credited with those deletions.
             deleted = _lines(self._content(reading.base)) - _lines(content)
             are_still_deleted = deleted.isdisjoint(_lines(reading.stored or b""))
             return bool(added and deleted) and are_still_deleted
@@ -83,10 +101,11 @@ class ResetFiles:
                 return True
             missing -= self._new_lines(other)
         edits = list(line_matching.similar_pairs(sorted(missing), sorted(self._new_lines(reading))))
-        # A few equal lines may be chance.
+        # A few equal lines may be a coincidence. At least half of the added lines must be found, unchanged or edited.
         return bool(added) and 2 * (len(missing) - len(edits)) <= len(added)
 
     def _new_lines(self, reading: Reading) -> set[bytes]:
+        """Return the lines that the file has now, and that HEAD's version lacks."""
         if reading.path not in self._gained:
             self._gained[reading.path] = _lines(reading.stored or b"") - _lines(self._content(reading.base))
         return self._gained[reading.path]
@@ -98,6 +117,7 @@ class ResetFiles:
 
 
 def _is_written_by_command(reading: Reading, cause: Cause) -> bool:
+    """Return true if a call's command gave the file new content, and not an edit tool, a recovery or a merge."""
     if not cause.began or cause.exact or cause.restores or cause.writer.how == "git":
         return False
     is_as_recorded = reading.old is not None and reading.old.copy.blob == reading.blob
@@ -105,4 +125,5 @@ def _is_written_by_command(reading: Reading, cause: Cause) -> bool:
 
 
 def _lines(content: bytes) -> set[bytes]:
+    """Return the distinct lines of ``content``, without blank lines and lone brackets."""
     return set(filter(is_significant, line_matching.split(content)))

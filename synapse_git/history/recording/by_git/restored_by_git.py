@@ -1,6 +1,11 @@
-"""What Git brings back from a commit or from the stash is not the work of whoever ran Git.
+"""Find the earlier writers of lines that Git brings back from a commit or from the stash.
 
-It keeps its earlier writer, and is the person's if that is unknown.
+If Ana runs ``git reset --soft HEAD~`` or ``git stash pop``, uncommitted lines appear that she may not have written.
+Such lines keep their earlier writer. If that writer is unknown, they belong to the user. Start at `GitReturns.follow`.
+
+A `Draft` is a change of one file that is about to be recorded. Its "fresh" lines have just changed, and have no owner
+yet. Appending a hunk (an `Undone`) to ``draft.returned`` gives the matching fresh lines to that hunk's owners. Lines
+are compared by "fingerprint": their text without what a formatter changes.
 """
 
 from __future__ import annotations
@@ -36,16 +41,17 @@ from synapse_git.history.storage.store import FileSet, Store
 from synapse_git.repo import ancestry, commit_lists, git, uncommitted
 from synapse_git.repo.git_objects import GITLINK, TreeEntry
 
-_PERSONS: Writers = frozenset({PERSON})
-_GITS: Writers = frozenset({Writer(how="git")})
-# This many files that HEAD lacks are tried as a file's other name.
+_BY_USER: Writers = frozenset({PERSON})
+_BY_GIT: Writers = frozenset({Writer(how="git")})
+# When a file may have been renamed, try at most this many paths that HEAD lacks as its other name.
 _MAX_RENAMED = 20
 
 
 class GitReturns:
     """Finds the earlier writers of lines that Git brings back.
 
-    For one pass over ``tree``, whose HEAD went from ``old_head`` to ``head``. Raises: CheckoutError.
+    An instance serves one pass of the recorder over ``tree``, whose HEAD went from ``old_head`` to ``head``. Methods
+    may raise `CheckoutError`.
     """
 
     def __init__(self, store: Store, tree: WorkingTree, stashes: Stashes, old_head: str, head: str) -> None:
@@ -57,9 +63,10 @@ class GitReturns:
         self.head_path = HeadPath(tree.git_dir, old_head)
 
     def follow(self, draft: Draft) -> None:
-        """Give the lines that a reset or a pop has brought into the file to their writers.
+        """Give the lines that a reset or a stash pop has brought into the file back to their writers.
 
-        Call it after `ReturnedLines.follow`, which knows the owners of what was stashed while the history ran.
+        Call this after `ReturnedLines.follow`, which knows the owners of lines that were stashed while the history was
+        recording.
         """
         if draft.reading.clean or draft.reading.ignored or draft.cause.writer.how == "git":
             return
@@ -73,7 +80,10 @@ class GitReturns:
             _keep_replacements_whole(draft)
 
     def note_committed(self, draft: Draft, state: FileState | None) -> None:
-        """Remember whose lines a commit has taken. ``state``: the file's new record."""
+        """Remember who wrote the lines of this file that have just been committed.
+
+        ``state`` is the file's new record, which has the changes that are still uncommitted.
+        """
         reading = draft.reading
         if reading.old and reading.old.base != reading.base_key:
             before = reading.old.ownership.with_text(draft.old.texts)
@@ -82,12 +92,16 @@ class GitReturns:
             after = state.ownership.with_text(draft.new.texts) if state else None
             committed_lines.record(self._store, draft.path, reading.base_key, before, after)
 
-    # ---- HEAD has moved away from under the file ----
+    # ---- HEAD has moved, and the file has kept its content ----
 
     def give_back_renamed(self, worktree: int, drafts: Sequence[Draft]) -> None:
-        """A reset has taken lines out of a commit after their file was renamed. They are not the mover's.
+        """Restore the writers of lines that a reset has uncommitted after their file was renamed.
 
-        The file under the new name has not changed, and so has no draft. Call it once ``drafts`` are stored.
+        Say Ana commits lines in a.py, and Ben renames the file to b.py without committing. All of b.py is then recorded
+        as added by Ben. If a reset now removes Ana's commit, her lines in b.py must be hers again.
+
+        The reset does not change b.py, so only a.py has a draft. This method updates the stored record of b.py, and
+        must be called after ``drafts`` are stored.
         """
         deleted = []
         for draft in drafts:
@@ -111,26 +125,37 @@ class GitReturns:
                     break
 
     def _with_lines_returned(self, deleted: Draft, previous: TreeEntry | None, moved: Owned, movers: Writers) -> Owned:
-        """``moved``, in which the lines that only the commit's version ``previous`` had have their earlier writers."""
+        """Return the renamed file's owners, with the lines of the reset commit given to their earlier writers.
+
+        Args:
+            deleted: the draft for the file's old name.
+            previous: the file's version in the commit that was reset.
+            moved: the line owners under the file's new name.
+            movers: the writers who renamed the file.
+        """
         if moved.lines is None:
             return moved
         added = Counter(self._change(deleted.reading.base, previous).added)
-        writers: dict[bytes, list[Writers]] = {}
+        writers_by_text: dict[bytes, list[Writers]] = {}
         for hunk in self._with_earlier_writers(deleted, previous, added, Counter(), is_whole=False):
             for text in hunk.added:
-                writers.setdefault(text, []).append(hunk.owners)
+                writers_by_text.setdefault(text, []).append(hunk.owners)
         lines = list(moved.lines)
-        # A bracket or a blank line of the commit has equal ones that are still committed.
+        # A bracket or blank line that the commit added has the same text as lines that are still committed. Use a diff
+        # against HEAD to skip the committed lines.
         in_head = self._content(deleted.reading.base).texts or ()
         unchanged = {index for _, index in equal_pairs(in_head, [line.text for line in lines])}
         for index, line in enumerate(lines):
-            waiting = writers.get(fingerprint(line.text))
-            if waiting and index not in unchanged and line_order.overlap(line.added_by, movers):
-                lines[index] = line._replace(added_by=waiting.pop(0))
+            earlier_writers = writers_by_text.get(fingerprint(line.text))
+            if earlier_writers and index not in unchanged and line_order.overlap(line.added_by, movers):
+                lines[index] = line._replace(added_by=earlier_writers.pop(0))
         return moved._replace(lines=lines)
 
     def _follow_reset(self, draft: Draft) -> bool:
-        """Does the file have changes that HEAD had until now, as after ``reset --soft`` or an amend that drops them?"""
+        """Restore the writers of changes that HEAD had until now. Return true if the file has any such changes.
+
+        That happens after ``git reset --soft``, or after an amend that drops changes from the commit.
+        """
         may_be_reset = draft.changed and not (draft.cause.exact or draft.cause.restores)
         commits = self.head_path.reset_commits(draft.cause.began) if may_be_reset else []
         if self._old_head not in ("", self._head, *commits) and self._has_old_head:
@@ -138,20 +163,24 @@ class GitReturns:
         return any(self._follow_reset_of(commit, draft) for commit in commits)
 
     def _follow_reset_of(self, commit: str, draft: Draft) -> bool:
+        """Do the work of `_follow_reset` for one ``commit`` that HEAD has left."""
         reading = draft.reading
         previous = self._tree.objects.entry(commit, draft.path)
-        # After a switch, a fix may well make the file what the last branch had.
+        # After a switch of branches, an ordinary fix may well make the file equal to its version on the previous
+        # branch. That is not a reset.
         if previous == reading.base or (not reading.old and self.head_path.has_only_switched):
             return False
         is_untouched = not draft.changed or (not reading.old and _is_version(draft, previous))
-        added, removed = _fresh(draft)
+        added, removed = _fresh_lines(draft)
+        # The branch has moved without updating the files, as by `git update-ref`. Nobody made this difference.
         if is_untouched and not reading.old and commit == self._old_head and self._has_left_files_behind:
-            draft.returned.append(_hunk(_GITS, added, removed, is_whole=True))
+            draft.returned.append(_hunk(_BY_GIT, added, removed, is_whole=True))
             draft.cause = draft.cause._replace(writer=replace(draft.cause.writer, how="git"))
             return True
         if not is_untouched:
             change = self._change(reading.base, previous)
-            # An edit of lines that were just committed removes them too, but no reset has taken place.
+            # Editing lines that were just committed can look like part of a reset. If HEAD has only gained commits, no
+            # reset has taken place.
             if not change.is_in(added, removed) or self.head_path.has_only_advanced:
                 return False
             added, removed = added & Counter(change.added), removed & Counter(change.removed)
@@ -168,27 +197,40 @@ class GitReturns:
         *,
         is_whole: bool,
     ) -> list[Undone]:
-        """``previous``: the version in the commit. ``is_whole``: these are all the new changes of the file."""
+        """Split the ``added`` and ``removed`` lines into hunks, by who had committed them.
+
+        Lines whose writer is found are taken out of the two counters. The last hunk has the remaining lines.
+
+        Args:
+            previous: the file's version in the commit that was reset.
+            is_whole: these lines are all the new changes of the file.
+        """
         commits = committed_lines.since(self._store, draft.path, draft.reading.base_key)
         hunks = [
             replace(hunk, owners=self._owners_now(hunk.owners, commit.at, draft))
             for commit in commits
             for hunk in commit.take(added, removed)
         ]
-        hunks += self._of_reverts(draft, previous, added, removed)
-        # Where the diff of several commits differs from theirs, it has other brackets, or takes a line for moved.
+        hunks += self._take_reverts(draft, previous, added, removed)
+        # The combined diff of several commits may differ from their separate diffs: it may pick other brackets, or show
+        # a line as moved (removed and added). If only such lines remain, they go to a known writer of the commits.
+        # Otherwise the remaining lines go to the user.
         is_explained = not any(map(is_significant, (added - removed) + (removed - added)))
         previous_id = previous.id if previous else ""
         has_known_writer = bool(hunks) or (bool(commits) and commits[0].base.partition(" ")[2] == previous_id)
-        rest_owners = _PERSONS
+        rest_owners = _BY_USER
         if is_explained and has_known_writer:
             rest_owners = hunks[0].owners if hunks else self._owners_now(commits[0].owners, commits[0].at, draft)
         return [*hunks, _hunk(rest_owners, added, removed, is_whole=is_whole)]
 
-    def _of_reverts(
+    def _take_reverts(
         self, draft: Draft, previous: TreeEntry | None, added: Counter[bytes], removed: Counter[bytes]
     ) -> Iterator[Undone]:
-        """Take the lines of agents' reverts out of ``added`` and ``removed``. They were never seen uncommitted."""
+        """Yield a hunk for each ``git revert`` by an agent that the reset has uncommitted.
+
+        The hunk's lines are taken out of ``added`` and ``removed``. A revert commits at once, so the history never saw
+        its lines uncommitted, and `committed_lines` has no record of them.
+        """
         objects = self._tree.objects
         for revert, parent in self.head_path.reverts:
             before, after = objects.entry(parent, draft.path), objects.entry(revert.commit, draft.path)
@@ -196,25 +238,26 @@ class GitReturns:
             if not maker or not maker.agent or not self._is_uncommitted(revert.commit, draft):
                 continue
             change = self._change(before, after)
-            its_added, its_removed = added & Counter(change.added), removed & Counter(change.removed)
-            added -= its_added
-            removed -= its_removed
+            revert_added, revert_removed = added & Counter(change.added), removed & Counter(change.removed)
+            added -= revert_added
+            removed -= revert_removed
             is_whole_change = (before, after) == (draft.reading.base, previous)  # a deletion has no lines
-            if its_added or its_removed or is_whole_change:
+            if revert_added or revert_removed or is_whole_change:
                 owners = self._owners_now(frozenset({Writer((maker.agent,))}), maker.at, draft)
-                yield _hunk(owners, its_added, its_removed)
+                yield _hunk(owners, revert_added, revert_removed)
 
     def _is_uncommitted(self, commit: str, draft: Draft) -> bool:
-        """Has a reset just taken ``commit`` off the branch?"""
+        """Return true if a reset has just taken ``commit`` off the branch."""
         tips = [self._old_head, *self.head_path.reset_commits(draft.cause.began)]
         taken_off = commit_lists.ids(git.offline(self._tree.root), *filter(None, tips), "^HEAD", missing="skip")
         return commit in taken_off
 
     @cached_property
     def _has_left_files_behind(self) -> bool:
-        """Has the branch gained commits that never reached the files? What differs then is nobody's edit.
+        """Return true if the branch has gained commits without the files being updated.
 
-        A step back is like a soft reset, which uncommits somebody's work.
+        The files then differ from HEAD although nobody has edited them. A move back to an ancestor does not count: like
+        a soft reset, it uncommits somebody's work.
         """
         if not self._head or not self.head_path.has_bypassed_files(self._head):
             return False
@@ -222,16 +265,19 @@ class GitReturns:
 
     @cached_property
     def _has_old_head(self) -> bool:
-        """It is missing in a new clone at the same place."""
+        """Return true if the previous HEAD commit still exists. It may be missing in a new clone at the same path."""
         return self._tree.objects.read(self._old_head, 1 << 30) is not None
 
     def _follow_new_base(self, draft: Draft) -> None:
-        """Git has carried the uncommitted changes over to other commits, as ``--autostash`` does, and that is all."""
+        """Credit the change to Git if Git has only carried the uncommitted changes over to other commits.
+
+        ``git pull --autostash`` is an example.
+        """
         reading = draft.reading
         if draft.undone or draft.owned.lines is None:
             return
         if reading.old:
-            is_carried = reading.old.base != reading.base_key and not any(_fresh(draft))
+            is_carried = reading.old.base != reading.base_key and not any(_fresh_lines(draft))
         elif reading.base and self._old_head != self._head:  # the commits have renamed the file
             is_carried = file_owners.assign_fresh(draft.owned, FRESH, draft.returned).owners.isdisjoint(FRESH)
         else:
@@ -242,16 +288,19 @@ class GitReturns:
     # ---- the stash ----
 
     def _follow_stash(self, draft: Draft) -> None:
+        """If the draft's change comes from a stash entry, give its lines back to their writers."""
         if not self._may_have_popped(draft) or (not draft.reading.base and _has_only_new_layout(draft)):
             return
-        added, removed = _fresh(draft)
+        added, removed = _fresh_lines(draft)
         for stash, base, stashed in self._stashed_versions(draft):
-            if stashed in (base, draft.reading.base):  # it never changed the file, or that is committed
+            # Skip an entry that did not change this file, or whose version is committed by now.
+            if stashed in (base, draft.reading.base):
                 continue
             is_whole = not draft.reading.old and _is_version(draft, stashed)
             change = _hunk(NOBODY, added, removed) if is_whole else self._change(base, stashed)
             is_applied = is_whole or (change.size and _contains(added, removed, change))
-            # A newer entry holds only lines that the history knows, and those that the call itself has written.
+            # Use only an entry that existed before the call began. A newer entry holds only lines that the history
+            # already knows, and lines that the call itself has written.
             if is_applied and stash.seen < (began := draft.cause.began or draft.reading.changed_at):
                 since = began if draft.reading.mode else self._end_of_stash(draft, stash)
                 if not returned_lines.is_typed_over_stash(self._tree, draft, [change], since=since):
@@ -259,27 +308,36 @@ class GitReturns:
                 return
 
     def _end_of_stash(self, draft: Draft, stash: Stash) -> float:
-        """A time by which the stash had ended. It stands in for the time of a deletion, which is not known.
+        """Return a Unix time by which the ``git stash`` command had finished.
 
-        The entry's date can be too early, since `git stash` writes the index after its commit.
+        The caller uses it in place of the time at which the file was deleted, which is not known. The stash entry's
+        date alone can be too early, because ``git stash`` writes the index after it has made its commit.
         """
         entries = (stored.entry for stored in self._store.entries_in_any_worktree(draft.path))
         recorded_at = [entry.at for entry in entries if entry.stash == stash.commit.id]
         return max(stash.seen, min(recorded_at, default=0.0))
 
     def _may_have_popped(self, draft: Draft) -> bool:
-        """The person's lines go to an agent only if Git has written them."""
+        """Return true if this change may come from applying a stash entry.
+
+        The test is stricter for a change by the user: there must be signs that Git wrote the file. Otherwise lines that
+        the user wrote could go to the agent that made the entry.
+        """
         if not self._stashes.recent():
             return False
         if draft.cause.writer.agents:
             return draft.cause.kind is not CallKind.TYPES
-        is_new_file = not (draft.reading.base or draft.reading.old)  # Git restores those without the index
+        # Git restores untracked files from the stash without writing the index.
+        is_new_file = not (draft.reading.base or draft.reading.old)
         if draft.cause.restores or not (is_new_file or self._tree.index_was_written(since=draft.reading.changed_at)):
             return False
         return may_be_from_git(draft.reading, self._tree.objects)
 
     def _stashed_versions(self, draft: Draft) -> Iterator[tuple[Stash, TreeEntry | None, TreeEntry | None]]:
-        """Each stash entry, with the file before and after its change. The entry may have it under another name."""
+        """Yield each stash entry, with the file's versions before and after the entry's change.
+
+        The file may have been renamed since it was stashed, so an entry is also yielded for each possible old name.
+        """
         objects = self._tree.objects
         for stash in self._stashes.recent():
             paths = [draft.path]
@@ -290,11 +348,12 @@ class GitReturns:
                 yield stash, objects.entry(stash.commit.parent, path), stash.commit.entry(objects, path)
 
     def _give_to_maker(self, draft: Draft, stash: Stash, change: Undone, *, is_whole: bool) -> None:
+        """Give the popped lines to their recorded owners, and the rest of ``change`` to the stash entry's maker."""
         if not draft.popped:
             draft.returned += self._as_recorded(draft, stash)
         maker = makers.of(self._store, "stash", stash.commit.id)
         agent = maker.agent if maker else ""
-        owners = self._owners_now(frozenset({Writer((agent,))}), stash.seen, draft) if agent else _PERSONS
+        owners = self._owners_now(frozenset({Writer((agent,))}), stash.seen, draft) if agent else _BY_USER
         draft.returned.append(_hunk(owners, Counter(change.added), Counter(change.removed), is_whole=False))
         if agent and draft.cause.writer.may_be(agent) and self._is_of_this_turn(stash, agent):
             draft.stashed_unseen.append(draft.returned[-1])
@@ -304,9 +363,9 @@ class GitReturns:
         _credit_git_for_others(draft)
 
     def _as_recorded(self, draft: Draft, stash: Stash) -> list[Undone]:
-        """What the history saw go into the entry.
+        """Return the hunks of this file that the history saw go into the stash entry, with their current owners.
 
-        `ReturnedLines` has closed that record if the entry was applied before.
+        `ReturnedLines` misses these hunks if the entry was applied before, because it closed their record then.
         """
         entries = (stored.entry for stored in self._store.entries_in_any_worktree(draft.path))
         hunks = (hunk for entry in entries if entry.stash == stash.commit.id for hunk in entry.stashed)
@@ -319,6 +378,7 @@ class GitReturns:
     # ---- versions and writers ----
 
     def _change(self, old: TreeEntry | None, new: TreeEntry | None) -> Undone:
+        """Return the fingerprints of the lines that ``new`` adds to and removes from ``old``, without owners."""
         before, after = (Counter(self._content(entry).texts or ()) for entry in (old, new))
         added, removed = (tuple(map(fingerprint, side.elements())) for side in (after - before, before - after))
         return Undone(NOBODY, added, removed)
@@ -332,15 +392,25 @@ class GitReturns:
         return frozenset(self._owner_now(owner, at, draft.cause.writer) for owner in owners)
 
     def _owner_now(self, owner: Writer, at: float, acting: Writer) -> Writer:
-        """Who has the work that was ``owner``'s at the Unix time ``at``. A session's name may be another's by now."""
+        """Return who now owns the work that belonged to ``owner`` at the Unix time ``at``.
+
+        The owner's session may have ended, and a newer session may have its name. ``acting`` is the writer who is
+        bringing the work back.
+        """
         names = tuple(sorted({agent_names.session_of(name) for name in owner.agents}))
         if owner.how == "git" or not any(map(agent_names.is_session, names)):
             return replace(owner, seen=0.0)
-        same = [known for name in names if (known := self._sessions.get(name)) and known.began <= at]
-        heir = self._sessions.get(agent_names.session_of(acting.agents[0])) if len(acting.agents) == 1 else None
-        if heir and heir.began > at and all(map(Actor.is_over, same)):
-            return Writer(acting.agents, inherited=owner.inherited or (same[0].id if same else names[0]))
-        return replace(owner, agents=names, seen=0.0) if len(same) == len(names) else PERSON
+        original_sessions = [known for name in names if (known := self._sessions.get(name)) and known.began <= at]
+        acting_session = (
+            self._sessions.get(agent_names.session_of(acting.agents[0])) if len(acting.agents) == 1 else None
+        )
+        # A session that began later inherits the work if the original sessions have ended.
+        if acting_session and acting_session.began > at and all(map(Actor.is_over, original_sessions)):
+            return Writer(
+                acting.agents, inherited=owner.inherited or (original_sessions[0].id if original_sessions else names[0])
+            )
+        # If an original session is no longer known, the work goes to the user.
+        return replace(owner, agents=names, seen=0.0) if len(original_sessions) == len(names) else PERSON
 
     @cached_property
     def _sessions(self) -> dict[str, Actor]:
@@ -349,6 +419,7 @@ class GitReturns:
 
 @lru_cache(MAX_STASHES)
 def _modified(root: str, stash: StashCommit) -> list[str]:
+    """Return the paths that the stash entry modifies, without those that it adds or deletes."""
     options = ("-r", "-z", "--name-only", "--no-renames", "--diff-filter=M")
     with suppress(git.GitFailed):  # a partial clone may lack a tree
         printed = uncommitted.ask(root, ["diff-tree", *options, stash.parent, stash.id, "--"])
@@ -357,7 +428,10 @@ def _modified(root: str, stash: StashCommit) -> list[str]:
 
 
 def _is_version(draft: Draft, version: TreeEntry | None) -> bool:
-    """Is the file that version? One that was not read is taken to be, unless the call has named it."""
+    """Return true if the file now has the content of ``version``.
+
+    A file that was not read is assumed to have it, unless the call has named the file.
+    """
     reading = draft.reading
     if version is None or not reading.mode:
         return version is None and not reading.mode
@@ -367,26 +441,41 @@ def _is_version(draft: Draft, version: TreeEntry | None) -> bool:
 
 
 def _has_only_new_layout(draft: Draft) -> bool:
+    """Return true if the change has only reformatted the file's lines."""
     old, new = draft.old.texts, draft.new.texts
     return bool(old and new) and [*map(fingerprint, old or ())] == [*map(fingerprint, new or ())]
 
 
-def _settled(draft: Draft) -> Owned:
+def _with_fresh_assigned(draft: Draft) -> Owned:
+    """Return the file's owners as they will be once every fresh line has an owner."""
     return file_owners.assign_fresh(draft.owned, frozenset({draft.cause.writer}), draft.returned)
 
 
-def _fresh(draft: Draft) -> tuple[Counter[bytes], Counter[bytes]]:
-    """The fingerprints of the lines that have no owner yet."""
+def _fresh_lines(draft: Draft) -> tuple[Counter[bytes], Counter[bytes]]:
+    """Return the fingerprints of the added lines and of the removed lines that have no owner yet."""
     return line_owners.fresh_change(draft.owned.lines or ())
 
 
 def _hunk(owners: Writers, added: Counter[bytes], removed: Counter[bytes], *, is_whole: bool = False) -> Undone:
-    """``is_whole``: ``owners`` also get whatever else is new, such as a mode or a deletion."""
-    return Undone(owners, tuple(added.elements()), (*removed.elements(), *[EXISTS] * is_whole))
+    """Build a hunk of ``owners``. With ``is_whole``, they also get any other new change, such as a mode or deletion."""
+    whole_file_marker = [EXISTS] if is_whole else []
+    return Undone(owners, tuple(added.elements()), (*removed.elements(), *whole_file_marker))
 
 
 def _contains(added: Counter[bytes], removed: Counter[bytes], change: Undone) -> bool:
-    """In a conflict the removed lines may stay. A line that has only got another layout has not come back."""
+    """Return true if a write that adds and removes these lines includes ``change``.
+
+    If ``change`` adds lines, only those are required, because its removed lines may stay in the file after a conflict:
+
+    >>> change = Undone(NOBODY, added=(b"x=2",), removed=(b"x=1",))
+    >>> _contains(Counter([b"x=2"]), Counter(), change)
+    True
+
+    A line that was only reformatted has the same fingerprint on both sides. It does not count as added:
+
+    >>> _contains(Counter([b"x=2"]), Counter([b"x=2"]), change)
+    False
+    """
     lines, opposite_lines, side, opposite = change.added, change.removed, added, removed
     if not any(map(is_significant, lines)):
         lines, opposite_lines, side, opposite = change.removed, change.added, removed, added
@@ -395,33 +484,42 @@ def _contains(added: Counter[bytes], removed: Counter[bytes], change: Undone) ->
 
 
 def _is_about_whole_file(hunk: Undone) -> bool:
+    """Return true if the hunk has a fingerprint of a whole file. Those begin with a NUL byte."""
     return any(text.startswith(b"\0") for text in (*hunk.added, *hunk.removed))
 
 
 def _keep_replacements_whole(draft: Draft) -> None:
-    """The lines that a doubtful line replaces are doubtful too. Otherwise a commit could take the removal alone."""
+    """Keep the removal of a line with the doubtful writer of the line that replaces it.
+
+    A writer is doubtful if the change may be an agent's or the user's. If the removal were returned to an earlier
+    owner, a commit of that owner's work could delete the old line without adding the new line.
+    """
     if not draft.cause.writer.is_doubtful or not draft.returned:
         return
-    back = {text for hunk in draft.returned for text in hunk.added}
+    returned_texts = {text for hunk in draft.returned for text in hunk.added}
     replaced = set[bytes]()
     for _, block in groupby(draft.owned.lines or (), line_owners.is_changed):
         added, removed = line_owners.fresh_change(block)
-        if any(map(is_significant, added.keys() - back)):
+        if any(map(is_significant, added.keys() - returned_texts)):
             replaced.update(removed)
     for index, hunk in enumerate(draft.returned):
         draft.returned[index] = replace(hunk, removed=tuple(text for text in hunk.removed if text not in replaced))
 
 
 def _credit_git_for_others(draft: Draft) -> None:
-    if any(not owner.overlaps(draft.cause.writer) for owner in _settled(draft).owners):
+    """Credit the change to Git if the file will have uncommitted changes of other writers."""
+    if any(not owner.overlaps(draft.cause.writer) for owner in _with_fresh_assigned(draft).owners):
         _credit_git(draft)
 
 
 def _credit_git(draft: Draft) -> None:
-    """Record the change as Git's, so that undoing the agent's turn leaves it. The agent keeps its own lines."""
+    """Record an agent's change as made by Git, so that undoing the agent's turn does not reverse it.
+
+    The agent still owns the lines that it wrote itself.
+    """
     writer = draft.cause.writer
     if writer.agents and writer.how != "git":
         _keep_replacements_whole(draft)
         draft.before_credit = writer, draft.typed_lines()
-        draft.owned, draft.returned = _settled(draft), []
+        draft.owned, draft.returned = _with_fresh_assigned(draft), []
         draft.cause = draft.cause._replace(writer=replace(writer, how="git"))

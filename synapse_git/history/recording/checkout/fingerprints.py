@@ -1,4 +1,7 @@
-"""A few bytes by which the history recognises what it does not copy: a large file, or a nested repository."""
+"""Compute fingerprints: a few bytes that identify a large file or a nested repository.
+
+The edit history keeps no copy of either. The fingerprint lets it notice that one was moved or replaced.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +14,8 @@ from typing import BinaryIO
 _BLOCKS = 16
 _BLOCK_BYTES = 256
 _HASH_BYTES = 4
-# A file has been replaced if no more than this many of its blocks are left. A header or padding may stay by chance.
+# A file counts as replaced if at most this many of its sampled blocks are unchanged. The number is not zero, because a
+# header or padding may be equal by chance.
 _MAX_BLOCKS_LEFT = 3
 # `git init` and `git clone` copy these from a template, and Git never writes them again.
 _TEMPLATE_FILES = ("description", "info/exclude")
@@ -19,14 +23,25 @@ _UNKNOWN_REPOSITORY = b"?"
 
 
 def of_file(file: BinaryIO, size: int) -> bytes:
-    """Checksums of some blocks, evenly spread. Raises: OSError."""
+    """Return the checksums of a few blocks that are spread evenly over the file. Raises: OSError."""
     return b"".join(_checksums(file, size, shift=0))
 
 
 def is_replaced(fingerprint: bytes, size: int, file: BinaryIO, new_size: int) -> bool:
-    """Is next to nothing left in ``file`` of the content that had this fingerprint and size? Raises: OSError.
+    """Return true if ``file`` has almost none of the content that had this ``fingerprint`` and ``size``.
 
-    Each block is looked for at its old distance from the start and from the end, so an insertion hides none.
+    An insertion shifts the blocks after it. So each block is looked for twice: at its old distance from the start of
+    the file, and at its old distance from the end.
+
+    >>> from io import BytesIO
+    >>> old = b"".join(b"line %d " % number for number in range(1000))
+    >>> fingerprint = of_file(BytesIO(old), len(old))
+    >>> is_replaced(fingerprint, len(old), BytesIO(b"header" + old), len(old) + 6)
+    False
+    >>> is_replaced(fingerprint, len(old), BytesIO(old.upper()), len(old))
+    True
+
+    Raises: OSError.
     """
     earlier = (fingerprint[at : at + _HASH_BYTES] for at in range(0, len(fingerprint), _HASH_BYTES))
     blocks = zip(earlier, _checksums(file, size, shift=0), _checksums(file, size, new_size - size), strict=True)
@@ -34,7 +49,10 @@ def is_replaced(fingerprint: bytes, size: int, file: BinaryIO, new_size: int) ->
 
 
 def of_repository(root: str) -> bytes:
-    """When it was made, which a move keeps. Empty for a linked worktree or a submodule, whose commits lie elsewhere."""
+    """Return the repository's creation time as its fingerprint. Moving the repository does not change that time.
+
+    Return b'' for a linked worktree or a submodule, whose commits are stored elsewhere.
+    """
     if not os.path.isdir(f"{root}/.git") or os.path.islink(f"{root}/.git"):
         return b""
     times = []
@@ -45,6 +63,7 @@ def of_repository(root: str) -> bytes:
 
 
 def is_another_repository(old: bytes, new: bytes) -> bool:
+    """Return true if both fingerprints are known, and they differ."""
     return old != new and not {old, new} & {b"", _UNKNOWN_REPOSITORY}
 
 

@@ -1,4 +1,8 @@
-"""How HEAD got from one commit to another, by its reflog."""
+"""Read the reflog to learn how HEAD got from one commit to another: by commits, resets, switches and so on.
+
+A "move" is one entry of HEAD's reflog. A "local commit" is a move that committed the checkout's files, as ``git
+commit`` and ``git rebase --continue`` do.
+"""
 
 from __future__ import annotations
 
@@ -9,15 +13,21 @@ from synapse_git.history.attribution.file_writers import CLOCK_STEP_S
 from synapse_git.repo import refs
 
 _MAX_MOVES = 200
-# How the reflog names the moves that add commits and leave the files up to date. An amend may drop changes.
+# Reflog messages of the moves that add commits and leave the files up to date. An amend is not among them, because it
+# may drop changes.
 _ADVANCES = ("commit:", "commit (merge):", "merge ", "pull", "cherry-pick:", "revert:")
-# How it names those that touch neither the files nor the index: `git update-ref`, and a push into the checkout.
+# Reflog messages of the moves that touch neither the files nor the index: `git update-ref`, and a push into the
+# checkout.
 _REF_UPDATES = ("", "push")
+# If a revert had a conflict and was committed by hand, only the commit's subject shows that it is a revert.
 _REVERTS = ("revert:", "commit: Revert ")
 
 
 class HeadPath:
-    """The moves since HEAD was last at ``old_head``. They are read at first use. Properties raise `CheckoutError`."""
+    """The moves of HEAD since it was last at ``old_head``.
+
+    The reflog is read at first use. Properties may raise `CheckoutError`.
+    """
 
     def __init__(self, git_dir: str, old_head: str) -> None:
         self._git_dir = git_dir
@@ -25,7 +35,10 @@ class HeadPath:
 
     @property
     def has_commit(self) -> bool:
-        """May a commit have been made here? It may have changes that were never seen uncommitted."""
+        """True if a commit may have been made in this checkout.
+
+        Such a commit may have changes that the history never saw uncommitted.
+        """
         return self._moves is None or any(move.message.startswith("commit") for move in self._moves)
 
     @property
@@ -40,38 +53,42 @@ class HeadPath:
 
     @property
     def has_only_switched(self) -> bool:
-        """Has a switch brought the files up to date, with no reset that may have left changes behind?"""
+        """True if HEAD has switched branches, and has otherwise only gained commits.
+
+        The files are then up to date: no reset can have left changes behind in them.
+        """
         others = [move for move in self._moves or () if not move.message.startswith(_ADVANCES)]
         return bool(others) and all(move.message.startswith("checkout: moving from") for move in others)
 
     @property
     def has_other_commits(self) -> bool:
-        """Has HEAD gone to a commit that was not made of the checkout's files, as by a pull or a switch?"""
-        return not all(map(_commits_the_files, self._moves or ()))
+        """True if HEAD has moved by anything other than a local commit, such as a pull or a switch."""
+        return not all(map(_is_local_commit, self._moves or ()))
 
     @property
     def last_own_commit(self) -> str:
-        """The last commit that was made of the checkout's files before any other move, '' for none."""
-        own = [*takewhile(_commits_the_files, self._moves or ())]
+        """The last local commit before the first move of any other kind, or '' if there is none."""
+        own = [*takewhile(_is_local_commit, self._moves or ())]
         return own[-1].commit if own else ""
 
     @cached_property
     def reverts(self) -> list[tuple[refs.LogEntry, str]]:
-        """The recent commits of ``git revert``, each with its parent. After a conflict, only the subject tells."""
+        """The recent moves that committed a ``git revert``, each with the id of the commit's parent."""
         moves = pairwise(self._log)
         return [(move, earlier.commit) for move, earlier in moves if move.message.startswith(_REVERTS)]
 
     def has_bypassed_files(self, head: str) -> bool:
-        """Did HEAD come to ``head`` by a mere update of its ref? One from another worktree is not in this reflog."""
+        """Return true if HEAD came to ``head`` by a bare update of its ref, which leaves the files as they were."""
         if not self._log:
             return False
+        # If another worktree has updated the branch, this reflog has no entry for the move.
         return self._log[0].commit != head or self._log[0].message in _REF_UPDATES
 
     def reset_commits(self, began: float) -> list[str]:
-        """The commits that resets have left in a call which ``began`` at that Unix time, newest first.
+        """Return the commits that a tool call has reset HEAD away from, newest first.
 
-        HEAD may have come to one by a switch, and may be back at ``old_head`` now. A commit that the call has made
-        itself can have lines that were never recorded, so the one before it is listed instead.
+        ``began`` is the call's start, in Unix seconds. HEAD may have reached such a commit by a switch, and may be back
+        at ``old_head`` now.
         """
         if not began or refs.head_moved_at(self._git_dir) < began - CLOCK_STEP_S:
             return []
@@ -82,7 +99,9 @@ class HeadPath:
                 break
             is_reset |= move.message.startswith("reset:") and move.commit != earlier.commit
             is_start = earlier.commit == self._old_head or earlier.at < int(began)
-            if is_reset and (is_start or not _commits_the_files(earlier)):
+            # A commit that the call made itself can have lines that were never recorded. So skip it, and list the
+            # commit before it instead.
+            if is_reset and (is_start or not _is_local_commit(earlier)):
                 commits.append(earlier.commit)
                 is_reset = False
             if is_start:
@@ -90,9 +109,9 @@ class HeadPath:
         return commits
 
     def commits_since(self, at: float) -> list[str]:
-        """Those made of the checkout's files since that Unix time, also if HEAD has returned to ``old_head``."""
+        """Return the local commits since the Unix time ``at``, even if HEAD has returned to ``old_head``."""
         # The reflog counts whole seconds.
-        return [move.commit for move in self._log if move.at >= int(at) and _commits_the_files(move)]
+        return [move.commit for move in self._log if move.at >= int(at) and _is_local_commit(move)]
 
     @cached_property
     def _log(self) -> list[refs.LogEntry]:
@@ -100,7 +119,7 @@ class HeadPath:
 
     @cached_property
     def _moves(self) -> list[refs.LogEntry] | None:
-        """Oldest first. None if the reflog does not go back that far."""
+        """The moves since ``old_head``, oldest first, or None if the reflog does not go back that far."""
         log = self._log
         moves = [*takewhile(lambda move: move.commit != self._old_head, log)]
         if len(moves) == len(log):
@@ -109,6 +128,6 @@ class HeadPath:
         return [move for move, earlier in pairwise(log[: len(moves) + 1]) if move.commit != earlier.commit][::-1]
 
 
-def _commits_the_files(move: refs.LogEntry) -> bool:
+def _is_local_commit(move: refs.LogEntry) -> bool:
     action = move.message.partition(":")[0]
     return action.startswith("commit") or action.endswith("(continue)")

@@ -1,6 +1,8 @@
-"""On a disk that ignores letter case, many paths lead to one file. It exists only under the one that the disk lists.
+"""Choose one spelling for each file on a file system that ignores letter case.
 
-Otherwise a rename in letter case would look like a new file beside the old one, and undoing that would delete both.
+After ``mv readme.md README.md`` on such a disk, both paths still open the file. The rename would look like a new file
+beside the old one, and undoing that "new file" would delete the only copy. So a file counts as existing only under the
+spelling that its directory lists.
 """
 
 from __future__ import annotations
@@ -14,9 +16,10 @@ from synapse_git.repo.git_objects import GitObjects
 
 
 class LetterCase:
-    """For one pass over a checkout, since it caches directories. Methods may raise `CheckoutError`.
+    """Resolves the spelling of paths in one checkout.
 
-    ``full``, ``added``: those of `WorkingTree`.
+    An instance caches directory listings, so use it for only one pass of the recorder. ``full`` and ``added`` are
+    `WorkingTree.full` and `WorkingTree.added`. Methods may raise `CheckoutError`.
     """
 
     def __init__(
@@ -30,39 +33,45 @@ class LetterCase:
         self._committed_names: dict[str, dict[str, list[str]]] = {}
 
     def spelled(self, path: str) -> str:
-        """The one path of the file to which ``path`` leads."""
+        """Return the spelling under which the history records the file that ``path`` opens."""
         on_disk = self._on_disk(path)
         if self._objects.entry(self._head, on_disk):
-            # If HEAD has both spellings, Git compares the one file with each. Neither is deleted.
+            # If HEAD has both spellings, Git compares the single file on disk with each of them. Neither path counts as
+            # deleted.
             return path if self._objects.entry(self._head, path) else on_disk
         directory, name = os.path.split(on_disk)
         for committed in map(os.path.dirname, self._in_head(on_disk)):
-            # A checkout cannot rename a directory that holds an ignored file, so its case may differ from Git's for
-            # years. It counts as renamed only once that is staged.
+            # Git cannot rename a directory that holds an ignored file. So the disk may have `Src` for years while HEAD
+            # has `src`. The directory counts as renamed only once the rename is staged.
             if committed != directory and directory not in self._added():
                 return f"{committed}/{name}"
         return on_disk
 
     def with_other_spellings(self, paths: Iterable[str]) -> set[str]:
-        """``paths`` and the other half of each rename among them, which `git status` may not show."""
+        """Return ``paths`` together with their other spellings, on disk and in HEAD.
+
+        After a rename in letter case, ``git status`` may not show both the old and the new path.
+        """
         found = set()
         for path in paths:
             found.update([path, self.spelled(path), *self._in_head(self._on_disk(path))])
         return found
 
     def _on_disk(self, path: str) -> str:
+        """Return ``path`` with each component spelled as its directory lists it."""
         spelled = ""
         for name in path.split("/"):
             names = self._listing(spelled)
             if name not in names and os.path.lexists(self._full(os.path.join(spelled, name))):
                 wanted = _folded(name)
                 listed = next((other for other in names if _folded(other) == wanted), name)
-                name = unicodedata.normalize("NFC", listed)  # as Git does with what a Mac lists
+                # macOS may list names with decomposed accents. Compose them, as Git does.
+                name = unicodedata.normalize("NFC", listed)
             spelled = os.path.join(spelled, name)
         return spelled
 
     def _in_head(self, on_disk: str) -> list[str]:
-        """The paths of HEAD that lead to this file."""
+        """Return the paths in HEAD that open the file ``on_disk``."""
         paths = [""]
         for name in on_disk.split("/"):
             directories, paths = paths, []
@@ -80,7 +89,7 @@ class LetterCase:
         return self._listings[directory]
 
     def _committed(self, directory: str) -> dict[str, list[str]]:
-        """The paths that HEAD has in a directory, by their folded names."""
+        """Return the paths that HEAD has in a directory, grouped by their case-folded names."""
         if directory not in self._committed_names:
             by_name = self._committed_names[directory] = {}
             for name in self._objects.directory(self._head, directory):

@@ -1,6 +1,8 @@
-"""Tell an edit of a text file in Git LFS from a write that undoes uncommitted changes.
+"""Decide whether a write to a text file in Git LFS is an ordinary edit, or discards uncommitted changes.
 
-Git stores only a pointer to such a file, so the history has no owners for its lines, and takes it as one piece.
+Git stores only a pointer to such a file. So the edit history has no owners for its lines, and treats the file as one
+piece. These functions compare the real lines of three versions: the committed one, the last recorded one, and the
+current one.
 """
 
 from __future__ import annotations
@@ -15,26 +17,31 @@ from synapse_git.repo import lfs
 
 
 def undoes_nothing(one: Reading, blobs: Blobs, reader: CheckoutReader) -> bool:
-    """Does the file still have all that its recorded version had changed? False unless it is a text file in LFS."""
+    """Return true if this is a text file in LFS that still has all the changes of its recorded version."""
     versions = _versions(one, blobs, reader)
     if versions is None:
         return False
-    base, old, new = versions
-    return not (old - base) - (new - base) and not (base - old) - (base - new)
+    committed, recorded, current = versions
+    lost_additions = (recorded - committed) - (current - committed)
+    lost_removals = (committed - recorded) - (committed - current)
+    return not lost_additions and not lost_removals
 
 
 def keeps_some(reading: Reading, blobs: Blobs, reader: CheckoutReader) -> bool:
-    """Does a text file in LFS still have any of the changes of its recorded version?"""
+    """Return true if this is a text file in LFS that still has any change of its recorded version."""
     versions = _versions(reading, blobs, reader)
     if versions is None:
         return False
-    base, old, new = versions
-    kept = ((old - base) & (new - base)) + ((base - old) & (base - new))
+    committed, recorded, current = versions
+    kept = ((recorded - committed) & (current - committed)) + ((committed - recorded) & (committed - current))
     return any(map(is_significant, kept))
 
 
 def removes_added_lines(one: Reading, blobs: Blobs, reader: CheckoutReader) -> bool:
-    """Has a text file in LFS lost uncommitted lines? If its committed version is not at hand, any line may be one."""
+    """Return true if this is a text file in LFS that has lost uncommitted lines.
+
+    If the committed version is not available locally, every removed line counts as possibly uncommitted.
+    """
     recorded = _recorded(one, blobs)
     if recorded is None:
         return False
@@ -42,7 +49,7 @@ def removes_added_lines(one: Reading, blobs: Blobs, reader: CheckoutReader) -> b
 
 
 def _versions(reading: Reading, blobs: Blobs, reader: CheckoutReader) -> list[Counter[bytes]] | None:
-    """The lines of the committed, the recorded and the present version."""
+    """Return the lines of the committed, the recorded and the current version, or None if one is unavailable."""
     recorded = _recorded(reading, blobs)
     committed = _committed(reading, reader) if recorded is not None else None
     if recorded is None or committed is None:
@@ -54,17 +61,18 @@ def _lines(content: bytes) -> Counter[bytes]:
     return Counter(content.splitlines())
 
 
-def _recorded(one: Reading, blobs: Blobs) -> bytes | None:
-    """None unless it is a text file in LFS with a copy."""
-    if one.old is None or one.raw is None or b"\0" in one.raw or not lfs.is_pointer(one.stored or b""):
+def _recorded(reading: Reading, blobs: Blobs) -> bytes | None:
+    """Return the last recorded content, or None unless this is a text file in LFS of which the history has a copy."""
+    if reading.old is None or reading.raw is None or b"\0" in reading.raw or not lfs.is_pointer(reading.stored or b""):
         return None
-    return blobs.get(one.old.copy.blob) if one.old.copy.blob and not one.old.pending else None
+    return blobs.get(reading.old.copy.blob) if reading.old.copy.blob and not reading.old.pending else None
 
 
-def _committed(one: Reading, reader: CheckoutReader) -> bytes | None:
-    if one.base is None:
+def _committed(reading: Reading, reader: CheckoutReader) -> bytes | None:
+    """Return HEAD's real content behind the LFS pointer: b'' for a new file, and None if it is unavailable."""
+    if reading.base is None:
         return b""
-    stored = reader.base_content(one)
+    stored = reader.base_content(reading)
     if stored is None or not lfs.is_pointer(stored):
         return stored
     return lfs.content(reader.common_dir, stored, HISTORY_MAX_FILE_BYTES)

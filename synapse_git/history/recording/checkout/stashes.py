@@ -1,4 +1,8 @@
-"""The entries of the stash, including those that were dropped a moment ago: a pop is seen only when it is over."""
+"""Read the entries of Git's stash, and remember those that were dropped a moment ago.
+
+The recorder sees the result of ``git stash pop`` only after Git has dropped the entry. It still needs the entry, to
+recognise the lines that came back.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +20,14 @@ _DROPPED_KEPT_S = 60.0
 
 
 class StashCommit(NamedTuple):
-    """For an entry of the stash, ``untracked`` and ``staged`` are the commits that hold those files."""
+    """The header of a commit, usually that of a stash entry.
+
+    Attributes:
+        at: the commit date, in Unix seconds.
+        parent: the first parent. For a stash entry, it is the commit that HEAD was at.
+        untracked: for a stash entry, the commit that holds its untracked files, or ''.
+        staged: for a stash entry, the commit that holds the index.
+    """
 
     id: str
     at: float
@@ -29,19 +40,19 @@ class StashCommit(NamedTuple):
 
 
 def read_commit(objects: GitObjects, commit: str) -> StashCommit | None:
-    """None if it is missing. Raises: CheckoutError."""
+    """Read a commit's header, or return None if the commit is missing. Raises: CheckoutError."""
     raw = objects.read(commit, 1 << 30)
     if raw is None:
         return None
     header = raw.partition(b"\n\n")[0]
-    parents = [one.decode() for one in re.findall(rb"(?m)^parent (\w+)$", header)]
+    parents = [parent_id.decode() for parent_id in re.findall(rb"(?m)^parent (\w+)$", header)]
     date = re.search(rb"(?m)^committer .* (\d+) \S+$", header)
-    first, second, third, *_ = *parents, "", "", ""
-    return StashCommit(commit, float(date[1]) if date else 0.0, first, third, second)
+    parent, staged, untracked, *_ = *parents, "", "", ""
+    return StashCommit(commit, float(date[1]) if date else 0.0, parent, untracked, staged)
 
 
 def changed_paths(tree: WorkingTree, commit: StashCommit) -> list[str]:
-    """The files that ``commit`` changes, with the untracked ones of a stash entry. Raises: CheckoutError."""
+    """Return the files that ``commit`` changes, including a stash entry's untracked files. Raises: CheckoutError."""
     paths = tree.between(commit.parent, commit.id)
     if commit.untracked:
         listed = uncommitted.ask(tree.root, ["ls-tree", "-r", "-z", "--name-only", commit.untracked])
@@ -50,14 +61,17 @@ def changed_paths(tree: WorkingTree, commit: StashCommit) -> list[str]:
 
 
 class Stash(NamedTuple):
-    """``seen``: a Unix time at which the entry existed already."""
+    """A stash entry, with a Unix time (``seen``) at which it is known to have existed already."""
 
     commit: StashCommit
     seen: float
 
 
 class Stashes:
-    """For one thread at a time. Methods may raise `CheckoutError`."""
+    """A cache of the current and the recently dropped stash entries.
+
+    It is not thread-safe. Methods may raise `CheckoutError`.
+    """
 
     def __init__(self, tree: WorkingTree) -> None:
         self._tree = tree
@@ -65,22 +79,25 @@ class Stashes:
         self._dropped_at: dict[str, float] = {}
 
     def refresh(self) -> None:
-        """Call it before each pass."""
+        """Read the stash again. Call this before each pass of the recorder."""
         listed, now = self._tree.stashes()[:MAX_STASHES], time.time()
-        for name in self._dropped_at.keys() & listed:  # the same work, stashed again within a second
+        # If the same changes are stashed again within a second, the new entry has the id of the dropped one. Forget the
+        # dropped entry, so that the new one is read again.
+        for name in self._dropped_at.keys() & listed:
             self._known.pop(name, None)
         self._dropped_at = {name: self._dropped_at.get(name, now) for name in self._known if name not in listed}
         recent = [name for name, at in self._dropped_at.items() if at > now - _DROPPED_KEPT_S]
-        recent = [name for name in recent if read_commit(self._tree.objects, name)]  # unless Git has pruned it
+        # Git may have pruned the commit of a dropped entry.
+        recent = [name for name in recent if read_commit(self._tree.objects, name)]
         stashes = {name: self._known.get(name) or self._read(name, now) for name in (*recent, *listed)}
         self._known = {name: stash for name, stash in stashes.items() if stash}
 
     def recent(self) -> list[Stash]:
-        """The dropped ones first, then the newest."""
+        """Return the recently dropped entries, followed by the current ones, newest first."""
         return list(self._known.values())
 
     def dropped_since(self, at: float) -> list[str]:
-        """The ids of the `recent` entries that were first missed after that Unix time."""
+        """Return the ids of the `recent` entries that were first found to be dropped after the Unix time ``at``."""
         return [name for name, missed_at in self._dropped_at.items() if missed_at > at and name in self._known]
 
     def _read(self, name: str, now: float) -> Stash | None:

@@ -1,1 +1,1 @@
-"""Tell whether the lines that left a file are lost, survive elsewhere, or have come back."""
+"""Decide whether uncommitted lines that left a file are lost, survive elsewhere, or have come back."""

@@ -1,6 +1,10 @@
 """Give the lines that an undo or a recovery brings back to their earlier writers.
 
-The history's entries say whose each replaced version was. A line that none of them has is the person's.
+If Ben recovers a file that had Ana's uncommitted lines, those lines must be Ana's again. Each entry in the edit history
+says who owned the version that it replaced, so the lines are looked up there. A line that no entry has goes to the
+user.
+
+A "fresh" line has just changed and has no owner yet: it is marked with `FRESH`.
 """
 
 from __future__ import annotations
@@ -24,13 +28,13 @@ from synapse_git.history.storage.file_owners import Owned
 from synapse_git.history.storage.records import UNDO_CALL, Entry
 from synapse_git.history.storage.store import Store, Stored
 
-_PERSONS: Writers = frozenset({PERSON})
+_BY_USER: Writers = frozenset({PERSON})
 _MAX_ENTRIES = 500
 _MAX_COMPARED_VERSIONS = 50
 
 
 class EarlierWriters:
-    """For one file that ``cause`` restores. Methods may raise `CheckoutError`."""
+    """Finds the earlier writers for one file that ``cause`` restores. Methods may raise `CheckoutError`."""
 
     def __init__(self, store: Store, worktree: int, tree: WorkingTree, path: str, cause: Cause) -> None:
         self._store = store
@@ -38,8 +42,9 @@ class EarlierWriters:
         self._tree = tree
         self._path = path
         self._cause = cause
-        # The undo of a commit is a new change by whoever asks for it.
-        self._default = frozenset({cause.writer}) if cause.reverts_commit else _PERSONS
+        # The owner of lines whose earlier writer is not found. Undoing committed work is a new change, which belongs to
+        # whoever asked for the undo.
+        self._default = frozenset({cause.writer}) if cause.reverts_commit else _BY_USER
 
     def give_back(self, draft: Draft) -> None:
         """Give every fresh change of ``draft`` an owner."""
@@ -51,33 +56,40 @@ class EarlierWriters:
         draft.returned = []
         is_agents_recovery = bool(writer.agents) and not self._cause.call.startswith(UNDO_CALL)
         if is_agents_recovery and _count_others_lines(draft) > others_before:
-            draft.popped = True  # so the undo of this turn leaves those lines
+            # The agent has recovered other writers' lines. Mark the change like a stash pop, so that an undo of the
+            # agent's turn leaves those lines in the file.
+            draft.popped = True
 
     def assign_fresh(self, lines: Sequence[Line]) -> list[Line]:
-        """``lines`` with an owner for each fresh change."""
+        """Return ``lines`` with an owner for each fresh change."""
         return line_owners.assign_fresh(self._with_known_writers(lines), self._default)
 
     def _owned(self, draft: Draft) -> Owned:
+        """Return the owners of the restored file, with every fresh change assigned."""
         owned, default = draft.owned, self._default
-        same = next((entry for entry in self._entries if _has_replaced(entry, draft.reading)), None)
-        if same and not self._cause.reverts_commit:
-            earlier = same.ownership.with_text(draft.new.texts) if same.ownership else None
+        # If the file is exactly as it was before some entry, that entry has the owners to use.
+        matching_entry = next((entry for entry in self._entries if _has_replaced(entry, draft.reading)), None)
+        if matching_entry and not self._cause.reverts_commit:
+            earlier = matching_entry.ownership.with_text(draft.new.texts) if matching_entry.ownership else None
             if earlier and _agree(earlier.lines, owned.lines):
                 return earlier
             if owned.lines is None:
-                default = same.owners
-            elif have_one_writer(same.owners):
-                default = frozenset({min(same.owners)})
+                default = matching_entry.owners
+            elif have_one_writer(matching_entry.owners):
+                default = frozenset({min(matching_entry.owners)})
         if owned.lines is not None:
             owned = owned._replace(lines=self._with_known_writers(owned.lines))
         if self._cause.reverts_commit and not any(entry.victims for entry in self._entries):
-            return file_owners.assign_fresh(owned, default, [])  # the turns have removed nobody's work
+            # The undone turns have removed nobody's work, so there are no lost lines to give back.
+            return file_owners.assign_fresh(owned, default, [])
         return file_owners.assign_fresh(owned, default, draft.returned)
 
     def _with_known_writers(self, lines: Sequence[Line]) -> list[Line]:
+        """Return ``lines`` with each fresh change that an earlier version also has given to its writer there."""
         result = []
         for line in lines:
-            if line.added_by and line.removed_by == FRESH:  # this line goes, and does not come back
+            # The restore removes this uncommitted line. That is a new change by the restoring writer.
+            if line.added_by and line.removed_by == FRESH:
                 line = line._replace(removed_by=frozenset({self._cause.writer}))
             result.append(line)
         for earlier in islice(self._earlier_versions(), _MAX_COMPARED_VERSIONS):
@@ -90,11 +102,17 @@ class EarlierWriters:
 
     @cached_property
     def _entries(self) -> list[Entry]:
-        """The file's changes: from the start of the undone turns on, or else newest first."""
+        """The file's history entries, in the order in which to search them.
+
+        For an undo of turns, these are the entries since the turns began, oldest first. Otherwise the newest comes
+        first.
+        """
         since = self._cause.undoes_since
         latest = islice(self._store.entries_of(self._worktree, self._path), _MAX_ENTRIES)
         entries = [stored.entry for stored in takewhile(lambda stored: stored.entry.at >= since, latest)]
-        if self._cause.reverts_commit:  # what the person has discarded, such as an equal undo, is not what comes back
+        # Skip the user's entries. A version that the user has discarded, such as the result of an identical earlier
+        # undo, is not the version that comes back now.
+        if self._cause.reverts_commit:
             entries = [entry for entry in entries if entry.writer.agents]
         return entries[::-1] if since else entries
 
@@ -103,13 +121,16 @@ class EarlierWriters:
         cause = self._cause
         if not (cause.undoes_since and cause.writer.agents):
             return
-        # The turns may have changed the file under a name that it no longer has.
+        # The undone turns may have changed the file under a name that it no longer has.
         for stored in self._store.entries_naming(cause.writer.agents[0], cause.undoes_since, math.inf):
             if stored.worktree == self._worktree and not os.path.lexists(self._tree.full(stored.path)):
                 yield self._under_new_name(stored)
 
     def _under_new_name(self, stored: Stored) -> list[Line]:
-        """The version before ``stored``. Until a rename is committed, HEAD's lines count as added by its maker."""
+        """Return the version before ``stored``, with the owners that its lines have after the file's rename.
+
+        Until a rename is committed, the lines from HEAD count as added by whoever renamed the file.
+        """
         lines = self._lines_before(stored.entry)
         deleted = self._store.file(self._worktree, stored.path)
         if deleted is None or not deleted.ownership.removals:
@@ -120,13 +141,14 @@ class EarlierWriters:
         return line_owners.in_new_file(lines, movers, movers)
 
     def _lines_before(self, entry: Entry) -> list[Line]:
-        """The version that ``entry`` replaced, with its owners. Empty if those are not known."""
+        """Return the lines of the version that ``entry`` replaced, or an empty list if their owners are not known."""
         before = entry.before
         if before is None or not before.blob or before.outdated or before.size > HISTORY_MAX_FILE_BYTES:
             return []
         texts = file_owners.content_of(self._store.blobs.get(before.blob), before.mode).texts
         if entry.ownership:
             return entry.ownership.with_text(texts).lines or []
+        # An entry need not store line owners if one writer made all changes. Rebuild them by a diff against HEAD.
         if texts is None or entry.rebased or not have_one_writer(entry.owners):
             return []
         base = self._lines_in_head(entry)
@@ -137,7 +159,10 @@ class EarlierWriters:
         return line_owners.assign_fresh(written.lines, frozenset({writer}))
 
     def _lines_in_head(self, entry: Entry) -> list[Line] | None:
-        """HEAD's version at the time, None if it is not known. CRLF becomes LF, since Git may convert line ends."""
+        """Return HEAD's version of the file at the time of ``entry``, or None if it is not known.
+
+        CRLF becomes LF, because Git may convert line endings.
+        """
         if entry.at_head is None:
             return None
         blob = entry.at_head.partition(" ")[2]
@@ -148,12 +173,12 @@ class EarlierWriters:
 
 
 def have_one_writer(owners: Writers) -> bool:
-    """Is it all one writer's work? Then an entry need not store the owner of each line."""
+    """Return true if all ``owners`` are the same writer. An entry then need not store the owner of each line."""
     return len({(owner.candidates, owner.inherited, owner.passed_to, owner.how == "git") for owner in owners}) == 1
 
 
 def _has_replaced(entry: Entry, reading: Reading) -> bool:
-    """Was the file before ``entry`` as it is now, on the same version of HEAD?"""
+    """Return true if the version that ``entry`` replaced equals the current file, and HEAD's version is the same."""
     before = entry.before
     if before is None or not entry.owners or entry.rebased or entry.at_head != reading.base_key:
         return False
@@ -163,7 +188,10 @@ def _has_replaced(entry: Entry, reading: Reading) -> bool:
 
 
 def _agree(earlier: Sequence[Line] | None, now: Sequence[Line] | None) -> bool:
-    """Do the changes that never left the file still have the same writers? `adopt` may have reassigned them."""
+    """Return true if the changes that never left the file have the same writers as in the ``earlier`` version.
+
+    They may differ, because the `adopt` command reassigns changes.
+    """
     if earlier is None or now is None:
         return False
     known = {(line.text, line.added_by, line.removed_by) for line in earlier}
@@ -175,13 +203,13 @@ def _agree(earlier: Sequence[Line] | None, now: Sequence[Line] | None) -> bool:
 
 
 def _with_writers_of(earlier: Sequence[Line], lines: Sequence[Line]) -> list[Line]:
-    """Give the fresh changes that the ``earlier`` version has too to their writers there."""
+    """Return ``lines`` with each fresh change that ``earlier`` also has given to its writer in ``earlier``."""
     old = [line for line in earlier if not line.removed_by]
     rows = [row for row, line in enumerate(lines) if not line.removed_by]
     old_texts = [fingerprint(line.text) for line in old]
     new_texts = [fingerprint(lines[row].text) for row in rows]
     result = list(lines)
-    # A diff tells equal lines of several writers apart, such as brackets.
+    # Several writers may have added identical lines, such as brackets. A diff matches those by their position.
     for at_old, at_new in line_matching.equal_pairs(old_texts, new_texts):
         original, row = old[at_old], rows[at_new]
         if original.added_by and lines[row].added_by >= FRESH:
@@ -190,7 +218,10 @@ def _with_writers_of(earlier: Sequence[Line], lines: Sequence[Line]) -> list[Lin
 
 
 def _count_others_lines(draft: Draft) -> int:
-    """How many added lines belong to others than the writer. A file that is one piece counts as one."""
+    """Count the added lines that belong to somebody other than the draft's writer.
+
+    A change of the file as a whole, as in a binary file, counts as one line.
+    """
     marks = [draft.owned.whole]
     marks += [line.added_by for line in draft.owned.lines or () if not line.removed_by]
     return sum(not all(map(draft.cause.writer.overlaps, owners - FRESH)) for owners in marks)

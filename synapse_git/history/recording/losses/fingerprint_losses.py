@@ -1,4 +1,9 @@
-"""Losses that no comparison of contents shows: of a nested repository, and of a file that is too large to read."""
+"""Detect the loss of a nested repository, or of a file that is too large to read.
+
+The edit history cannot compare the contents of either, so it compares their fingerprints (see `fingerprints`). A
+`Draft` is a change of one file that is about to be recorded. Its ``undone`` lists the uncommitted work that the change
+removed.
+"""
 
 from __future__ import annotations
 
@@ -21,14 +26,16 @@ from synapse_git.repo.git_objects import GITLINK
 
 
 def find_losses(drafts: Sequence[Draft], tree: WorkingTree, blobs: Blobs) -> None:
-    """Amend what ``drafts`` undo, and their owners."""
+    """Correct ``undone`` and the owners of each draft that concerns a nested repository or a large file."""
     by_path = {draft.path: draft for draft in drafts}
     arrivals = {_identity(draft.reading): draft for draft in drafts if draft.changed and draft.reading.mode}
     for draft in drafts:
         reading, old = draft.reading, draft.reading.old
         if old is None:
             continue
-        if reading.nested_in:  # it is still there, and now a part of that repository
+        # A directory above the file has become a repository, as by `git init`. The file is not lost, and its owners now
+        # share that repository.
+        if reading.nested_in:
             draft.undone = []
             if repository := by_path.get(reading.nested_in):
                 repository.owned = Owned(None, repository.owned.whole | old.ownership.owners)
@@ -50,7 +57,10 @@ def _is_repository_gone(old: FileState, reading: Reading) -> bool:
 
 
 def _is_overwritten(old: FileState, draft: Draft, tree: WorkingTree, blobs: Blobs) -> bool:
-    """For a file that is or was too large to read, and so has passed for edited."""
+    """Return true if a file that is or was too large to read has been replaced with other content.
+
+    Without this check, such a change would count as an ordinary edit.
+    """
     reading, copy = draft.reading, old.copy
     is_file = stat.S_ISREG(copy.mode) and stat.S_ISREG(reading.mode)
     if not (is_file and draft.changed and (copy.fingerprint or reading.fingerprint)):
@@ -71,11 +81,15 @@ def _is_overwritten(old: FileState, draft: Draft, tree: WorkingTree, blobs: Blob
 
 
 def _identity(reading: Reading) -> tuple[int, bytes | int]:
-    """A file that was neither read nor sampled is known by its modification time, which a move keeps."""
+    """Return a key by which to recognise the file after a move: its size and its fingerprint.
+
+    A file without a fingerprint is recognised by its modification time, which a move keeps.
+    """
     return reading.size, reading.fingerprint or reading.stamp.modified_ns
 
 
 def _follow_move(old: FileState, source: Draft, arrivals: dict[tuple[int, bytes | int], Draft]) -> None:
+    """If the file has only moved to another path, record no loss, and pass its owners on to the new path."""
     target = arrivals.get((old.copy.size, old.copy.fingerprint or old.stamp.modified_ns))
     if target and target is not source:
         target.returned.append(Undone(old.ownership.owners, (source.old.whole,)))
@@ -83,6 +97,9 @@ def _follow_move(old: FileState, source: Draft, arrivals: dict[tuple[int, bytes 
 
 
 def _is_agents_own(old: FileState, draft: Draft) -> bool:
-    """An agent's scratch clone is not worth listing."""
+    """Return true if an agent has changed something that only this agent owned.
+
+    If an agent deletes its own scratch clone, that is not worth listing as a loss.
+    """
     writer = draft.cause.writer
     return bool(writer.agents) and all(map(writer.overlaps, old.ownership.owners))

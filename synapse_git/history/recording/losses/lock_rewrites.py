@@ -1,4 +1,8 @@
-"""Tell a package manager's rewrite of a lock file, which loses no work, from a reset or an overwrite. Pure."""
+"""Distinguish a package manager's rewrite of a lock file from a reset or an overwrite. Pure.
+
+A command such as ``npm install`` may replace lines of the lock file that another writer has not committed yet. That is
+not a loss of work.
+"""
 
 from __future__ import annotations
 
@@ -9,22 +13,30 @@ from synapse_git.history.storage.file_owners import Content, Owned
 
 
 def is_rewrite(reading: Reading, owned: Owned, old: Content, new: Content, cause: Cause) -> bool:
-    """Has a package manager made ``new`` out of ``old``, whose lines have the owners ``owned``?"""
+    """Return true if a package manager has turned the lock file's content ``old`` into ``new``.
+
+    ``owned`` has the owners of the lines of ``old``.
+    """
     if not package_managers.is_lock_file(reading.path) or reading.clean or not new.size:
         return False
     if cause.restores or cause.from_git or cause.kind in (CallKind.ONLY_GIT, CallKind.RESTORES):
         return False
     if cause.quoted or (cause.writer.agents and not cause.writer.is_guess):
-        return False  # the agent has typed the text
+        # The agent has written the text itself.
+        return False
     if _ran_package_manager(cause):
         return True
-    # The person or a script may have run the tool. An old copy of the file would bring no new line.
+    # The user or a script may have run the package manager without our seeing it. Assume so if the file has kept at
+    # least half of its size and has a new line. An old copy of the file would bring no new line.
     known = {line.text for line in owned.lines or ()}
     return 2 * new.size >= old.size and not known.issuperset(new.texts or ())
 
 
 def edits_manifest(path: str, cause: Cause) -> bool:
-    """Has a package manager changed a manifest? Unlike a formatter, it changes what the lines say."""
+    """Return true if a package manager has changed a manifest, such as package.json.
+
+    Unlike a formatter, a package manager changes the meaning of the lines.
+    """
     return _ran_package_manager(cause) and package_managers.is_manifest(path)
 
 
