@@ -1,1 +1,1 @@
-"""Find which turn the next `undo` means, which undo the next `redo` means, and what to offer if either is blocked."""
+"""Choose what `undo` and `redo` act on when they get no arguments, and what to offer if they are blocked."""

@@ -1,4 +1,4 @@
-"""Say why a turn has nothing to undo."""
+"""Explain why a turn (an agent's work on one prompt) has nothing to undo."""
 
 from __future__ import annotations
 
@@ -31,7 +31,10 @@ _BY_STATE = {
 
 
 def explain(work: Work, turn: Turn, pathspecs: Sequence[str] = (), reader: str = "") -> str:
-    """A clause about a turn whose undo would change nothing. ``reader``: an agent, or ''. Raises: CheckoutError."""
+    """Return a clause that says why undoing the turn would change nothing, such as "it is undone already".
+
+    ``reader`` is the agent that will read the text, or '' for the user. Raises: CheckoutError.
+    """
     with closing(TurnStates(work, pathspecs)) as states:
         state = states.of(turn)
     if state is TurnState.NO_CHANGES and pathspecs:
@@ -42,22 +45,24 @@ def explain(work: Work, turn: Turn, pathspecs: Sequence[str] = (), reader: str =
 
 
 def _where_it_went(work: Work, turn: Turn, pathspecs: Sequence[str]) -> str:
+    """Return a clause that says what became of the turn's changes, which are no longer in the files."""
     last_writes = {}
     for stored in review.entries_of(work.store, turn.agent, turn.start, turn.end):
         if stored.worktree == work.worktree and not stored.entry.ignored and matches(stored.path, pathspecs):
             last_writes[stored.path] = stored
-    later = []
+    later_changes = []
     for written in last_writes.values():
-        later += _changes_after(work, written)
+        later_changes += _changes_after(work, written)
     stashes = refs.stash(work.tree.common_dir)
-    if any(stored.status and stored.entry.stash in stashes for stored in later):
+    if any(stored.status and stored.entry.stash in stashes for stored in later_changes):
         return "its changes are in the stash"
     if branches := {stored.entry.branch for stored in last_writes.values()} - {"", refs.branch(work.tree.git_dir)}:
         return f"its changes were made on the branch {texts.safe(min(branches))}, and are not in the files here"
-    if any(stored.entry.reason == REWIND for stored in later):
+    if any(stored.entry.reason == REWIND for stored in later_changes):
         return "the agent's own rewind has taken its changes out"
-    if len(later) == 1:  # of several changes, it is not known which one took them
-        return _taken_by(work, turn, later[0])
+    # If there are several later changes, we cannot tell which of them removed the turn's changes.
+    if len(later_changes) == 1:
+        return _taken_by(work, turn, later_changes[0])
     return _GONE
 
 
@@ -71,6 +76,7 @@ def _changes_after(work: Work, written: Stored) -> list[Stored]:
 
 
 def _taken_by(work: Work, turn: Turn, change: Stored) -> str:
+    """Return a clause that says how ``change``, the only later change, removed the turn's changes."""
     entry = change.entry
     if entry.undone or entry.moved:
         return _GONE

@@ -1,4 +1,9 @@
-"""Which turn a bare `undo` means. It never takes an older one by surprise. Functions may raise `CheckoutError`."""
+"""Choose the turn that `undo` takes back when it is run without arguments (a "bare" undo).
+
+A turn is an agent's work on one prompt. A bare undo must never take an older turn by surprise. So if the newest turn is
+not safe to undo, the search stops there with a `StopReason`. Start at `newest_undoable`. Functions may raise
+`CheckoutError`.
+"""
 
 from __future__ import annotations
 
@@ -17,20 +22,24 @@ from synapse_git.history.storage.turns import Turn
 
 
 class StopReason(Enum):
-    """Why the turn is only undone if it is named."""
+    """Why a bare `undo` stops at a turn, which is then undone only if it is named explicitly."""
 
     EARLIER_SESSION = auto()
     RUNNING = auto()
-    # None of its changes is an edit of the agent's in a file that Git tracks or could track.
+    # The agent has edited no file that Git tracks or could track in this turn.
     NO_EDITS = auto()
-    # The model got the word `undo`, and edited files. Undoing that would bring back what the person had rejected.
+    # The prompt was the word `undo`. It reached the model, which then edited files. Undoing those edits would bring
+    # back what the user had rejected.
     MODELS_UNDO = auto()
 
 
 class NextTurn(NamedTuple):
     """The turn that a bare `undo` means.
 
-    ``passed``: the turns without changes between it and the next undone one or the end, newest first.
+    Attributes:
+        passed: the later turns that were skipped because they changed nothing, newest first. The list ends before the
+            next turn that is already undone.
+        halt: why the turn must be named explicitly, or None if it can be undone right away.
     """
 
     turn: Turn
@@ -41,7 +50,10 @@ class NextTurn(NamedTuple):
 def newest_undoable(
     store: Store, states: TurnStates, candidates: Sequence[Turn], actor: str, env: Mapping[str, str]
 ) -> NextTurn | None:
-    """The newest of ``candidates`` (oldest first) that is left to undo. ``actor``: the agent that asks, or ''."""
+    """Return the newest of ``candidates`` that is still left to undo, or None.
+
+    ``candidates`` are sorted oldest first. ``actor`` is the agent that asks, or '' for the user.
+    """
     passed: list[Turn] = []
     older = list(candidates)
     while older:
@@ -50,7 +62,8 @@ def newest_undoable(
         if state is TurnState.NO_CHANGES:
             passed.append(turn)
         elif state is TurnState.UNDONE or states.is_left_behind(turn, state, older):
-            passed.clear()  # an earlier press has named them
+            # An earlier `undo` has already reported the skipped turns.
+            passed.clear()
         elif _is_from_earlier_session(store, turn, candidates, actor, env):
             return NextTurn(turn, passed, StopReason.EARLIER_SESSION)
         elif state is not TurnState.CHANGES:
@@ -65,35 +78,42 @@ def newest_undoable(
 
 
 def for_person(store: Store, states: TurnStates, env: Mapping[str, str]) -> list[NextTurn]:
-    """The next turn of each agent that may be meant: the latest with one left, and those that ran beside it."""
+    """Return the turns that the user may mean by a bare `undo`, at most one for each agent.
+
+    The agents are the most recent one that has a turn left to undo, and those that ran at the same time.
+    """
     actors = KnownActors(env)
-    found: list[NextTurn] = []
+    choices: list[NextTurn] = []
     latest_start = newest_session_start = 0.0
-    for own in sorted(turns.by_agent(store).values(), key=lambda own: own[-1].start, reverse=True):
-        agent = own[-1].agent
-        if (found and actors.ended_before(agent, latest_start)) or review.is_part_of_another(store, own[-1]):
+    for agent_turns in sorted(
+        turns.by_agent(store).values(), key=lambda agent_turns: agent_turns[-1].start, reverse=True
+    ):
+        agent = agent_turns[-1].agent
+        if (choices and actors.ended_before(agent, latest_start)) or review.is_part_of_another(store, agent_turns[-1]):
             continue
         is_earlier = bool(newest_session_start) and actors.ended_before(agent, newest_session_start)
-        newest_session_start = newest_session_start or _start_of_last_session(own)
-        step = newest_undoable(store, states, own, "", env)
-        if step is None:
+        newest_session_start = newest_session_start or _start_of_last_session(agent_turns)
+        choice = newest_undoable(store, states, agent_turns, "", env)
+        if choice is None:
             continue
-        found.append(step._replace(halt=StopReason.EARLIER_SESSION) if is_earlier else step)
-        latest_start = latest_start or own[-1].start
-    present = [step for step in found if step.halt is not StopReason.EARLIER_SESSION]
-    return present or found[:1]
+        choices.append(choice._replace(halt=StopReason.EARLIER_SESSION) if is_earlier else choice)
+        latest_start = latest_start or agent_turns[-1].start
+    in_current_sessions = [choice for choice in choices if choice.halt is not StopReason.EARLIER_SESSION]
+    return in_current_sessions or choices[:1]
 
 
 def earlier_undoable(store: Store, states: TurnStates, turn: Turn) -> Iterator[Turn]:
-    """The agent's earlier turns with edits that are not undone and were no undo themselves, newest first."""
+    """Yield the agent's earlier turns that still have edits to undo, newest first. Skip turns prompted by `undo`."""
     for earlier in reversed(turns.of(store, turn.agent)):
         if earlier.number < turn.number and not earlier.is_undo and states.of(earlier) is TurnState.CHANGES:
             yield earlier
 
 
 def session_id(store: Store, agent: str, env: Mapping[str, str]) -> str:
-    """The `Turn.session` of a running agent. In a repository other than its own, its present turn may be missing."""
+    """Return the session id of a running agent, as `Turn.session` has it."""
     name = agent_names.session_of(agent)
+    # Prefer the list of sessions to the newest recorded turn. In a repository other than the agent's own, its current
+    # turn may not be recorded.
     for session in agent_names.sessions(env):
         if session.name == name and session.id:
             return session.id
@@ -104,12 +124,14 @@ def session_id(store: Store, agent: str, env: Mapping[str, str]) -> str:
 def _is_from_earlier_session(
     store: Store, turn: Turn, candidates: Sequence[Turn], actor: str, env: Mapping[str, str]
 ) -> bool:
-    """The turns of a place may be several agents'. One that ran beside the newest is no earlier session."""
+    """Return true if the turn is from a session before that of ``actor``, or before the newest candidate's."""
     if actor:
         return turn.session != session_id(store, actor, env)
-    own = [other for other in candidates if other.agent == turn.agent]
-    if turn.session != own[-1].session:
+    agent_turns = [other for other in candidates if other.agent == turn.agent]
+    if turn.session != agent_turns[-1].session:
         return True
+    # If the undo names files or lines, the candidates can be turns of several agents. Another agent's session counts as
+    # earlier only if it had ended before the newest session began.
     is_newest_agent = turn.agent == candidates[-1].agent
     return not is_newest_agent and KnownActors(env).ended_before(turn.agent, _start_of_last_session(candidates))
 
@@ -117,10 +139,10 @@ def _is_from_earlier_session(
 def _is_running(turn: Turn, env: Mapping[str, str]) -> bool:
     if turn.end != math.inf or agent_states.read(env).of(turn.agent).state != "working":
         return False
-    # It may be working on a later prompt, which has not written in this repository.
+    # The agent is working, but perhaps on a later prompt that has not written anything in this repository.
     task = agent_tasks.of(env, turn.agent)
     return task is not None and task.turn_start <= turn.start
 
 
-def _start_of_last_session(own: Sequence[Turn]) -> float:
-    return min(turn.start for turn in own if turn.session == own[-1].session)
+def _start_of_last_session(agent_turns: Sequence[Turn]) -> float:
+    return min(turn.start for turn in agent_turns if turn.session == agent_turns[-1].session)

@@ -1,6 +1,10 @@
-"""Which turns changed a file, or wrote some of its lines, committed or not. Functions may raise `CheckoutError`.
+"""Find the turns that changed a given file, or wrote given lines of it, whether committed or not.
 
-Each turn's versions are compared with the file as it is now, so commits, stashes and undos in between do not matter.
+A turn is an agent's work on one prompt. Each turn's versions of the file are compared with the file as it is now, so
+commits, stashes and undos in between do not matter. Start at `find`.
+
+A "row" is the index of a line, counted from 0. ``now`` holds the file's current lines, without their layout. Functions
+may raise `CheckoutError`.
 """
 
 from __future__ import annotations
@@ -27,13 +31,13 @@ from synapse_git.history.lines import line_matching
 from synapse_git.history.storage import turns
 from synapse_git.history.storage.turns import Turn
 
-# Formatters add or drop the brackets in `(x) => y`.
+# Matches the `(x)` in `(x)=>y`. Formatters add or drop these parentheses.
 _SOLE_PARAMETER = re.compile(rb"\((\w+)\)(?==>)")
 _MAX_COMPARED_PAIRS = 100_000
 
 
 class _Edit(NamedTuple):
-    """A file's lines before and after a turn, without their layout: a formatter writes no line."""
+    """A file's lines before and after a turn. Layout is removed, so that reformatting does not count as writing."""
 
     turn: Turn
     old: list[bytes]
@@ -41,11 +45,14 @@ class _Edit(NamedTuple):
 
 
 def find(work: Work, some: Sequence[Turn], pathspecs: Sequence[str], ranges: Sequence[LineRange] = ()) -> list[Turn]:
-    """Those of ``some`` (oldest first) that changed these places. ``pathspecs`` include the files of ``ranges``."""
+    """Return the turns in ``some`` that changed the given files or lines.
+
+    ``some`` is sorted oldest first. ``pathspecs`` must include the files of ``ranges``.
+    """
     found = set[Turn]()
-    with_lines = {glob.escape(lines.path) for lines in ranges}
-    if whole := [spec for spec in pathspecs if spec not in with_lines]:
-        summaries = _summaries(work, some, with_earlier_names(work, whole))
+    specs_with_ranges = {glob.escape(lines.path) for lines in ranges}
+    if whole_file_specs := [spec for spec in pathspecs if spec not in specs_with_ranges]:
+        summaries = _summaries(work, some, with_earlier_names(work, whole_file_specs))
         found.update(summary.turn for summary in summaries)
     for lines in ranges:
         found.update(_writers_of_lines(work, some, lines))
@@ -53,7 +60,7 @@ def find(work: Work, some: Sequence[Turn], pathspecs: Sequence[str], ranges: Seq
 
 
 def with_earlier_names(work: Work, pathspecs: Sequence[str]) -> list[str]:
-    """A pathspec also stands for the names under which the turns wrote its files, before those were renamed."""
+    """Return the pathspecs, plus the names under which turns wrote the matching files before they were renamed."""
     names = list(pathspecs)
     for own_turns in turns.by_agent(work.store).values():
         for paths in _names_of_moved_files(work, own_turns[0]):
@@ -63,7 +70,10 @@ def with_earlier_names(work: Work, pathspecs: Sequence[str]) -> list[str]:
 
 
 def _names_of_moved_files(work: Work, first: Turn) -> list[list[str]]:
-    """Follow the missing files that the agent has written from this turn on. Each has its names, oldest first."""
+    """Follow the renames of the files that the agent wrote from turn ``first`` on, and that are now missing.
+
+    Return one list of names for each file, oldest name first.
+    """
     entries = []
     first_ids: dict[str, int] = {}
     for stored in entries_of(work.store, first.agent, first.start, math.inf):
@@ -81,15 +91,19 @@ def _names_of_moved_files(work: Work, first: Turn) -> list[list[str]]:
     return [lineage.paths for lineage in follower.starting_at(missing)]
 
 
-def _summaries(work: Work, some: Sequence[Turn], pathspecs: Sequence[str]) -> list[TurnSummary]:
+def _summaries(work: Work, candidates: Sequence[Turn], pathspecs: Sequence[str]) -> list[TurnSummary]:
     with closing(TurnReview(work.store, work.tree)) as review:
-        summaries = review.summaries(some, lambda _, path: matches(path, pathspecs), counted=False)
+        summaries = review.summaries(candidates, lambda _, path: matches(path, pathspecs), counted=False)
     return [summary for summary in summaries if summary.parts]
 
 
 def is_edited_by_person(work: Work, writers: Sequence[Turn], lines: LineRange) -> bool:
-    """Has the person changed one of these lines after one of ``writers`` wrote it? A new layout does not count."""
+    """Return true if the user changed one of these lines after one of the turns in ``writers`` wrote it.
+
+    A change of layout does not count.
+    """
     now, edits = _present_and_edits(work, writers, lines)
+    # Find the requested lines that a turn wrote, and that have been edited since.
     rows = set[int]()
     for edit in edits:
         rows.update(row for row in _rows_edited_since(set(), edit, now) if lines.first <= row + 1 <= lines.last)
@@ -97,6 +111,7 @@ def is_edited_by_person(work: Work, writers: Sequence[Turn], lines: LineRange) -
         rows -= _rows_written(edit, now)
     if not rows:
         return False
+    # Check whether a change by the user gave one of those lines its current text.
     versions = FileVersions(work.store, work.tree)
     for stored in work.store.entries_of(work.worktree, lines.path):
         entry = stored.entry
@@ -111,27 +126,32 @@ def is_edited_by_person(work: Work, writers: Sequence[Turn], lines: LineRange) -
     return False
 
 
-def _present_and_edits(work: Work, some: Sequence[Turn], lines: LineRange) -> tuple[list[bytes], list[_Edit]]:
+def _present_and_edits(work: Work, candidates: Sequence[Turn], lines: LineRange) -> tuple[list[bytes], list[_Edit]]:
+    """Return the file's current lines without their layout, and the edits that the turns made to the file."""
     try:
         now = _without_layout(files.read(work.tree.full(lines.path), HISTORY_MAX_FILE_BYTES))
     except OSError as error:
         raise CheckoutError(f"{repo_paths.show(lines.path)} cannot be read: {error.strerror}") from error
     edits = []
-    for summary in _summaries(work, some, with_earlier_names(work, [lines.path])):
+    for summary in _summaries(work, candidates, with_earlier_names(work, [lines.path])):
         for part in summary.parts:
             edits += [_edit(summary.turn, sides, lines.path) for sides in part.sides]
     return now, edits
 
 
-def _writers_of_lines(work: Work, some: Sequence[Turn], lines: LineRange) -> set[Turn]:
-    """Each line has one turn: the last that wrote it as it is, or else the last that wrote what it was edited from."""
-    now, edits = _present_and_edits(work, some, lines)
+def _writers_of_lines(work: Work, candidates: Sequence[Turn], lines: LineRange) -> set[Turn]:
+    """Return the turns that wrote these lines.
+
+    Each line is attributed to one turn: the last turn that wrote its current text, or else the last turn that wrote the
+    text from which it was edited.
+    """
+    now, edits = _present_and_edits(work, candidates, lines)
     rows = set(range(lines.first - 1, min(lines.last, max(len(now), 1))))
-    # Blank lines and lone brackets are often a formatter's, so the lines with words decide.
+    # Blank lines and lone brackets often come from a formatter, so try the lines with words first.
     with_words = {row for row in rows if now and line_matching.is_significant(now[row])}
     if found := _writers_of_rows(edits, now, with_words) or _writers_of_rows(edits, now, rows - with_words):
         return found
-    # A turn that has only wrapped the lines counts if none has written them.
+    # No turn has written these lines. Fall back to the last turn that only wrapped them.
     for edit in reversed(edits):
         if rows & _rows_changed(edit, now):
             return {edit.turn}
@@ -139,6 +159,7 @@ def _writers_of_lines(work: Work, some: Sequence[Turn], lines: LineRange) -> set
 
 
 def _writers_of_rows(edits: Sequence[_Edit], now: Sequence[bytes], rows: set[int]) -> set[Turn]:
+    """Attribute each row to the newest edit that explains it, trying the strongest kind of evidence first."""
     found = set()
     original = {row for _, row in line_matching.equal_pairs(edits[0].old, now)} if edits else set()
     for rows_of in (_rows_written, partial(_rows_edited_since, original), _rows_beside_deletions):
@@ -150,7 +171,7 @@ def _writers_of_rows(edits: Sequence[_Edit], now: Sequence[bytes], rows: set[int
 
 
 def _edit(turn: Turn, sides: Sides, path: str) -> _Edit:
-    """If the turn has renamed the file, the old and the new version have different names."""
+    """Return the turn's edit of ``path``. If the turn renamed the file, ``sides`` has it under two names."""
     pairs = [sides[name] for name in sorted(sides, key=lambda name: name != path)]
     old = next((old.content for old, _ in pairs if old.mode), b"")
     new = next((new.content for _, new in pairs if new.mode), b"")
@@ -158,17 +179,23 @@ def _edit(turn: Turn, sides: Sides, path: str) -> _Edit:
 
 
 def _rows_changed(edit: _Edit, now: Sequence[bytes]) -> set[int]:
+    """Return the rows of ``now`` that the edit added or changed, even if it only wrapped or joined lines."""
     kept = {row for _, row in line_matching.equal_pairs(edit.old, edit.new)}
     return {present for row, present in line_matching.equal_pairs(edit.new, now) if row not in kept}
 
 
 def _rows_written(edit: _Edit, now: Sequence[bytes]) -> set[int]:
+    """Return the rows of ``now`` whose words the edit wrote. Wrapping or joining lines does not count."""
     kept = {row for _, row in _same_words(edit.old, edit.new)}
     return {present for row, present in _same_words(edit.new, now) if row not in kept}
 
 
 def _rows_edited_since(original: set[int], edit: _Edit, now: Sequence[bytes]) -> set[int]:
-    """Not the lines that are again as before the turn, or are ``original``: as before all turns."""
+    """Return the rows of ``now`` that the edit wrote, and that somebody has edited since.
+
+    Leave out the rows that are again as they were before the turn, and the ``original`` rows, which are as they were
+    before all turns.
+    """
     kept = {row for _, row in _same_words(edit.old, edit.new)}
     pairs = [*line_matching.edited_pairs(edit.new, now), *_pieces(edit.new, now)]
     edited = {present for row, present in pairs if row not in kept}
@@ -176,7 +203,7 @@ def _rows_edited_since(original: set[int], edit: _Edit, now: Sequence[bytes]) ->
 
 
 def _rows_beside_deletions(edit: _Edit, now: Sequence[bytes]) -> set[int]:
-    """Deleted lines have no number, so their neighbours stand for them."""
+    """Return the rows of ``now`` next to lines that the edit deleted. Deleted lines have no row of their own."""
     present = dict(line_matching.equal_pairs(edit.old, now))
     rows = set[int]()
     for hunk in line_matching.hunks(edit.old, edit.new):
@@ -191,15 +218,17 @@ def _without_layout(content: bytes | None) -> list[bytes]:
 
 
 def _same_words(old: Sequence[bytes], new: Sequence[bytes]) -> Iterator[tuple[int, int]]:
-    """Pair the rows that are equal, or were only wrapped or joined."""
+    """Yield ``(old row, new row)`` for the lines that are equal, or were only wrapped or joined."""
     yield from line_matching.equal_pairs(old, new)
     for old_rows, new_rows in _changed_runs(old, new):
         before, after = old[old_rows.start : old_rows.stop], new[new_rows.start : new_rows.stop]
-        # Within one line, other brackets are an edit: `f` has become `f()`.
+        # A formatter may add parentheses when it wraps a line. But if a line stays one line and only its parentheses
+        # differ, as when `f` becomes `f()`, that is a real edit. The loop below skips such a line.
         whole_lines = set(map(line_matching.unwrapped, before))
         origins = line_matching.rewrapped(before, after)
         for index, line in enumerate(after):
-            if line.strip() == b")":  # it ends the wrapped line above
+            # A lone `)` ends the wrapped line above it, and so has the same origin.
+            if line.strip() == b")":
                 origins.setdefault(index, origins.get(index - 1, []))
             elif line_matching.unwrapped(line) in whole_lines:
                 continue
@@ -208,7 +237,10 @@ def _same_words(old: Sequence[bytes], new: Sequence[bytes]) -> Iterator[tuple[in
 
 
 def _pieces(old: Sequence[bytes], new: Sequence[bytes]) -> Iterator[tuple[int, int]]:
-    """Pair a line that was both wrapped and edited with all rows from its first piece to its last."""
+    """Yield ``(old row, new row)`` for the lines that were both wrapped and edited.
+
+    An old line is paired with all new rows from the one that has its start to the one that has its end.
+    """
     for old_rows, new_rows in _changed_runs(old, new):
         if len(old_rows) * len(new_rows) > _MAX_COMPARED_PAIRS:
             continue
@@ -224,7 +256,10 @@ def _pieces(old: Sequence[bytes], new: Sequence[bytes]) -> Iterator[tuple[int, i
 
 
 def _changed_runs(old: Sequence[bytes], new: Sequence[bytes]) -> Iterator[tuple[range, range]]:
-    """The rows between equal lines with words. A diff may pair the wrong lone brackets, so those end no run."""
+    """Yield the old and new rows of each changed stretch between two unchanged lines that contain words.
+
+    A diff may pair up the wrong lone brackets, so such a line does not end a stretch.
+    """
     anchors = [pair for pair in line_matching.equal_pairs(old, new) if line_matching.is_significant(old[pair[0]])]
     for (old_above, new_above), (old_end, new_end) in pairwise([(-1, -1), *anchors, (len(old), len(new))]):
         if old[old_above + 1 : old_end] != new[new_above + 1 : new_end]:

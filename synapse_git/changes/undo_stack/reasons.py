@@ -1,4 +1,7 @@
-"""Words that the command and the page share: which turns are meant, and why a change stays."""
+"""Phrase the messages about an undo that the command line and the review page share.
+
+The messages name turns (a turn is an agent's work on one prompt), and say why a change cannot be undone.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,7 @@ TOO_LARGE = f"That is too large: one undo takes at most {MAX_CHANGED_LINES:,} ch
 _PROMPT_CHARACTERS = 60
 _QUOTED_PROMPTS = 8
 _NAMED_FILES = 20
-_FIXED = {
+_TEXT_BY_REASON = {
     "unconfirmed": "it changed during a call that may not have run yet. Try again later, or add --force",
     "inherited": "some of it is adopted. If an ended session wrote that, name the file; otherwise ask the user",
     "no_copy": "the history has no copy of it (too large, or excluded). To undo it permanently, add --force",
@@ -26,7 +29,11 @@ _FIXED = {
 
 
 def numbered(numbers: Sequence[int]) -> str:
-    """Name turns by number: ``turn 2``, ``turns 2 to 4`` or ``turns 2, 3 and 5``, for ascending numbers."""
+    """Name turns by their numbers, which must be ascending.
+
+    >>> numbered([2]), numbered([2, 3, 4]), numbered([2, 3, 5])
+    ('turn 2', 'turns 2 to 4', 'turns 2, 3 and 5')
+    """
     *others, last = numbers
     if not others:
         return f"turn {last}"
@@ -36,37 +43,40 @@ def numbered(numbers: Sequence[int]) -> str:
 
 
 def quoted(turn: Turn, writer: str = "") -> str:
-    """Name a turn with its prompt:
+    """Name a turn and quote its prompt, as in ``turn 2 of claude-1 ("add a limit")``.
 
-    ``turn 2 of claude-1 ("add a limit")``. ``writer``: a subagent, if only its part is meant.
+    Pass a subagent as ``writer`` if only that subagent's part of the turn is meant.
     """
     return all_quoted([turn], writer or turn.agent)
 
 
 def all_quoted(some: Sequence[Turn], writer: str) -> str:
-    """`quoted` for one or more turns, oldest first."""
+    """Name one or more turns, given oldest first, and quote their prompts."""
     name = f"{numbered([turn.number for turn in some])} of {texts.safe(writer)}"
     prompts = [f'"{texts.safe(turn.prompt, most=_PROMPT_CHARACTERS)}"' for turn in some if turn.prompt]
     return f"{name} ({texts.few(prompts, _QUOTED_PROMPTS)})" if prompts else name
 
 
 def explain(place: KeptChange, writer: str, reader: str = "") -> str:
-    """Why the undo of ``writer`` leaves this place. ``reader``: the agent that reads it, '' for the person."""
+    """Say why the undo of ``writer``'s changes leaves this change in place.
+
+    ``reader`` is the agent that will read the text, or '' for the user.
+    """
     detail = texts.safe(place.detail, most=None)
     if place.why == "unverified":
         return f"{detail}. Edit it by hand, or add --force and check the result"
     if place.why == "shared":
-        return f"some of it is also by {_others(place, writer, reader) or 'somebody else'}"
+        return f"some of it is also by {_name_other_writers(place, writer, reader) or 'somebody else'}"
     if place.why != "built_on":
-        return _FIXED.get(place.why, detail)
-    sentence = f"{_edit(place, writer, reader)} depends on what would be undone"
+        return _TEXT_BY_REASON.get(place.why, detail)
+    sentence = f"{_describe_blocking_edit(place, writer, reader)} depends on what would be undone"
     if place.turns:
-        sentence = f"{_others(place, writer, reader)} built on it here"
+        sentence = f"{_name_other_writers(place, writer, reader)} built on it here"
     return f"{sentence} ({detail})" if detail else sentence
 
 
 def about_guesses(paths: Sequence[str], writer: str) -> str:
-    """Warn that these files may hold a save of the person's."""
+    """Warn that the user may have saved these files while the agent's command ran."""
     return (
         f"{_listed(paths)} changed while a command of {texts.safe(writer)} ran. "
         "If you saved there at that moment, some of it may be yours."
@@ -74,9 +84,9 @@ def about_guesses(paths: Sequence[str], writer: str) -> str:
 
 
 def about_new_ignored(outcome: UndoResult, reader: str = "") -> list[str]:
-    """Name the new ignored files that an undo leaves, and those that Git no longer ignores.
+    """Name the new ignored files that an undo leaves, and the files that Git no longer ignores.
 
-    ``reader``: as in `explain`.
+    ``reader`` is the agent that will read the text, or '' for the user.
     """
     sentences = []
     if outcome.new_ignored:
@@ -94,10 +104,10 @@ def _listed(paths: Sequence[str]) -> str:
     return texts.few([*map(repo_paths.show, paths)], _NAMED_FILES)
 
 
-def _edit(place: KeptChange, writer: str, reader: str) -> str:
+def _describe_blocking_edit(place: KeptChange, writer: str, reader: str) -> str:
     if any(name.endswith(f" or {YOU}") for name in place.writers) and not place.turns:
         return "an edit here that may be the user's" if reader else "an edit here that may be yours"
-    others = _others(place, writer, reader)
+    others = _name_other_writers(place, writer, reader)
     if others == YOU:
         return "your edit here"
     if others:
@@ -105,11 +115,12 @@ def _edit(place: KeptChange, writer: str, reader: str) -> str:
     return "another change here"
 
 
-def _others(place: KeptChange, writer: str, reader: str) -> str:
+def _name_other_writers(place: KeptChange, writer: str, reader: str) -> str:
     names = [f"turn {number}" for number in place.turns]
     for name in place.writers:
         if name == writer and place.turns:
             continue
+        # A name such as "claude-1 or you" means that the history could not tell which of the two wrote it.
         if name.endswith(f" or {YOU}"):
             if YOU not in place.writers:
                 names.append("perhaps the user" if reader else "perhaps you")

@@ -1,4 +1,8 @@
-"""Find the later undos and turns that are in the way of a redo, by trying it in memory."""
+"""Find out what blocks a redo, by trying the redo in memory.
+
+A redo reverses an undo. It is blocked if its lines have changed since, by a later undo or in a later turn (an agent's
+work on one prompt). An undo "fits" if it can be reversed without a conflict.
+"""
 
 from __future__ import annotations
 
@@ -19,15 +23,16 @@ from synapse_git.history.storage.turns import Turn
 def needed_before(
     work: Work, undo: StandingUndo, later: Sequence[StandingUndo], paths: Collection[str]
 ) -> list[StandingUndo]:
-    """Find the undos that have to be reversed first.
+    """Return the later undos that have to be reversed before ``undo`` can be reversed in ``paths``.
 
-    Those of ``later`` (newest first) after whose redo ``undo`` fits into these files. Empty if it never does.
+    ``later`` and the result are sorted newest first. The result is empty if reversing the later undos would not help.
     Raises: CheckoutError.
     """
     versions = FileVersions(work.store, work.tree)
     needed = [other for other in later if any(path in paths for path in other.paths)]
     if not (needed and _all_fit(work, versions, [*needed, undo], paths)):
         return []
+    # Drop each later undo that the redo can do without.
     for candidate in list(needed):
         rest = [other for other in needed if other is not candidate]
         if rest and _all_fit(work, versions, [*rest, undo], paths):
@@ -36,12 +41,16 @@ def needed_before(
 
 
 def blocking_turns(work: Work, undo: StandingUndo, paths: Collection[str]) -> list[Turn]:
-    """Find the turns since which ``undo`` no longer fits into these files, newest first. Raises: CheckoutError."""
+    """Return the turns whose changes keep ``undo`` from being reversed in ``paths``, newest first.
+
+    Raises: CheckoutError.
+    """
     versions = FileVersions(work.store, work.tree)
     found = set[Turn]()
     for stored in undo.entries:
         if stored.path not in paths:
             continue
+        # Go back through the file's versions until the undo fits. The change after that version is the obstacle.
         obstacle = None
         for later in reversed(work.store.entries_from(work.worktree, stored.path, stored.id)):
             if _reversed(versions, stored, versions.load(versions.change(later).after)) is not None:
@@ -53,7 +62,7 @@ def blocking_turns(work: Work, undo: StandingUndo, paths: Collection[str]) -> li
 
 
 def _turns_behind(work: Work, change: Stored) -> list[Turn]:
-    """The turn that made a change, or those that a redo brought back with it."""
+    """Return the turn that made this change. If a redo made it, include the turns that the redo brought back."""
     entry, redone = change.entry, set[tuple[str, int]]()
     if entry.call.startswith(REDO_CALL):
         for stored in work.store.entries_of(work.worktree, change.path):
@@ -68,6 +77,7 @@ def _turns_behind(work: Work, change: Stored) -> list[Turn]:
 
 
 def _all_fit(work: Work, versions: FileVersions, undos: Sequence[StandingUndo], paths: Collection[str]) -> bool:
+    """Return true if ``undos`` can be reversed in this order, and each reversal changes its files."""
     contents = {path: versions.load(steps.present_version(work, path)) for path in paths}
     for undo in undos:
         for stored in undo.entries:
@@ -80,13 +90,14 @@ def _all_fit(work: Work, versions: FileVersions, undos: Sequence[StandingUndo], 
 
 
 def _reversed(versions: FileVersions, undo: Stored, now: Blob | None) -> Blob | None:
+    """Return the content ``now`` with the undo reversed, or None if that is not possible."""
     change = versions.change(undo)
-    taken, left = versions.load(change.before), versions.load(change.after)
-    if now is None or taken is None or left is None:
+    before_undo, after_undo = versions.load(change.before), versions.load(change.after)
+    if now is None or before_undo is None or after_undo is None:
         return None
-    if now == left:
-        return taken
-    if not all(map(steps.is_text, (now, taken, left))):
+    if now == after_undo:
+        return before_undo
+    if not all(map(steps.is_text, (now, before_undo, after_undo))):
         return None
-    content = lost_lines.merge(left.content or b"", taken.content or b"", now.content or b"")
-    return None if content is None else Blob(taken.mode, content)
+    content = lost_lines.merge(after_undo.content or b"", before_undo.content or b"", now.content or b"")
+    return None if content is None else Blob(before_undo.mode, content)

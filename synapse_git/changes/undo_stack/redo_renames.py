@@ -1,4 +1,8 @@
-"""Redo a rename together with the edits that the file got under its old name. Functions may raise `CheckoutError`."""
+"""Redo a rename of a file that has been edited since the undo. Functions may raise `CheckoutError`.
+
+Say an agent renames a.py to b.py, the user undoes that, and then edits a.py. The redo should create b.py with those
+edits in it. `with_later_edits` computes that content.
+"""
 
 from __future__ import annotations
 
@@ -22,6 +26,7 @@ from synapse_git.history.storage.versions import Version, before
 
 
 def is_rename(versions: FileVersions, deletion: Stored, creation: Stored) -> bool:
+    """Return true if one entry deletes a file, and the other creates a file with the same or similar content."""
     deleted, created = versions.change(deletion), versions.change(creation)
     if deleted.after.mode or created.before.mode:
         return False
@@ -34,39 +39,51 @@ def is_rename(versions: FileVersions, deletion: Stored, creation: Stored) -> boo
 
 
 def with_later_edits(work: Work, undo: StandingUndo, later: Sequence[StandingUndo]) -> dict[str, Version]:
-    """By path, what becomes of both names of each edited file whose edits can go along."""
+    """Return what the redo should write under the old and the new name of each such file, by path.
+
+    A file is left out if its edits cannot be carried over to the new name.
+    """
     versions = FileVersions(work.store, work.tree)
     results: dict[str, Version] = {}
     for creation in undo.entries:
         old = before(work.store, work.tree.root, creation)
         if old.copy.mode or old.is_as_left() or any(old.path in other.paths for other in later):
             continue
-        # Among several similar files, the edits could end up in the wrong one.
+        # The undo created the file under its old name, and deleted it under its new name. Require exactly one such
+        # pair. Among several similar files, the edits could end up in the wrong file.
         deletions = [stored for stored in undo.entries if is_rename(versions, stored, creation)]
         if len(deletions) != 1 or sum(is_rename(versions, deletions[0], stored) for stored in undo.entries) != 1:
             continue
         new = before(work.store, work.tree.root, deletions[0])
         as_undone = versions.load(versions.change(creation).after)
         if as_undone and as_undone.content is not None and not os.path.lexists(new.full):
-            with suppress(OSError):  # the plan for the single file reports it
+            # The caller plans each file separately afterwards, and reports the error then.
+            with suppress(OSError):
                 results |= _moved(old, new, as_undone.content)
     return results
 
 
 def _moved(old: Version, new: Version, as_undone: bytes) -> dict[str, Version]:
-    """Empty if the edits cannot be merged. Raises: OSError."""
-    found = os.lstat(old.full)
-    if not (stat.S_ISREG(found.st_mode) and stat.S_ISREG(new.copy.mode)) or found.st_size > HISTORY_MAX_FILE_BYTES:
+    """Return the deletion of ``old``, and ``new`` with the edits that ``old`` has had since the undo, by path.
+
+    ``as_undone`` is the content that the undo wrote. The result is empty if the edits cannot be merged. Raises:
+    OSError.
+    """
+    old_stat = os.lstat(old.full)
+    if (
+        not (stat.S_ISREG(old_stat.st_mode) and stat.S_ISREG(new.copy.mode))
+        or old_stat.st_size > HISTORY_MAX_FILE_BYTES
+    ):
         return {}
-    now, taken = files.read(old.full, HISTORY_MAX_FILE_BYTES), new.load()
-    if taken is None or b"\0" in taken or b"\0" in now:
+    now, before_undo = files.read(old.full, HISTORY_MAX_FILE_BYTES), new.load()
+    if before_undo is None or b"\0" in before_undo or b"\0" in now:
         return {}
-    content = now if taken == as_undone else lost_lines.merge(as_undone, taken, now)
+    content = now if before_undo == as_undone else lost_lines.merge(as_undone, before_undo, now)
     if content is None:
         return {}
     copy = replace(new.copy, size=len(content), blob=blob_id(content))
-    if old.left and old.left.mode != found.st_mode:
-        copy = replace(copy, mode=found.st_mode)
+    if old.left and old.left.mode != old_stat.st_mode:
+        copy = replace(copy, mode=old_stat.st_mode)
     return {
         old.path: old._replace(replaces=blob_id(now)),
         new.path: new._replace(copy=copy, load=lambda: content, replaces=""),

@@ -1,4 +1,4 @@
-"""What is asked of a redo, and what it answers."""
+"""The request for a redo, which reverses an undo, and the redo's result."""
 
 from __future__ import annotations
 
@@ -7,9 +7,13 @@ from typing import NamedTuple
 
 
 class RedoRequest(NamedTuple):
-    """Says which undo to reverse.
+    """A request to reverse one undo.
 
-    ``id``: of the undo. ``actor``: the agent that asks, '' for the person. ``pathspecs``: empty for all.
+    Attributes:
+        id: the id of the undo.
+        actor: the agent that asks, or '' for the user.
+        pathspecs: the files to redo. Empty means all files of the undo.
+        kept_directories: directories that must stay even if the redo empties them.
     """
 
     id: str
@@ -20,7 +24,7 @@ class RedoRequest(NamedTuple):
 
 
 class Blocked(NamedTuple):
-    """A file that cannot come back, and the reason."""
+    """A file in which the undo cannot be reversed, and the reason."""
 
     path: str
     why: str
@@ -29,9 +33,11 @@ class Blocked(NamedTuple):
 class Redone(NamedTuple):
     """The result of a redo or of its dry run.
 
-    ``paths``: the files that were written, or would be. If any is ``blocked``, there are none.
-    ``first``: the id of a later undo of a blocked file, which has to be reversed first. ``patch``: for a dry run.
-    ``unstaged``: those of ``paths`` that the undo took out of the index. A redo stages nothing.
+    Attributes:
+        paths: the files that were written, or would be. Empty if any file is ``blocked``.
+        first: the id of a later undo that changed a blocked file, and has to be reversed first.
+        patch: for a dry run, the changes that the redo would make.
+        unstaged: the files in ``paths`` that the undo had unstaged. A redo does not stage them again.
     """
 
     paths: Sequence[str] = ()

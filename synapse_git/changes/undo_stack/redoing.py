@@ -1,4 +1,7 @@
-"""Reverse one undo, in all of its files or in none. Later edits stay, and each line gets its writer back."""
+"""Reverse one undo, either in all of its files or in none. Start at `redo`.
+
+Edits made since the undo are kept. Each restored line is attributed to its original writer again.
+"""
 
 from __future__ import annotations
 
@@ -34,7 +37,13 @@ from synapse_git.history.storage.versions import Version
 
 
 class _Write(NamedTuple):
-    """The file ``standing``, of which the history has a copy, becomes ``version``, whose content is ``target``."""
+    """One file that is ready to be written.
+
+    Attributes:
+        version: the version that the file gets.
+        standing: a snapshot of what is at the path now. The edit history has a backup of it.
+        target: the content of ``version``.
+    """
 
     version: Version
     standing: PathSnapshot
@@ -50,9 +59,14 @@ def redo(
     check_targets: CheckTargets = lambda *_: None,
     before_writing: Callable[[], None] = lambda: None,
 ) -> tuple[Redone, list[RecordedChange]]:
-    """Reverse one undo. Returns the answer, and what was recorded. Nobody else may use ``recorder`` meanwhile.
+    """Reverse one undo. Return the result, and the changes that were recorded in the edit history.
 
-    ``cause_of``: for other writers' changes. ``require_yes``: for an agent's request. Raises: CheckoutError.
+    Nobody else may use ``recorder`` meanwhile. Raises: CheckoutError.
+
+    Args:
+        cause_of: gives the cause of any other writer's changes that are recorded along the way.
+        require_yes: given if an agent asks for the redo. It is called with the paths for which the user's approval is
+            needed.
     """
     work = Work.of(recorder)
     undos = standing_undos.find(work.store, work.worktree)
@@ -66,11 +80,13 @@ def redo(
     paths = sorted(write.version.path for write in writes)
     if request.dry_run:
         return Redone(paths, patch=_patch(work, writes)), []
-    # The person may have run the undo to get their lines back. An agent's own undo and redo cancel out.
+    # If the user ran the undo, it may have been to get their own lines back. An agent then needs approval to remove
+    # those lines again. If an agent ran the undo, the redo merely cancels it out.
     if require_yes and not undo.actor and (at_stake := _persons_at_stake(work, undo, writes)):
         require_yes(at_stake)
     before_writing()
-    # Announced first, so that the lines also get their writers back if the hub is killed before it records them.
+    # Announce the writes first. The lines then get their writers back even if the hub (our background process) is
+    # killed before it has recorded them.
     pending_recoveries.announce(work.store, [write.version for write in writes])
     try:
         if failure := _write_all(work, writes, request.kept_directories):
@@ -80,14 +96,15 @@ def redo(
         raise CheckoutError(f"the redo has failed: {error}. {MAY_HAVE_CHANGED}") from error
     finally:
         pending_recoveries.withdraw(work.store)
-    for write in writes if undo.writer != YOU else ():
-        redo_owners.give_back(work, write.version.steps[0], undo.writer, _content(work, write.standing))
+    if undo.writer != YOU:
+        for write in writes:
+            redo_owners.give_back(work, write.version.steps[0], undo.writer, _content(work, write.standing))
     work.store.set_status([stored.id for stored in undo.entries], Status.CLOSED)
     return Redone(paths, unstaged=_unstaged(work, undo, writes)), changes
 
 
 def _unstaged(work: Work, undo: StandingUndo, writes: Sequence[_Write]) -> list[str]:
-    """The files to stage again. `git add` fails for one that neither exists nor is in the index."""
+    """Return the files that the undo had unstaged, and that the user may want to stage again."""
     marked = {stored.path for stored in undo.entries if stored.entry.unstaged}
     if not marked:
         return []
@@ -95,13 +112,17 @@ def _unstaged(work: Work, undo: StandingUndo, writes: Sequence[_Write]) -> list[
         staged = private.entries(sorted(marked))
     paths = []
     for version, _, target in writes:
+        # Leave out a file that neither exists nor is in the index, because `git add` would fail for it.
         if version.path in marked and (target.mode or version.path in staged):
             paths.append(version.path)
     return sorted(paths)
 
 
 def _chosen_entries(work: Work, undo: StandingUndo, pathspecs: Sequence[str]) -> list[Stored]:
-    """Either name of a renamed file stands for both. Raises: CheckoutError."""
+    """Return the undo's entries that match ``pathspecs``. Raises: CheckoutError.
+
+    If one name of a renamed file matches, the entry for its other name is included too.
+    """
     named = [stored for stored in undo.entries if matches(stored.path, pathspecs)]
     chosen = list(named)
     versions = FileVersions(work.store, work.tree)
@@ -116,7 +137,10 @@ def _chosen_entries(work: Work, undo: StandingUndo, pathspecs: Sequence[str]) ->
 
 
 def _first_to_reverse(work: Work, undo: StandingUndo, later: Sequence[StandingUndo], blocked: Sequence[Blocked]) -> str:
-    """The id of a later undo that is in the way and can be reversed now. '' if reversing those would not help."""
+    """Return the id of a later undo that blocks this redo, and that can itself be reversed now.
+
+    Return '' if reversing later undos would not help.
+    """
     needed = redo_order.needed_before(work, undo, later, {file.path for file in blocked})
     if not needed:
         return ""
@@ -129,37 +153,45 @@ def _first_to_reverse(work: Work, undo: StandingUndo, later: Sequence[StandingUn
 
 
 def _plan(work: Work, undo: StandingUndo, later: Sequence[StandingUndo]) -> tuple[list[_Write], list[Blocked]]:
+    """Return the writes that would reverse the undo, and the files in which it cannot be reversed."""
     reversals = Reversals(work.store, work.tree.objects)
     renamed = redo_renames.with_later_edits(work, undo, later)
     writes, blocked = [], []
     for stored in undo.entries:
-        taken = versions.before(work.store, work.tree.root, stored)
+        before_undo = versions.before(work.store, work.tree.root, stored)
         try:
-            if not reversals.is_back(taken):
-                writes.append(_plan_file(work, reversals, taken, undo, renamed.get(taken.path)))
-            elif _newest_in(later, [taken.path]):  # the file only looks the same, since more was undone
-                blocked.append(Blocked(taken.path, "a later undo has changed the same lines"))
+            if not reversals.is_back(before_undo):
+                writes.append(_plan_file(work, reversals, before_undo, undo, renamed.get(before_undo.path)))
+            elif _newest_in(later, [before_undo.path]):
+                # The file seems to need no redo, but only because a later undo has changed it further.
+                blocked.append(Blocked(before_undo.path, "a later undo has changed the same lines"))
         except CheckoutError as error:
-            blocked.append(Blocked(taken.path, str(error)))
+            blocked.append(Blocked(before_undo.path, str(error)))
         except OSError as error:
-            blocked.append(Blocked(taken.path, error.strerror or str(error)))
+            blocked.append(Blocked(before_undo.path, error.strerror or str(error)))
     return writes, blocked
 
 
-def _plan_file(work: Work, reversals: Reversals, taken: Version, undo: StandingUndo, renamed: Version | None) -> _Write:
-    """``renamed``: the result, if the path is one name of a renamed file that was edited since.
+def _plan_file(
+    work: Work, reversals: Reversals, before_undo: Version, undo: StandingUndo, renamed: Version | None
+) -> _Write:
+    """Plan the redo of one file, and back up its current content.
 
-    Raises: CheckoutError, with the reason why it cannot come back; OSError.
+    ``renamed`` is the version to write if the path is one name of a renamed file that was edited since the undo.
+
+    Raises:
+        CheckoutError: with the reason why the file cannot be redone.
+        OSError: if the file cannot be read or backed up, or has just changed.
     """
-    if not taken.is_kept or taken.copy.outdated:
+    if not before_undo.is_kept or before_undo.copy.outdated:
         raise CheckoutError("no copy of it was kept")
-    result = renamed or reversals.of(taken)
+    result = renamed or reversals.of(before_undo)
     if result is None:
-        if not taken.copy.mode:
+        if not before_undo.copy.mode:
             raise CheckoutError("it has changed since the undo, and the redo would remove it")
         raise CheckoutError("it has changed at the same place since the undo")
     standing = PathSnapshot() if work.tree.is_alias(result.path) else replacing.snapshot(result.full)
-    if taken.left and taken.left.mode and not standing.mode:
+    if before_undo.left and before_undo.left.mode and not standing.mode:
         raise CheckoutError("it was deleted or renamed after the undo")
     if standing.mode and standing.blob != result.replaces:
         raise ConcurrentWrite
@@ -175,11 +207,12 @@ def _plan_file(work: Work, reversals: Reversals, taken: Version, undo: StandingU
 
 
 def _persons_at_stake(work: Work, undo: StandingUndo, writes: Sequence[_Write]) -> list[str]:
-    """The paths from which ``writes`` would remove the person's uncommitted work."""
+    """Return the paths from which ``writes`` would remove the user's uncommitted changes."""
     steps = []
     for version, _, target in writes:
         file = work.file(version.path)
-        if file and file.owned.lines is None:  # a file that is one piece loses all of its changes
+        # A file that is not tracked line by line, such as a binary file, loses all of its changes.
+        if file and file.owned.lines is None:
             steps.append(UndoStep(version.path, file.state, None))
         else:
             steps.append(UndoStep(version.path, None, target))
@@ -187,12 +220,12 @@ def _persons_at_stake(work: Work, undo: StandingUndo, writes: Sequence[_Write]) 
 
 
 def _newest_in(undos: Sequence[StandingUndo], paths: Sequence[str]) -> str:
-    """The id of the first of ``undos`` that has changed one of these files, or ''."""
+    """Return the id of the first of ``undos`` that has changed one of these files, or ''."""
     return next((undo.id for undo in undos if not set(paths).isdisjoint(undo.paths)), "")
 
 
 def _patch(work: Work, writes: Sequence[_Write]) -> bytes:
-    """Ignored and hidden files may hold secrets, so they are left out."""
+    """Return the writes as a patch. Ignored and hidden files may hold secrets, so they are left out."""
     ignored = work.tree.ignored([write.version.path for write in writes])
     sides = {}
     for version, standing, target in writes:
@@ -202,9 +235,10 @@ def _patch(work: Work, writes: Sequence[_Write]) -> bytes:
 
 
 def _write_all(work: Work, writes: Sequence[_Write], kept_directories: Sequence[str]) -> Blocked | None:
-    """If one file fails, the others are put back. Deletions come first, since a directory may replace a file."""
+    """Write all files, and return None. If one fails, restore those already written and return the failure."""
     written: list[_Write] = []
     with Replacer(work.store.folder) as replacer:
+        # Deletions come first, since a directory may replace a file.
         for write in sorted(writes, key=lambda write: bool(write.target.mode)):
             try:
                 _replace(
@@ -224,7 +258,10 @@ def _write_all(work: Work, writes: Sequence[_Write], kept_directories: Sequence[
 
 
 def _put_back(work: Work, replacer: Replacer, written: Sequence[_Write], kept_directories: Sequence[str]) -> None:
-    """Raises: CheckoutError, which names the files that stay redone."""
+    """Restore the files that a failed redo has already written.
+
+    Raises: CheckoutError, which names the files that could not be restored.
+    """
     staying = []
     for version, earlier, _ in reversed(written):
         try:

@@ -1,4 +1,8 @@
-"""The undos that `redo` can reverse, and whether a bare `redo` may. Functions may raise `CheckoutError`."""
+"""List the undos that `redo` can reverse, and decide whether `redo` without arguments may do so.
+
+An undo is "standing" until it has been reversed. A "turn" is an agent's work on one prompt. Functions may raise
+`CheckoutError`.
+"""
 
 from __future__ import annotations
 
@@ -17,9 +21,13 @@ from synapse_git.repo import checkout, refs
 
 
 class StandingUndo(NamedTuple):
-    """``actor``: who ran it, '' for the person. ``writer``: whose changes it took.
+    """An undo that has not been reversed in at least one of its files.
 
-    ``turns``: empty if it took single hunks, or all of the writer's changes. ``entries``: of the files not yet back.
+    Attributes:
+        actor: the agent that ran the undo, or '' for the user.
+        writer: whose changes were undone.
+        turns: the numbers of the undone turns. Empty if the undo took single hunks, or all of the writer's changes.
+        entries: the undo's history entries for the files that have not been restored yet.
     """
 
     id: str
@@ -36,12 +44,12 @@ class StandingUndo(NamedTuple):
 
     @property
     def touched_turns(self) -> set[int]:
-        """``turns``, or else those of which it took single hunks."""
+        """Return the numbers of the undone turns, or else of the turns from which single hunks were undone."""
         return set(self.turns or self.entries[0].entry.partly_undone_turns)
 
 
 def find(store: Store, worktree: int | None = None) -> list[StandingUndo]:
-    """Newest first, in one worktree or in all."""
+    """Return the standing undos of one worktree, or by default of all worktrees, newest first."""
     by_call: dict[str, list[Stored]] = {}
     for stored in store.removals():
         entry = stored.entry
@@ -75,7 +83,11 @@ def _of_entries(store: Store, entries: Sequence[Stored]) -> StandingUndo:
 
 
 def why_outdated(store: Store, undo: StandingUndo) -> str:
-    """What has happened since that makes a redo a surprise unless the undo is named; '' if nothing has."""
+    """Return why reversing this undo could surprise the user, or '' if it would not.
+
+    The reason is that another branch is checked out, or that a turn has changed files since. Such an undo has to be
+    named explicitly.
+    """
     branch = max(stored.entry.branch for stored in undo.entries)
     if branch != refs.branch(checkout.at(undo.root)):
         return f"it was undone on the branch {texts.safe(branch)}" if branch else "it was undone on a detached HEAD"

@@ -1,4 +1,8 @@
-"""What the record says of a turn, as far as a bare `undo` has to know."""
+"""Tell from the edit history whether a turn has anything to undo.
+
+A turn is an agent's work on one prompt. A "bare" `undo`, without arguments, uses these states to decide which turns to
+skip, and where to stop. Start at `TurnStates.of`.
+"""
 
 from __future__ import annotations
 
@@ -20,17 +24,22 @@ from synapse_git.history.storage.turns import Turn
 class TurnState(Enum):
     """Whether a turn has something to undo, or else why not."""
 
-    # It has written files, and no undo has taken all of that. The changes may be gone in another way.
+    # The turn has written files, and is not fully undone. Its changes may still have disappeared in another way.
     CHANGES = auto()
     NO_CHANGES = auto()
     UNDONE = auto()
+    # Only Git changed files, as in a pull or a switch.
     ONLY_GIT = auto()
     ONLY_IGNORED = auto()
+    # The changes during the turn may be the user's.
     ONLY_DOUBTFUL = auto()
+    # The changes during the turn may be another agent's.
     ONLY_SHARED = auto()
-    # What is not undone is in checkouts that an undo from here does not reach.
+    # The changes that are left to undo are in checkouts that an undo from here does not reach.
     ELSEWHERE = auto()
+    # The history may have dropped the turn's changes.
     FORGOTTEN = auto()
+    # Some of the turn's changes could not be recorded.
     UNRECORDED = auto()
 
 
@@ -40,7 +49,7 @@ class TurnStates:
     def __init__(
         self, work: Work, pathspecs: Sequence[str] = (), plan: Callable[[UndoRequest], UndoResult] | None = None
     ) -> None:
-        """``plan``: makes a dry run. Without it, no turn with changes `is_left_behind`."""
+        """``plan`` makes a dry run of an undo. `is_left_behind` needs it to tell that a turn's changes are gone."""
         self._plan = plan
         self._work = work
         self._pathspecs = pathspecs
@@ -73,7 +82,7 @@ class TurnStates:
         return TurnState.NO_CHANGES
 
     def rest_elsewhere(self, turn: Turn) -> dict[str, int]:
-        """Find the other checkouts in which the turn is not undone. Returns its number in each, by root."""
+        """Return the other checkouts in which the turn is not fully undone, as ``{root: the turn's number there}``."""
         places = {}
         for root in self._undone.roots_with_rest(self._summary(turn)):
             if root != self._work.tree.root and os.path.lexists(f"{root}/.git"):
@@ -84,18 +93,23 @@ class TurnStates:
         return places
 
     def is_left_behind(self, turn: Turn, state: TurnState, older: Sequence[Turn]) -> bool:
-        """Would `undo` stop at this turn, although one of the ``older`` ones was undone after it?"""
-        passed_at = max(map(self._undone.wholly_undone_at, older), default=0.0)
-        if passed_at <= max(turn.start, self._undone.last_undone_at(turn)):
+        """Return true if a bare `undo` should skip this turn, because the user has already moved past it.
+
+        That is so if `undo` would only stop at this turn, and one of the ``older`` turns was undone after it.
+        """
+        older_undone_at = max(map(self._undone.wholly_undone_at, older), default=0.0)
+        if older_undone_at <= max(turn.start, self._undone.last_undone_at(turn)):
             return False
-        for stored in self._work.store.entries_naming(turn.agent, passed_at, turn.end):
+        for stored in self._work.store.entries_naming(turn.agent, older_undone_at, turn.end):
             if not stored.entry.is_by_key and not stored.entry.ignored:
-                return False  # the turn went on
+                # The turn has made further changes since the older turn was undone.
+                return False
         if state is not TurnState.CHANGES or turn.is_undo:
             return True
         if self._plan is None or self.rest_elsewhere(turn):
             return False
-        # Its changes may be gone, as into the stash. Or all that its undo has left is what the person chose to keep.
+        # Skip the turn if a dry run finds nothing to undo. Its changes may be gone, for example into the stash. Or an
+        # earlier undo of the turn has left only the changes that the user chose to keep.
         is_partly_undone = bool(self._undone.last_undone_at(turn))
         request = UndoRequest(turn.agent, pathspecs=self._pathspecs, turn=turn.number, only_sure=is_partly_undone)
         plan = self._plan(request)
@@ -106,18 +120,25 @@ class TurnStates:
         return summary
 
     def _is_within_reach(self, summary: TurnSummary) -> bool:
-        """`undo` acts here. It goes to another worktree only for a turn that has written nothing here."""
+        """Return true if `undo` in this checkout would act on changes of the turn that are not yet undone.
+
+        `undo` goes to another worktree only for a turn that has written nothing in this checkout.
+        """
         tree, rest = self._work.tree, self._undone.roots_with_rest(summary)
         if tree.root in self._undone.by_root(summary):
             return tree.root in rest
         for root in rest:
-            is_removed = not os.path.lexists(f"{root}/.git")  # `undo` then says so
+            # A removed checkout counts as within reach, so that `undo` reports its removal.
+            is_removed = not os.path.lexists(f"{root}/.git")
             if is_removed or whereabouts.is_worktree_of(tree.common_dir, root):
                 return True
         return False
 
     def _is_only_hooks_work(self, turn: Turn) -> bool:
-        """What a commit's hooks rewrite goes with the turns that wrote those lines."""
+        """Return true if all of the turn's changes were made by the hooks of a commit.
+
+        What those hooks rewrite is undone together with the turns that wrote the lines, and not as a turn of its own.
+        """
         entries = entries_of(self._work.store, turn.agent, turn.start, turn.end)
         kinds = set()
         for stored in entries:
@@ -127,6 +148,7 @@ class TurnStates:
         return kinds == {EntryKind.HOOK}
 
     def _with_files(self, summary: TurnSummary) -> TurnState:
+        """Return the state of a turn during which files have changed."""
         extent = self._undone.extent(summary, in_all_repositories=not self._pathspecs)
         if any(part.sides or part.not_kept for part in summary.parts):
             if extent is Extent.WHOLE:
@@ -141,7 +163,7 @@ class TurnStates:
         return TurnState.ONLY_IGNORED
 
     def _has_git_changed_files(self, turn: Turn) -> bool:
-        """A stash and its pop cancel out."""
+        """Return true if the turn's Git commands left a file changed. A stash and its pop cancel out."""
         versions = FileVersions(self._work.store, self._work.tree)
         first: dict[tuple[int, str], VersionRef] = {}
         last: dict[tuple[int, str], VersionRef] = {}

@@ -1,6 +1,11 @@
-"""Work out what can be done about an undo that is refused or incomplete. The command and the page both ask here.
+"""Find alternatives to offer when an undo is refused or incomplete. Start at `find`.
 
-The request is widened by what is in its way, until a dry run succeeds. So every way that is offered has been planned.
+Say the user undoes an agent's turn 2 (its work on the second prompt), but turn 3 has built on those lines. The undo is
+refused, and we offer to undo both turns. The request is widened to include whatever blocks it, until a dry run
+succeeds. So every alternative (a "way") has been tried before it is offered. The command line and the review page both
+use this module.
+
+A "doubtful" change may be either the agent's or the user's. A "correction" is the user's edit of an agent's line.
 """
 
 from __future__ import annotations
@@ -26,19 +31,24 @@ from synapse_git.history.lines.writers import YOU
 from synapse_git.history.storage import turns
 
 Attempt = Callable[[UndoRequest], UndoResult]
-"""Runs an undo in the checkout. It is only given dry runs."""
+"""A function that runs an undo in the checkout. This module only asks it for dry runs."""
 
-# After this many dry runs, all later turns are taken at once: a long chain of them would need one run for each.
+# After this many dry runs, include all later turns at once. If each turn builds on the one before, adding them one by
+# one would take a dry run for each turn.
 _MAX_SINGLE_STEPS = 4
 _MAX_ATTEMPTS = 9
 _NAMED_FILES = 5
 
 
 class UndoOption(NamedTuple):
-    """An undo that would work. If only the person may run it, ``request`` has no actor.
+    """An undo that would work, and the texts with which it is offered.
 
-    ``question``: asks whether to run it. ``advice``: introduces its command. ``plan``: its dry run.
-    ``is_first_step``: it only clears the way, and the refused undo has to be repeated.
+    Attributes:
+        request: the undo. It has no actor if only the user may run it.
+        question: asks whether to run the undo.
+        advice: introduces the command line that runs the undo.
+        plan: the result of its dry run.
+        is_first_step: true if this undo only removes an obstacle. The refused undo then has to be repeated.
     """
 
     request: UndoRequest
@@ -49,7 +59,7 @@ class UndoOption(NamedTuple):
 
 
 class DependentLine(NamedTuple):
-    """A line that depends on what would be undone. ``text`` is the user's, and not escaped."""
+    """A line that depends on what would be undone. ``text`` comes straight from the file, and is not escaped."""
 
     path: str
     line: int
@@ -59,8 +69,11 @@ class DependentLine(NamedTuple):
 class UndoOptions(NamedTuple):
     """What can be done about an undo that has met obstacles.
 
-    ``comment``: asks the agent to take the turn out; '' unless its later turns have built on it.
-    ``alone``: a forced undo of only what was asked, if just neighbouring changes are in the way. Show its patch first.
+    Attributes:
+        comment: a message that asks the agent to take the turn out by hand. It is '' unless the agent's later turns
+            have built on that turn.
+        alone: a forced undo of only what was requested, if the only obstacles are changes on adjacent lines. Show its
+            patch before running it.
     """
 
     ways: list[UndoOption]
@@ -70,27 +83,27 @@ class UndoOptions(NamedTuple):
 
 
 def is_complete(outcome: UndoResult) -> bool:
-    """Is nothing in the way, not even a commit? That also holds if there is nothing to undo."""
+    """Return true if the undo was not refused, and left no committed change. An empty undo is complete too."""
     return not outcome.refused and not _left_as(outcome, "committed")
 
 
 def is_too_large(outcome: UndoResult) -> bool:
-    """Is the undo over the limit of lines? Then ``left`` has the folders to undo instead."""
+    """Return true if the undo has too many lines. ``outcome.left`` then lists the folders to undo one by one."""
     return bool(_left_as(outcome, "too_large"))
 
 
 def changed_paths(outcome: UndoResult) -> list[str]:
-    """The files that were undone, or would be."""
+    """Return the files that were undone, or would be."""
     return [file.path for file in (outcome.preview or outcome).done]
 
 
 def guessed_paths(plan: UndoResult) -> list[str]:
-    """The files of an undo that changed while a command ran, and so may hold a save of the person's."""
+    """Return the undo's files that changed while an agent's command ran. The user may have saved them just then."""
     return [file.path for file in (plan.preview or plan).done if file.guessed]
 
 
 def keeping_guesses(request: UndoRequest, attempt: Attempt) -> UndoOption | None:
-    """Plan the undo without the changes that may be the person's saves. None if the rest cannot go alone."""
+    """Plan the undo without the changes that the user may have saved. Return None if the rest cannot be undone."""
     narrower = request._replace(only_sure=True, dry_run=False)
     plan = attempt(narrower._replace(dry_run=True))
     if not changed_paths(plan):
@@ -99,33 +112,39 @@ def keeping_guesses(request: UndoRequest, attempt: Attempt) -> UndoOption | None
 
 
 def find(work: Work, request: UndoRequest, outcome: UndoResult, attempt: Attempt) -> UndoOptions:
-    """Find undos that would work where ``request`` has left changes.
+    """Find undos that would work where ``request`` has left changes in place.
 
-    ``outcome``: of ``request``, or of its dry run. Raises: what ``attempt`` does.
+    ``outcome`` is the result of ``request``, or of its dry run. Raises: whatever ``attempt`` raises.
     """
     if is_too_large(outcome):
         return UndoOptions([], [])
     request = _repeatable(request, outcome)
-    ways, met = [], list(outcome.left)
+    ways, obstacles = [], list(outcome.left)
     if not is_complete(outcome):
-        way, met = _widen_until_it_works(work, request, outcome, attempt)
-        if (
-            way := way
+        way, obstacles = _widen_until_it_works(work, request, outcome, attempt)
+        way = (
+            way
             or _writer_with_corrections(work, request, outcome, attempt)
             or _builder_first(work, request, outcome, attempt)
-        ):
+        )
+        if way:
             ways.append(way)
     if not outcome.refused and (rest := _take_what_was_spared(request, outcome, attempt)):
         ways.append(rest)
-    at_stake = _lines_at_stake(work, met, ways, _as_left(work, request, outcome))
+    at_stake = _lines_at_stake(work, obstacles, ways, _as_left(work, request, outcome))
     return UndoOptions(
-        ways, at_stake, _comment(work, request, outcome, met), _past_neighbours(request, outcome, attempt)
+        ways, at_stake, _comment(work, request, outcome, obstacles), _past_neighbours(request, outcome, attempt)
     )
 
 
 def _past_neighbours(request: UndoRequest, outcome: UndoResult, attempt: Attempt) -> UndoOption | None:
-    """No parser can tell whether changes that touch are independent, but the person can, from the patch."""
-    if not outcome.turns or (outcome.changes and not request.lines):  # the request no longer names the chosen hunks
+    """Offer to force the undo, if its only obstacles are changes on adjacent lines.
+
+    In a file for which we have no parser, we cannot tell whether adjacent changes are independent. The user can tell
+    from the patch.
+    """
+    # If single hunks were chosen, `_repeatable` has dropped them from the request, which would now undo too much.
+    if not outcome.turns or (outcome.changes and not request.lines):
         return None
     if _left_as(outcome, "committed") and not request.committed:
         request = request._replace(committed=True)
@@ -143,11 +162,15 @@ def _past_neighbours(request: UndoRequest, outcome: UndoResult, attempt: Attempt
 
 
 def _repeatable(request: UndoRequest, outcome: UndoResult) -> UndoRequest:
-    """The request in a form that means the same later. Force was given for other changes, so it is not passed on."""
+    """Return the request in a form that will mean the same when it is run later.
+
+    ``force`` is dropped, because it was given for other changes.
+    """
     request = request._replace(force=False, dry_run=False, lists_changes=False, changes=())
     if request.last:
         request = request._replace(last=False, turn=outcome.turns[0])
-    if outcome.done and request.lines:  # other lines have those numbers now
+    # Part of the undo has been written, so the requested line numbers now refer to other lines.
+    if outcome.done and request.lines:
         request = request._replace(lines=(), pathspecs=_pathspecs(outcome.left))
     return request
 
@@ -155,26 +178,31 @@ def _repeatable(request: UndoRequest, outcome: UndoResult) -> UndoRequest:
 def _widen_until_it_works(
     work: Work, asked: UndoRequest, refusal: UndoResult, attempt: Attempt
 ) -> tuple[UndoOption | None, list[KeptChange]]:
-    """Also returns all that was in the way."""
-    request, outcome, met = asked, refusal, list(refusal.left)
+    """Widen the request until a dry run succeeds. Return that option or None, and all obstacles that were met."""
+    request, outcome, obstacles = asked, refusal, list(refusal.left)
     for step in range(_MAX_ATTEMPTS):
         wider = _with_obstacles(request, outcome, all_later=step >= _MAX_SINGLE_STEPS)
         if wider == request:
             wider = _with_wider_scope(work, request, outcome)
-        if wider == request and not (step == 0 and refusal.changes):  # chosen hunks were dropped: try without them
+        # Stop if the request cannot be widened. But if single hunks were chosen, `_repeatable` has already widened it
+        # by dropping them, so try it once as it is.
+        if wider == request and not (step == 0 and refusal.changes):
             break
         request = wider
         outcome = attempt(request._replace(dry_run=True))
-        met += outcome.left
+        obstacles += outcome.left
         if is_complete(outcome) and changed_paths(outcome):
             if request.with_doubtful and not asked.with_doubtful:
-                request, outcome = _sparing_unrelated_files(work, request, outcome, met, attempt)
-            return _describe(asked, refusal, request, outcome), met
-    return None, met
+                request, outcome = _sparing_unrelated_files(work, request, outcome, obstacles, attempt)
+            return _describe(asked, refusal, request, outcome), obstacles
+    return None, obstacles
 
 
 def _with_obstacles(request: UndoRequest, outcome: UndoResult, *, all_later: bool) -> UndoRequest:
-    """Take along what ``outcome`` names. The person's lines come last, since they may go with a later turn anyway."""
+    """Return the request, widened to include one kind of obstacle that ``outcome`` names.
+
+    The user's lines are included last, because they may disappear with a later turn anyway.
+    """
     if _left_as(outcome, "committed") and outcome.turns and not request.committed:
         return request._replace(committed=True)
     if not outcome.refused:
@@ -196,7 +224,11 @@ def _with_obstacles(request: UndoRequest, outcome: UndoResult, *, all_later: boo
 
 
 def _with_wider_scope(work: Work, request: UndoRequest, outcome: UndoResult) -> UndoRequest:
-    """Where nothing else helps: whole files for lines, then the files of the obstacles, then all later turns."""
+    """Return the request with a wider scope, for when including the obstacles has not helped.
+
+    The first of these steps that applies is taken: whole files instead of lines, the files that contain the obstacles,
+    and all later turns.
+    """
     if not outcome.refused:
         return request
     if request.lines:
@@ -210,11 +242,11 @@ def _with_wider_scope(work: Work, request: UndoRequest, outcome: UndoResult) -> 
 
 
 def _sparing_unrelated_files(
-    work: Work, request: UndoRequest, plan: UndoResult, met: Sequence[KeptChange], attempt: Attempt
+    work: Work, request: UndoRequest, plan: UndoResult, obstacles: Sequence[KeptChange], attempt: Attempt
 ) -> tuple[UndoRequest, UndoResult]:
-    """Leave out the files that may be all the person's, and are not in the way."""
-    unrelated = {place.path for place in met if place.why == "doubtful"}
-    unrelated -= {place.path for place in met if place.why != "doubtful"}
+    """Narrow the request to leave out files whose changes may all be the user's, and that block nothing."""
+    unrelated = {place.path for place in obstacles if place.why == "doubtful"}
+    unrelated -= {place.path for place in obstacles if place.why != "doubtful"}
     since = review.find(work.store, request.writer, plan.turns[0]).start if plan.turns else 0.0
     unrelated -= {stored.path for stored in review.entries_of(work.store, request.writer, since, math.inf)}
     needed = [glob.escape(path) for path in changed_paths(plan) if path not in unrelated]
@@ -228,7 +260,7 @@ def _sparing_unrelated_files(
 
 
 def _describe(asked: UndoRequest, refusal: UndoResult, request: UndoRequest, plan: UndoResult) -> UndoOption:
-    """Name all that ``request`` takes beyond what was asked, so that one yes can cover it."""
+    """Return ``request`` as an option. Its texts name all that it undoes beyond ``asked``, for a single approval."""
     extras = []
     if later := sorted(set(plan.turns) - set(refusal.turns)):
         extras.append(reasons.numbered(later))
@@ -250,7 +282,10 @@ def _describe(asked: UndoRequest, refusal: UndoResult, request: UndoRequest, pla
 
 
 def all_turns(work: Work, request: UndoRequest) -> UndoRequest:
-    """The undo of an agent as that of its turns, since only turns take corrections along. Raises: UsageError."""
+    """Turn a request to undo an agent's changes into a request to undo all of its turns. Raises: UsageError.
+
+    Only an undo of turns can include the user's corrections.
+    """
     recorded = turns.of(work.store, request.writer)
     if not recorded:
         raise review.no_turns(request.writer)
@@ -260,7 +295,10 @@ def all_turns(work: Work, request: UndoRequest) -> UndoRequest:
 def _writer_with_corrections(
     work: Work, request: UndoRequest, refusal: UndoResult, attempt: Attempt
 ) -> UndoOption | None:
-    """What is committed stays, as in any undo of a writer."""
+    """Offer to undo all of an agent's changes together with the user's corrections of them.
+
+    Committed changes stay, as in any undo that names a writer and no turns.
+    """
     is_corrected = any(YOU in place.writers for place in refusal.left)
     if refusal.turns or not is_corrected or not turns.newest(work.store, request.writer):
         return None
@@ -272,7 +310,7 @@ def _writer_with_corrections(
 
 
 def _builder_first(work: Work, request: UndoRequest, refusal: UndoResult, attempt: Attempt) -> UndoOption | None:
-    """Undo another agent's changes in the files where they are in the way."""
+    """Offer the user to first undo another agent's changes, in the files where they build on the undone changes."""
     if request.actor:
         return None
     conflicts = _left_as(refusal, "built_on")
@@ -282,7 +320,9 @@ def _builder_first(work: Work, request: UndoRequest, refusal: UndoResult, attemp
             continue
         everything = UndoRequest(name, pathspecs=_pathspecs([place for place in conflicts if name in place.writers]))
         candidates = {f"all of {texts.safe(name)}'s changes": everything}
-        if newest := turns.newest(work.store, name):  # the two may have built on each other
+        # The two agents may have built on each other, so that the other agent's changes cannot all be undone either.
+        # Then try only its last turn.
+        if newest := turns.newest(work.store, name):
             candidates[reasons.quoted(newest, name)] = everything._replace(turn=newest.number)
         for what, first in candidates.items():
             plan = attempt(first._replace(dry_run=True))
@@ -294,7 +334,10 @@ def _builder_first(work: Work, request: UndoRequest, refusal: UndoResult, attemp
 
 
 def _take_what_was_spared(request: UndoRequest, outcome: UndoResult, attempt: Attempt) -> UndoOption | None:
-    """The person can also undo what may be their own, and what an agent has adopted."""
+    """Offer to also undo what was left in place: doubtful changes, and changes that the agent has adopted.
+
+    Only the user may run this undo.
+    """
     doubtful = _left_as(outcome, "doubtful")
     spared = [*doubtful, *_left_as(outcome, "inherited")]
     if not spared:
@@ -307,32 +350,34 @@ def _take_what_was_spared(request: UndoRequest, outcome: UndoResult, attempt: At
 
 
 def _lines_at_stake(
-    work: Work, met: Sequence[KeptChange], ways: Sequence[UndoOption], as_left: Mapping[str, VersionRef]
+    work: Work, obstacles: Sequence[KeptChange], ways: Sequence[UndoOption], as_left: Mapping[str, VersionRef]
 ) -> list[DependentLine]:
-    """The lines of the conflicts, and every correction that would go."""
+    """Return the lines that conflict with the undo, and the user's corrections that one of ``ways`` would remove."""
     numbers = defaultdict[str, set[int]](set)
-    for place in met:
+    for place in obstacles:
         if place.why not in ("built_on", "shared"):
             continue
         named = set(range(place.line, place.line + max(len(place.lines), 1)))
-        if place.path in as_left:  # the turn's own lines are not at stake
+        # The turn's own lines are not at stake, so keep only the lines that have changed since the turn.
+        if place.path in as_left:
             changed = _changed_since(work, as_left[place.path])
             named = (named & changed) if place.line else changed
         numbers[place.path] |= named or {place.line}
     for way in ways:
         for path, first, last in way.plan.corrections:
             numbers[path].update(range(first, last + 1))
-    staked = []
+    at_stake = []
     for path in sorted(numbers):
-        with suppress(UsageError):  # it is deleted, or no text
+        # `lines_of` raises this error if the file is deleted, or is not text.
+        with suppress(UsageError):
             for number, text in enumerate(line_writers.lines_of(work.tree.full(path)), 1):
                 if number in numbers[path] and text.strip():
-                    staked.append(DependentLine(path, number, text))
-    return staked
+                    at_stake.append(DependentLine(path, number, text))
+    return at_stake
 
 
 def _as_left(work: Work, request: UndoRequest, outcome: UndoResult) -> dict[str, VersionRef]:
-    """By path, the last version that the chosen turns wrote."""
+    """Return the last version that the chosen turns wrote of each file, by path."""
     versions = FileVersions(work.store, work.tree)
     found = {}
     for turn in turns.of(work.store, request.writer):
@@ -343,7 +388,7 @@ def _as_left(work: Work, request: UndoRequest, outcome: UndoResult) -> dict[str,
 
 
 def _changed_since(work: Work, version: VersionRef) -> set[int]:
-    """The numbers of the file's lines that ``version`` does not have, layout aside."""
+    """Return the numbers of the file's current lines that ``version`` does not have, ignoring layout."""
     earlier = FileVersions(work.store, work.tree, HISTORY_MAX_FILE_BYTES).load(version) or MISSING
     try:
         content = files.read(work.tree.full(version.path), HISTORY_MAX_FILE_BYTES)
@@ -354,8 +399,9 @@ def _changed_since(work: Work, version: VersionRef) -> set[int]:
     return set(range(1, len(now) + 1)) - {row + 1 for _, row in line_matching.equal_pairs(old, now)}
 
 
-def _comment(work: Work, request: UndoRequest, outcome: UndoResult, met: Sequence[KeptChange]) -> str:
-    if len(outcome.turns) != 1 or not any(place.turns for place in met):
+def _comment(work: Work, request: UndoRequest, outcome: UndoResult, obstacles: Sequence[KeptChange]) -> str:
+    """Return a message that asks the agent to take one turn out by hand, or '' unless later turns block the undo."""
+    if len(outcome.turns) != 1 or not any(place.turns for place in obstacles):
         return ""
     turn = review.find(work.store, request.writer, outcome.turns[0])
     what = reasons.quoted(turn)

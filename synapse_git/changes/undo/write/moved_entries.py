@@ -1,6 +1,11 @@
-"""Find the index entries that undone changes have moved or removed, as `git mv` and `git rm` do.
+"""Find the index entries that an undo has to reset because the undone changes moved or removed them.
 
-The history does not record the index. So each entry is compared with the files as the undo leaves them.
+Say an agent runs `git mv a.py b.py`. Renaming the file back is not enough, because the index would still have the entry
+under b.py. The edit history does not record the index. So each entry is compared with the files as they will be after
+the undo.
+
+An entry "fits" a file if it is HEAD's version plus only changes that the file keeps. Start at
+`MovedEntries.corrections`.
 """
 
 from __future__ import annotations
@@ -22,12 +27,17 @@ from synapse_git.history.recording.checkout.reading import has_content
 from synapse_git.repo import refs
 from synapse_git.repo.git_objects import GITLINK, TreeEntry
 
-# An entry that no file has in HEAD is compared with this many changed files.
+# How many changed files to try, at most, as the origin of an entry that matches none of their versions in HEAD.
 _MAX_CANDIDATES = 50
 
 
 class MovedEntries:
-    """``targets``: by path, what the undo writes, in the worktree's form. Methods may raise `CheckoutError`."""
+    """Compares the index with the result of one undo. Methods may raise `CheckoutError`.
+
+    Args:
+        targets: by path, the content that the undo writes to the worktree.
+        trails: by path, the recorded changes that are undone, and the other changes since.
+    """
 
     def __init__(self, work: Work, real: index.Index, targets: Mapping[str, Blob], trails: Mapping[str, Trail]) -> None:
         self._work = work
@@ -36,63 +46,72 @@ class MovedEntries:
         self._head = refs.head(work.tree.git_dir)
         self._result = cache(self._read_result)
         self._lines = cache(self._diff_result)
-        # A file that was moved away and back needs no step, but its entry may have gone only one way.
+        # If a file was moved away and back, the undo need not write it. But only one of the two moves may be staged, so
+        # its entry is checked too.
         self._paths = {*targets, *(path for path, trail in trails.items() if trail.is_round_trip)}
-        # The history never sees a name that a file had only within one call.
+        # If a file had a name only during one tool call, the history never saw that name. The index may still have it,
+        # so also check all entries whose files are missing.
         without_file = map(repo_paths.from_bytes, real.git("ls-files", "--deleted", "-z").split(b"\0")[:-1])
         self._staged = real.entries({*self._paths, *without_file})
 
     def is_in_place(self, path: str) -> bool:
-        """Has the path an entry without any undone change?"""
+        """Return true if the path has an index entry, and that entry contains none of the undone changes."""
         entry = self._staged.get(path)
         return entry is not None and self._fits(entry, path)
 
     def corrections(self) -> dict[str, TreeEntry | None]:
-        """HEAD's entry for each path whose own was removed, or replaced by that of another file."""
-        reset = set()
+        """Return HEAD's entry for each path whose index entry was removed, or came from another file.
+
+        The value is None if HEAD does not have the path.
+        """
+        to_reset = set()
         origins = set()
         for path, entry in self._staged.items():
             if entry.mode in (0, GITLINK) or self.is_in_place(path):
                 continue
-            if found := self._origins(entry):
-                origins.update(found)
-                reset.add(path)
+            if entry_origins := self._origins(entry):
+                origins.update(entry_origins)
+                to_reset.add(path)
             elif path not in self._targets and self._is_undone_version(entry, path):
-                reset.add(path)
+                to_reset.add(path)
         for path in self._displaced:
             if path in self._staged or not self._in_head(path):
                 continue
-            # Any other staged deletion is somebody's `git rm --cached`.
+            # Restore a missing entry only if the undone changes moved or deleted the file. Any other staged deletion
+            # comes from somebody's `git rm --cached`, and must stay.
             if path in origins or self._was_removed(path):
-                reset.add(path)
-        return {path: self._in_head(path) for path in reset}
+                to_reset.add(path)
+        return {path: self._in_head(path) for path in to_reset}
 
     def _was_removed(self, path: str) -> bool:
-        """Have the undone changes deleted the file? If one call also made a new one, only the content shows that."""
+        """Return true if the undone changes deleted the file at some point."""
         if path not in self._trails:
             return False
         earlier = line_matching.split(self._result(path).content or b"")
         for entry in self._trails[path].own:
             if not entry.after.mode:
                 return True
+            # If one tool call deleted the file and created another in its place, no deletion is recorded. That case
+            # shows only in the content, which then lacks the earlier lines.
             content = self._work.store.blobs.get(entry.after.blob) if entry.after.blob else None
             if content is not None and not same_file.has_part(earlier, line_matching.split(content)):
                 return True
         return False
 
     def _origins(self, entry: TreeEntry) -> list[str]:
-        """The restored files that may have had this entry."""
+        """Return the restored paths from which this entry may have been moved."""
         if paths := self._displaced_by_head.get(entry):
             return paths
         return [path for path in self._displaced_with_changes if self._fits(entry, path)]
 
     @cached_property
     def _displaced(self) -> list[str]:
-        """The files that exist after the undo, and have no fitting entry."""
+        """List the files that exist after the undo, but have no index entry that fits them."""
         return [path for path in sorted(self._paths) if not self.is_in_place(path) and self._result(path).mode]
 
     @cached_property
     def _displaced_by_head(self) -> dict[TreeEntry | None, list[str]]:
+        """Group the paths that have no fitting index entry by their entry in HEAD."""
         by_entry: dict[TreeEntry | None, list[str]] = {}
         for path in self._paths:
             if not self.is_in_place(path):
@@ -101,6 +120,7 @@ class MovedEntries:
 
     @cached_property
     def _displaced_with_changes(self) -> list[str]:
+        """List the first `_MAX_CANDIDATES` displaced files that still differ from HEAD after the undo."""
         changed = []
         for path in self._displaced:
             in_head = self._in_head(path)
@@ -109,6 +129,7 @@ class MovedEntries:
         return changed[:_MAX_CANDIDATES]
 
     def _is_undone_version(self, entry: TreeEntry, path: str) -> bool:
+        """Return true if the undone changes of this path cancel out, but the entry has one of their versions."""
         trail = self._trails.get(path)
         if trail is None or not trail.is_round_trip:
             return False
@@ -117,7 +138,7 @@ class MovedEntries:
         return any(has_content(TreeEntry(0, blob), content) for blob in blobs)
 
     def _fits(self, entry: TreeEntry, path: str) -> bool:
-        """Is it HEAD's version of the file, with none, some or all of the changes that stay there?"""
+        """Return true if the entry is HEAD's version of the file plus none, some or all of the changes that stay."""
         in_head = self._in_head(path)
         if entry == in_head:
             return True
@@ -135,12 +156,12 @@ class MovedEntries:
         return True
 
     def _diff_result(self, path: str) -> list[Line]:
-        """The file after the undo, as changes to HEAD."""
+        """Return the lines of the file after the undo, marked with how they differ from HEAD."""
         lines = line_owners.from_head(line_matching.split(self._result(path).content or b""))
         return line_owners.diffed_against(lines, line_matching.split(self._content(self._in_head(path)) or b""))
 
     def _read_result(self, path: str) -> Blob:
-        """The file after the undo, as Git would store it. A large one has no content."""
+        """Return the file after the undo, as Git would store it. The content is None for a large file."""
         work = self._work
         if path not in self._paths:
             return MISSING

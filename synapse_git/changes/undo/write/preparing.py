@@ -1,4 +1,8 @@
-"""Get all that the writes need before the first one: a copy of each file, and its target in the worktree's form."""
+"""Gather everything that an undo needs before it writes the first file.
+
+Each file needs a backup in the edit history, and its new content in "worktree form": with Git's filters and line
+endings applied, as in a checkout. `complete_copies` runs before the undo is planned, and `prepare` runs afterwards.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +30,14 @@ from synapse_git.repo.git_objects import GITLINK, TreeEntry
 
 
 class FileWrite(NamedTuple):
-    """``standing``, whose copy is ``copy``, becomes ``target``, with the permissions of ``model``."""
+    """One file that is ready to be written.
+
+    Attributes:
+        standing: a snapshot of what is at the path now.
+        copy: the history's copy of that file.
+        target: the new content, in worktree form.
+        model: the copy whose permissions the written file gets.
+    """
 
     step: UndoStep
     standing: PathSnapshot
@@ -36,9 +47,13 @@ class FileWrite(NamedTuple):
 
 
 class Prepared(NamedTuple):
-    """``relabels``: the steps that change only line owners. ``obstacles``: the files that cannot be written.
+    """The steps of an undo, sorted by what can be done with them.
 
-    ``files``, ``staged``: the changed files and their index entries before the undo, by path.
+    Attributes:
+        relabels: the steps that leave the content alone, and change only who is recorded as a line's writer.
+        obstacles: the files that cannot be written.
+        files: by path, the changed files before the undo.
+        staged: by path, the index entries before the undo.
     """
 
     writes: Sequence[FileWrite]
@@ -49,13 +64,16 @@ class Prepared(NamedTuple):
 
 
 def complete_copies(recorder: Recorder, work: Work, request: UndoRequest, cause_of: CauseOf) -> None:
-    """Call it before planning, which reads only the history. Raises: CheckoutError."""
+    """Store the copies of files that are missing from the history, or damaged. Raises: CheckoutError.
+
+    Call this before planning the undo, because the planner reads only the history.
+    """
     _copy_large_files(recorder, work, request, cause_of)
     _repair_copies(work, request)
 
 
 def prepare(recorder: Recorder, work: Work, plan: Plan, cause_of: CauseOf) -> Prepared:
-    """Raises: CheckoutError."""
+    """Back up each file of the plan, and compute its new content. Raises: CheckoutError."""
     request = plan.choice.request
     with index.private_copy(work.tree) as real:
         staged = real.entries([step.path for step in plan.steps])
@@ -70,8 +88,8 @@ def prepare(recorder: Recorder, work: Work, plan: Plan, cause_of: CauseOf) -> Pr
             relabels.append(step)
         else:
             changing.append(step)
-    earlier = {step.path: _before_writer(work, step.path, request, plan.choice.since) for step in changing}
-    writes = _with_copies(work, changing, files, earlier, obstacles)
+    earlier_copies = {step.path: _before_writer(work, step.path, request, plan.choice.since) for step in changing}
+    writes = _with_copies(work, changing, files, earlier_copies, obstacles)
     writes = _without_newly_changed(recorder, writes, cause_of, obstacles)
     return Prepared(writes, relabels, obstacles, files, staged)
 
@@ -81,21 +99,26 @@ def failed(step: UndoStep, error: OSError) -> KeptChange:
 
 
 def _copy_large_files(recorder: Recorder, work: Work, request: UndoRequest, cause_of: CauseOf) -> None:
-    """The history copies a large file only when a call names it."""
+    """Copy the writer's large files now. The history otherwise copies such a file only if a tool call names it."""
     files = (file for file in work.files(request.pathspecs) if any(map(request.selects, file.owners)))
     for paths in index.batches([file.path for file in files if file.state.pending]):
         recorder.record(paths, cause_of, paths)
 
 
 def _repair_copies(work: Work, request: UndoRequest) -> None:
-    """The line owners mean nothing without the text. A file that is still as recorded can supply it again."""
+    """Store missing or damaged copies again, from the files in the worktree.
+
+    The record of who wrote each line is useless without the text. A file that has not changed since it was recorded
+    still has that text.
+    """
     blobs = work.store.blobs
     for file in work.files(request.pathspecs):
         state, full = file.state, work.tree.full(file.path)
         wanted = filter(None, (state.copy.blob, state.stored))
         if state.pending or state.copy.mode == GITLINK or all(map(blobs.is_intact, wanted)):
             continue
-        with suppress(OSError):  # `prepare` then leaves the file
+        # If this fails, `prepare` will leave the file alone.
+        with suppress(OSError):
             backups.keep(blobs, full, replacing.snapshot(full))
             if state.stored and (content := blobs.get(state.copy.blob)):
                 blobs.put(work.tree.as_stored({file.path: content}).get(file.path, content))
@@ -106,7 +129,10 @@ def _only_relabels(step: UndoStep, file: FileWork | None) -> bool:
 
 
 def _before_writer(work: Work, path: str, request: UndoRequest, since: float) -> Copy | None:
-    """The file before the writer's latest changes in a row since that time. It has the permissions and line ends."""
+    """Return the copy of the file from before the writer's latest unbroken series of changes after ``since``.
+
+    The undo takes the permissions and line endings from this copy. Return None if there is no such copy.
+    """
     copy = None
     for stored in work.store.entries_of(work.worktree, path):
         entry = stored.entry
@@ -120,31 +146,36 @@ def _with_copies(
     work: Work,
     steps: Sequence[UndoStep],
     files: Mapping[str, FileWork],
-    earlier: Mapping[str, Copy | None],
-    left: list[KeptChange],
+    earlier_copies: Mapping[str, Copy | None],
+    obstacles: list[KeptChange],
 ) -> list[FileWrite]:
-    """The steps whose files are as recorded, and have a copy that can be read back."""
-    targets = _in_worktree_form(work, steps, files, earlier)
+    """Return a write for each step whose file is still as recorded, and has a copy that can be read back.
+
+    The other steps are appended to ``obstacles``.
+    """
+    targets = _in_worktree_form(work, steps, files, earlier_copies)
     writes = []
     for step in steps:
         file, target = files.get(step.path), targets[step.path]
         try:
             standing, copy = _copy(work, step)
         except OSError as error:
-            left.append(failed(step, error))
+            obstacles.append(failed(step, error))
             continue
-        model = earlier[step.path] or copy
-        if not earlier[step.path] and file and file.mode == target.mode != git_mode(copy.mode):
-            target = target._replace(mode=git_mode(copy.mode))  # with core.fileMode off, Git's mode says nothing
+        model = earlier_copies[step.path] or copy
+        if not earlier_copies[step.path] and file and file.mode == target.mode != git_mode(copy.mode):
+            # With core.fileMode off, Git's mode says nothing about the file on disk, so keep the mode on disk.
+            target = target._replace(mode=git_mode(copy.mode))
         writes.append(FileWrite(step, standing, copy, target, model))
     return writes
 
 
 def _copy(work: Work, step: UndoStep) -> tuple[PathSnapshot, Copy]:
-    """What stands there, and its copy. Raises: OSError."""
+    """Back up the file that is at the step's path now. Return its snapshot and its copy. Raises: OSError."""
     full, state = work.tree.full(step.path), step.state
     standing = PathSnapshot() if work.tree.is_alias(step.path) else replacing.snapshot(full)
-    # A turn may have left a file as HEAD has it, and the history keeps no copy of those.
+    # A turn (an agent's work on one prompt) may have left the file equal to HEAD's version. The history keeps no copy
+    # of such a file, so describe the copy from the snapshot.
     copy = state.copy if state else Copy(standing.mode, standing.size, standing.blob, time.time())
     if not work.is_as_recorded(step.path, state) or (is_kept(copy) and copy.blob != standing.blob):
         raise ConcurrentWrite
@@ -154,38 +185,44 @@ def _copy(work: Work, step: UndoStep) -> tuple[PathSnapshot, Copy]:
 
 
 def _without_newly_changed(
-    recorder: Recorder, writes: Sequence[FileWrite], cause_of: CauseOf, left: list[KeptChange]
+    recorder: Recorder, writes: Sequence[FileWrite], cause_of: CauseOf, obstacles: list[KeptChange]
 ) -> list[FileWrite]:
-    """Leave the files that were clean for the plan, and were saved since. They have no record for `_copy` to compare.
+    """Drop the writes to files that were clean when the undo was planned, but have been saved since.
 
-    A save after this check differs from the snapshot, which the replacer notices.
+    `_copy` cannot detect such a save, because a clean file has no record to compare with. The dropped writes are
+    appended to ``obstacles``. If a file is saved after this check, it differs from its snapshot, and `Replacer` notices
+    that.
     """
     for paths in index.batches([write.step.path for write in writes if write.step.state is None]):
         recorder.record(paths, cause_of)
     unchanged = []
     for write in writes:
         if write.step.state is None and recorder.store.file(recorder.id, write.step.path):
-            left.append(failed(write.step, ConcurrentWrite()))
+            obstacles.append(failed(write.step, ConcurrentWrite()))
         else:
             unchanged.append(write)
     return unchanged
 
 
 def _in_worktree_form(
-    work: Work, steps: Sequence[UndoStep], files: Mapping[str, FileWork], earlier: Mapping[str, Copy | None]
+    work: Work, steps: Sequence[UndoStep], files: Mapping[str, FileWork], earlier_copies: Mapping[str, Copy | None]
 ) -> dict[str, Blob]:
+    """Return the new content of each step's file, by path. Git converts the contents that need it."""
     ready: dict[str, Blob] = {}
-    for_git: dict[str, TreeEntry | Blob] = {}
-    models: dict[str, bytes] = {}
+    to_convert: dict[str, TreeEntry | Blob] = {}
+    line_ending_models: dict[str, bytes] = {}
     for step in steps:
-        file, target, copy = files.get(step.path), step.target, earlier[step.path]
+        file, target, copy = files.get(step.path), step.target, earlier_copies[step.path]
         model = work.store.blobs.get(copy.blob) if copy and copy.blob and not step.raw else None
-        models |= {step.path: model} if model else {}
+        if model:
+            line_ending_models[step.path] = model
         if target is None:
+            # The file goes back to HEAD's version, or is deleted if HEAD has none.
             ready[step.path] = Blob(0, b"")
-            for_git |= {step.path: file.base} if file and file.base else {}
+            if file and file.base:
+                to_convert[step.path] = file.base
         elif step.raw or file is None or (file.mode and not file.state.stored and b"\r\n" not in (model or b"")):
             ready[step.path] = target
         else:
-            for_git[step.path] = target
-    return ready | worktree_files.checked_out(work.tree, for_git, models)
+            to_convert[step.path] = target
+    return ready | worktree_files.checked_out(work.tree, to_convert, line_ending_models)

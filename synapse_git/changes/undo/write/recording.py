@@ -1,4 +1,9 @@
-"""Record an undo in the history: one entry for each file, and the owners of its lines."""
+"""Record an undo in the edit history: one entry for each file, and the new owners of its lines.
+
+A line's "owners" are the writers (agents or the user) who added or removed it since the last commit. The recorder can
+only infer them from a diff. The undo knows better, so `with_exact_owners` computes the owners before a file is written,
+and `set_owners` stores them afterwards. A "turn" is an agent's work on one prompt.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +36,9 @@ from synapse_git.history.storage.records import UNDO_CALL, UNDO_REASON, Copy, En
 
 
 def cause_for(step: UndoStep, request: UndoRequest, undo_id: str, since: float) -> Cause:
-    """The undone writer takes its own lines out, so they leave no trace. Undoing a commit is the actor's change."""
+    """Return the writer and the reason under which the history records this step."""
+    # Normally the undo is recorded as if the writer had removed its own lines, so that they leave no trace. Undoing
+    # committed lines creates a new uncommitted change, which belongs to whoever runs the undo.
     writer = request.acting if step.is_committed else request.undone_writer
     call, reason = UNDO_CALL + undo_id, UNDO_REASON + request.writer
     if request.is_move:
@@ -48,7 +55,14 @@ def record(
     cause_of: CauseOf,
     turns: Sequence[int],
 ) -> None:
-    """Give each file one entry, marked as an undo."""
+    """Record the written files, and mark one history entry for each file as this undo.
+
+    Args:
+        copies: by path, the file before the undo.
+        causes: by path, the result of `cause_for`.
+        cause_of: gives the cause of any change to another file.
+        turns: the numbers of the undone turns.
+    """
     store, by_path = recorder.store, {step.path: step for step in steps}
 
     def cause(reading: Reading) -> Cause:
@@ -60,9 +74,10 @@ def record(
         for step in steps:
             call, reason = causes[step.path].call, causes[step.path].reason
             newest = store.latest_entries_of(recorder.id, step.path, limit=1)
-            own = next((one for one in newest if one.entry.call == call), None)
-            entry = own.entry if own else Entry(time.time(), call=call, reason=reason)
-            # A turn may have left the file as HEAD has it, and then there is no state.
+            undo_entry = next((stored for stored in newest if stored.entry.call == call), None)
+            entry = undo_entry.entry if undo_entry else Entry(time.time(), call=call, reason=reason)
+            # If a turn left the file equal to HEAD's version, the history has no state for it. Build a state from the
+            # copy.
             undone = step.state or FileState(copies[step.path], Stamp(), Ownership(), entry.at)
             entry = replace(
                 entry, writer=request.acting, before=copies[step.path], removal=True, undone=undone, places=step.places
@@ -71,13 +86,16 @@ def record(
                 entry = replace(entry, partly_undone_turns=tuple(turns))
             else:
                 entry = replace(entry, undone_turns=tuple((request.writer, number) for number in turns))
-            store.put_entry(recorder.id, step.path, entry, replaces=own.id if own else None)
+            store.put_entry(recorder.id, step.path, entry, replaces=undo_entry.id if undo_entry else None)
 
 
 def with_exact_owners(
     work: Work, step: UndoStep, file: FileWork | None, request: UndoRequest, cause: Cause
 ) -> UndoStep:
-    """The undo of turns knows where it changes the file, but not whose the other lines are."""
+    """Return the step with the line owners that its file will have after the undo, if they can be computed.
+
+    A step that undoes turns knows where it changes the file, but not who owns the other lines.
+    """
     is_exact = step.places or (step.is_committed and step.target and undo_steps.is_text(step.target))
     if step.owned or not (is_exact and step.target and file):
         return step
@@ -87,32 +105,37 @@ def with_exact_owners(
     content = step.target.content or b""
     texts = line_matching.split(content.replace(b"\r\n", b"\n") if file.state.stored else content)
     if step.is_committed:
-        # The writer's uncommitted changes go first. Otherwise they would stay on record, as rewritten by the actor.
+        # Take out the writer's uncommitted changes first. Otherwise they would stay on record, as lines that were
+        # rewritten by whoever runs the undo.
         strip = owner_filter(request, inherited=True)
         chosen = hunks.only_differing(texts, lines, strip)
         _, lines = hunks.without(Paths(step.path, step.path, step.path), chosen, strip)
-    lines = list(import_owners.reorder_through(lines, texts))  # each name that stays keeps its writer
+    # If imports are reordered, each imported name that stays keeps its writer.
+    lines = list(import_owners.reorder_through(lines, texts))
     at_places = file_versions.hunks_at(step.places, line_owners.current(lines), texts)
     written = line_owners.write(lines, cause.writer, texts, exact=True, hunks=at_places)
-    known, result = set(lines), []
-    settled = EarlierWriters(work.store, work.worktree, work.tree, step.path, cause).assign_fresh(written.lines)
+    lines_before, result = set(lines), []
+    attributed = EarlierWriters(work.store, work.worktree, work.tree, step.path, cause).assign_fresh(written.lines)
     if request.with_corrections:
-        settled = _without_corrected_lines(settled, known, request)
-    for line in settled:
-        # Somebody else's line that goes has moved back to another file. A trace here would double it later.
+        attributed = _without_corrected_lines(attributed, lines_before, request)
+    for line in attributed:
+        # Forget the lines that this undo removes, instead of recording them as removed. If such a line is somebody
+        # else's, the undo has moved it back to another file. A record of it here would duplicate the line later.
         leaves_no_trace = any(map(request.selects, line.added_by)) or (line.added_by and not step.is_committed)
-        is_undone = line.removed_by and line not in known and leaves_no_trace
+        is_undone = line.removed_by and line not in lines_before and leaves_no_trace
         if not is_undone:
             result.append(line)
     return step._replace(owned=file.owned._replace(lines=result))
 
 
-def _without_corrected_lines(lines: Sequence[Line], known: set[Line], request: UndoRequest) -> list[Line]:
-    """Where a correction goes, forget the agent's line that it had replaced. ``known``: the lines before the undo."""
+def _without_corrected_lines(lines: Sequence[Line], lines_before: set[Line], request: UndoRequest) -> list[Line]:
+    """Forget each line of the agent that the user had replaced, where the undo removes the user's replacement."""
     result = []
     for _, group in groupby(lines, line_owners.is_changed):
         block = list(group)
-        loses_correction = any(PERSON in line.added_by and line.removed_by and line not in known for line in block)
+        loses_correction = any(
+            PERSON in line.added_by and line.removed_by and line not in lines_before for line in block
+        )
         for line in block:
             was_corrected = PERSON in line.removed_by and any(map(request.selects, line.added_by))
             if not (loses_correction and was_corrected):
@@ -121,13 +144,17 @@ def _without_corrected_lines(lines: Sequence[Line], known: set[Line], request: U
 
 
 def set_owners(work: Work, step: UndoStep, actor: Writer, *, was_clean: bool) -> None:
-    """The recorder has inferred the owners from a diff. These are exact. ``was_clean``: it had none before."""
+    """Replace the line owners that the recorder has inferred from a diff with the exact owners.
+
+    ``was_clean`` is true if the file had no uncommitted changes, and so no owners, before the undo.
+    """
     file = work.file(step.path)
     if file and step.is_committed and was_clean:
         relabel.files(work.store, work.worktree, [step.path], lambda owner: owner if owner == PERSON else actor)
     elif file and step.owned:
         lines = step.owned.lines
-        if lines is None and file.is_filtered and len(step.owned.whole) == 1:  # this keeps the counts of its lines
+        # Relabelling the file, instead of replacing its record, keeps its line counts.
+        if lines is None and file.is_filtered and len(step.owned.whole) == 1:
             (owner,) = step.owned.whole
             relabel.files(work.store, work.worktree, [step.path], lambda _: owner)
         elif lines is None or b"".join(line_owners.current(lines)) == file.content:

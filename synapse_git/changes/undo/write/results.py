@@ -1,4 +1,4 @@
-"""Describe what an undo has made of each file, or would make of it. Functions may raise `CheckoutError`."""
+"""Report what an undo has done to each file, or would do in a dry run. Functions may raise `CheckoutError`."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from synapse_git.repo import refs
 
 
 def done(work: Work, writes: Sequence[FileWrite], plan: Plan) -> list[Done]:
-    """``writes``: those that were made."""
+    """Describe each file after the undo. ``writes`` are the writes that succeeded."""
     files = []
     for write in sorted(writes, key=lambda write: write.step.path):
         path = write.step.path
@@ -32,14 +32,16 @@ def done(work: Work, writes: Sequence[FileWrite], plan: Plan) -> list[Done]:
 
 
 def preview(work: Work, writes: Sequence[FileWrite], plan: Plan) -> Preview:
-    """Ignored files may hold secrets, so they are only named."""
+    """Describe what the writes would do, with a patch. Ignored files may hold secrets, so the patch omits them."""
     done, sides, head = [], {}, refs.head(work.tree.git_dir)
     ignored = work.tree.ignored([write.step.path for write in writes if write.step.state is None])
     for step, _, copy, target, _ in sorted(writes, key=lambda write: write.step.path):
         base = index.file_at(work.tree, head, step.path)
         is_ignored = step.state.ignored if step.state else step.path in ignored and not base
         is_clean = base and base.mode == target.mode and (step.target is None or has_content(base, target.content))
-        result: Result = "restored" if is_ignored else "clean" if is_clean else "modified"
+        result: Result = "clean" if is_clean else "modified"
+        if is_ignored:
+            result = "restored"
         done.append(_done(plan, step, result if target.mode else "deleted", copy))
         if not is_ignored and not work.is_hidden(step.path) and (standing := undo_steps.load(work, copy)):
             sides[step.path] = standing, target
@@ -64,11 +66,14 @@ def _done(plan: Plan, step: UndoStep, result: Result, copy: Copy, writers: Seque
 
 def _result(work: Work, path: str) -> Result:
     full = work.tree.full(path)
-    is_file = os.path.islink(full) or os.path.isfile(full)  # a directory may have come back in its place
+    # The undo may have restored a directory in place of the file.
+    is_file = os.path.islink(full) or os.path.isfile(full)
     if not is_file or work.tree.is_alias(path):
         return "deleted"
     state = work.store.file(work.worktree, path)
-    return "clean" if state is None else "restored" if state.ignored else "modified"
+    if state is None:
+        return "clean"
+    return "restored" if state.ignored else "modified"
 
 
 def _writers(work: Work, path: str) -> list[str]:

@@ -1,4 +1,8 @@
-"""Protect the files whose ignore rule an undo removes. They may hold secrets. Functions may raise `CheckoutError`."""
+"""Protect the files that Git stops ignoring because of an undo. Functions may raise `CheckoutError`.
+
+Say an agent added `.env` to .gitignore, and that change is undone. The file is now "uncovered": it shows up as new, and
+may hold secrets. Call `at_risk` before the undo writes, and `give_to_person` afterwards.
+"""
 
 from __future__ import annotations
 
@@ -15,17 +19,17 @@ from synapse_git.history.recording.recorder import CauseOf, Recorder
 
 
 def at_risk(work: Work, paths: Collection[str]) -> set[str]:
-    """List the ignored files and directories before ``paths`` are written, if those hold ignore rules."""
+    """Return the ignored files and directories, or an empty set if none of ``paths`` is a .gitignore."""
     if not any(os.path.basename(path) == ".gitignore" for path in paths):
         return set()
     words = ["ls-files", "-z", "--others", "--ignored", "--exclude-standard", "--directory"]
     listed = index.run(work.tree.root, words, {}).split(b"\0")[:-1]
-    # Git also lists a directory that merely has nothing but ignored files.
+    # Git also lists a directory that is not ignored itself, but contains only ignored files. Filter those out.
     return work.tree.ignored([repo_paths.from_bytes(path).rstrip("/") for path in listed])
 
 
 def give_to_person(recorder: Recorder, work: Work, were_ignored: set[str], cause_of: CauseOf) -> list[str]:
-    """Make what is no longer ignored the person's, so that no agent commits it by accident. Returns its paths."""
+    """Attribute the uncovered files to the user, so that no agent commits them by accident. Return their paths."""
     present = {path for path in were_ignored if os.path.lexists(work.tree.full(path))}
     uncovered = present - work.tree.ignored(present)
     if not uncovered:
@@ -37,6 +41,7 @@ def give_to_person(recorder: Recorder, work: Work, were_ignored: set[str], cause
     def cause(reading: Reading) -> Cause:
         return Cause(PERSON) if is_uncovered(reading.path) else cause_of(reading)
 
-    recorder.record(None, cause)  # only a scan notices that a rule has gone
+    # Scan the whole checkout, because only a full scan notices that an ignore rule is gone.
+    recorder.record(None, cause)
     relabel.files(work.store, work.worktree, filter(is_uncovered, work.store.paths(work.worktree)), lambda _: PERSON)
     return sorted(uncovered)

@@ -1,4 +1,8 @@
-"""Take undone changes out of the index. What only the index has stays there, or gets a copy in the history."""
+"""Take undone changes out of the index, so that the next commit does not include them.
+
+The index may have content that is not in the worktree, as when a file was edited after `git add`. Such content is never
+lost: it either stays staged, or is backed up in the edit history.
+"""
 
 from __future__ import annotations
 
@@ -29,11 +33,17 @@ from synapse_git.repo.git_objects import TreeEntry
 
 
 class Unstaging:
-    """Updates the index for one undo.
+    """Updates the index for one undo. Call `begin` before the files are written, and `end` afterwards.
 
     The caller holds `index.locked`. Methods may raise `CheckoutError` and `OSError`.
-    ``files``, ``staged``: the files and their index entries before the undo.
-    ``kept_at``: by path, the time of the copy of a staged version that was in no file.
+
+    Args:
+        files: by path, the changed files before the undo.
+        staged: by path, the index entries before the undo.
+        strip: removes the undone writer from a set of writers.
+
+    Attributes:
+        kept_at: by path, the time of the backup of a staged version that existed only in the index.
     """
 
     def __init__(
@@ -52,13 +62,15 @@ class Unstaging:
         self._actor = request.acting
         self._strip_agent = owner_filter(request, inherited=True)
         self._unstaged: set[str] = set()
-        self._whole: set[str] = set()
+        self._fully_staged: set[str] = set()
 
     def begin(self, steps: Sequence[UndoStep], targets: Mapping[str, Blob], trails: Mapping[str, Trail]) -> None:
-        """Unstage the changes that are about to go.
+        """Unstage the changes that are about to be undone.
 
-        Call it before the files change. After a kill, a second undo finds only what the files still have.
-        ``targets``: by path, what each step writes, in the worktree's form.
+        Call this before the files change. If the process is killed halfway, a second undo finds only the changes that
+        the files still have. It would miss changes that are left only in the index.
+
+        ``targets`` has, by path, the content that each step writes to the worktree.
         """
         if not steps:
             return
@@ -74,12 +86,15 @@ class Unstaging:
                     continue
                 if step.is_committed:
                     contents |= self._without_uncommitted(step, file, entry)
-                elif entry is None:  # a staged deletion is the writer's only if the file is gone too
-                    entries |= {} if file.mode else {step.path: file.base}
+                elif entry is None:
+                    # A staged deletion counts as the writer's only if the file is gone from the worktree too.
+                    if not file.mode:
+                        entries[step.path] = file.base
                 elif file.mode and (step.path not in modified or _is_same(entry, file)):
+                    # The file was staged as a whole. Reset its entry for now: `end` stages what the undo leaves.
                     entries[step.path] = file.base
-                    self._whole.add(step.path)
-                elif rest := self._rest(step, file, entry):
+                    self._fully_staged.add(step.path)
+                elif rest := self._staged_remainder(step, file, entry):
                     if rest.content is None:
                         entries[step.path] = file.base
                     else:
@@ -91,15 +106,21 @@ class Unstaging:
         self._unstaged = {*entries, *contents}.intersection(targets)
 
     def end(self, written: Collection[str]) -> None:
-        """Stage again what the others have in files that were staged whole, and all of the files that stayed."""
+        """Update the index once the files in ``written`` have been written.
+
+        A file that was staged as a whole is staged again, with the changes that remain in it. A file that could not be
+        written gets its old entry back.
+        """
         if not written and not self._unstaged:
             return
         entries = {path: self._staged.get(path) for path in self._unstaged.difference(written)}
         for path in written:
             file, entry = self._files.get(path), self._staged.get(path)
             if entry and path not in self._unstaged and (file is None or entry == file.base):
-                entries[path] = entry  # drops the cached size, which line endings may have changed
-        changed = {path: file for path in self._whole.intersection(written) if (file := self._work.file(path))}
+                # Putting the same entry again drops the index's cached file size. That size may be wrong now, if the
+                # undo has changed the line endings.
+                entries[path] = entry
+        changed = {path: file for path in self._fully_staged.intersection(written) if (file := self._work.file(path))}
         with index.private_copy(self._work.tree) as real:
             real.put(entries)
             real.add(path for path, file in changed.items() if file.mode)
@@ -107,7 +128,7 @@ class Unstaging:
             real.install()
 
     def mark_entries(self, written: Collection[str]) -> None:
-        """Note in the undo's entries which files it has unstaged, so that `redo` can say so."""
+        """Note in the undo's history entries which files were unstaged, so that `redo` can report them."""
         store, worktree = self._work.store, self._work.worktree
         with store.transaction():
             for path in self._unstaged.intersection(written):
@@ -120,7 +141,10 @@ class Unstaging:
     def _without_uncommitted(
         self, step: UndoStep, file: FileWork, entry: TreeEntry | None
     ) -> dict[str, tuple[int, bytes]]:
-        """The staged version without the undone changes that HEAD lacks. The undo of a commit is not staged."""
+        """Return the staged version without the undone changes that are not yet committed, keyed by its path.
+
+        The reversal of the committed changes is not staged. The result is empty if the entry should stay as it is.
+        """
         if not (entry and step.target and step.target.mode and file.divisible_lines):
             return {}
         result = step.target.content or b""
@@ -134,8 +158,11 @@ class Unstaging:
         kept = separation.switched(spans, lambda owners: bool(owners) and not self._strip_agent(owners), on=False)
         return {step.path: (entry.mode, separation.join(kept))}
 
-    def _rest(self, step: UndoStep, file: FileWork, entry: TreeEntry) -> Blob | None:
-        """What remains of a staged version that is not the file's. None: all of it. No content: HEAD's entry."""
+    def _staged_remainder(self, step: UndoStep, file: FileWork, entry: TreeEntry) -> Blob | None:
+        """Return what remains of a staged version without the undone changes, if it differs from the worktree's file.
+
+        Return None if the entry should stay as it is, and a `Blob` without content if it should be reset to HEAD.
+        """
         content = self._work.tree.objects.read(entry.id, HISTORY_MAX_FILE_BYTES)
         if content is None:
             return None
@@ -145,12 +172,15 @@ class Unstaging:
         if lines is not None and content and b"\0" not in content and stat.S_ISREG(entry.mode):
             spans = separation.align(lines, line_matching.split(content))
             text = separation.join(separation.switched(spans, self._is_undone, on=False))
-            mode = (target.mode if target and target.mode else file.earlier_mode) if entry.mode == file.mode else 0
+            mode = 0
+            if entry.mode == file.mode:
+                mode = target.mode if target and target.mode else file.earlier_mode
             rest = Blob(mode or entry.mode, text if text or file.base else None)
         elif vanishes or (target is None and self._is_the_writers(step.path, entry)):
             rest = Blob(0, None)
         else:
             return None
+        # Back up the staged version if it has a line that is neither in the remainder nor in the file.
         elsewhere = {*line_matching.split(rest.content or b""), *line_matching.split(file.content or b"")}
         if not elsewhere.issuperset(line_matching.split(content)):
             form = worktree_files.checked_out(self._work.tree, {step.path: Blob(entry.mode, content)})[step.path]
@@ -161,7 +191,7 @@ class Unstaging:
         return rest
 
     def _is_the_writers(self, path: str, staged: TreeEntry) -> bool:
-        """Did the writer ever leave the file with this content?"""
+        """Return true if the writer whose changes are undone ever left the file with the staged content."""
         writers = staged_versions.writers_of(self._work, path, staged)
         return any(self._is_undone(frozenset({writer})) for writer in writers)
 
@@ -171,7 +201,7 @@ def _is_same(entry: TreeEntry, file: FileWork) -> bool:
 
 
 def _stored_lines(step: UndoStep, file: FileWork) -> Sequence[Line] | None:
-    """The step's lines in the form that the index has; None if a filter has made another text of them."""
+    """Return the step's lines as Git stores them, or None if a filter changes more than their line endings."""
     if step.lines is None or not step.raw or not file.state.stored:
         return step.lines
     if (file.load(file.state.copy.blob) or b"").replace(b"\r\n", b"\n") != file.content:

@@ -1,4 +1,4 @@
-"""Carry out a plan: change the index and the files, and record that."""
+"""Carry out a planned undo: change the index and the files, and record the changes in the edit history."""
 
 from __future__ import annotations
 
@@ -24,7 +24,14 @@ from synapse_git.history.storage.replacing import PathSnapshot, Replacer
 
 
 class Written(NamedTuple):
-    """What an undo has written. ``id``: names the undo. ``failures``: the files that could not be written."""
+    """The outcome of writing an undo.
+
+    Attributes:
+        id: the id of the undo.
+        failures: the files that could not be written.
+        unstaged: the staged versions that were backed up, because they had lines that the file did not.
+        uncovered: the paths that Git no longer ignores.
+    """
 
     id: str
     paths: set[str]
@@ -34,30 +41,33 @@ class Written(NamedTuple):
 
 
 def carry_out(recorder: Recorder, work: Work, plan: Plan, prepared: Prepared, cause_of: CauseOf) -> Written:
-    """Write the planned files and the index, and record that.
+    """Write the planned files and the index, and record the undo.
 
     The caller holds `index.locked`. Raises: CheckoutError, OSError.
     """
     choice, request = plan.choice, plan.choice.request
     undo_id = os.urandom(4).hex()
-    copies, targets, causes, exact = {}, {}, {}, {}
+    copies, targets, causes, steps_with_owners = {}, {}, {}, {}
     for write in prepared.writes:
         step, path = write.step, write.step.path
         copies[path], targets[path] = write.copy, write.target
         causes[path] = recording.cause_for(step, request, undo_id, choice.since)
-        exact[path] = recording.with_exact_owners(work, step, prepared.files.get(path), request, causes[path])
+        steps_with_owners[path] = recording.with_exact_owners(
+            work, step, prepared.files.get(path), request, causes[path]
+        )
     were_ignored = uncovering.at_risk(work, targets)
     unstaging = Unstaging(work, prepared.files, prepared.staged, choice.strip, request)
-    # A staged resolution stays. Otherwise the next commit would have the markers, or lack one side of the merge.
+    # Undoing the resolution of a merge conflict puts the conflict markers back into the file. Leave the resolution
+    # staged. Otherwise the next commit would have the markers, or lack one side of the merge.
     unstaged_steps = [write.step for write in prepared.writes if write.step.path not in plan.with_markers]
     unstaging.begin(unstaged_steps, targets, plan.trails)
     failures: list[KeptChange] = []
     written = _write(work, prepared.writes, request.kept_directories, failures)
     recording.record(recorder, request, written, copies, causes, cause_of, choice.turn_numbers)
-    carried = {step.moves_to for step in written if step.state}
+    rename_targets = {step.moves_to for step in written if step.state}
     for step in (*written, *prepared.relabels):
-        was_clean = not step.state and step.path not in carried
-        recording.set_owners(work, exact.get(step.path, step), request.acting, was_clean=was_clean)
+        was_clean = not step.state and step.path not in rename_targets
+        recording.set_owners(work, steps_with_owners.get(step.path, step), request.acting, was_clean=was_clean)
     paths = {step.path for step in written}
     unstaging.end(paths)
     unstaging.mark_entries(paths)
@@ -67,11 +77,12 @@ def carry_out(recorder: Recorder, work: Work, plan: Plan, prepared: Prepared, ca
 
 
 def _write(
-    work: Work, writes: Sequence[FileWrite], kept_directories: Sequence[str], left: list[KeptChange]
+    work: Work, writes: Sequence[FileWrite], kept_directories: Sequence[str], failures: list[KeptChange]
 ) -> list[UndoStep]:
-    """Returns the steps that were taken. Deletions come first, since a directory may have replaced a file."""
+    """Write the files, and return the steps that succeeded. Errors are appended to ``failures``."""
     written = []
     with Replacer(work.store.folder) as replacer:
+        # Deletions come first, since a directory may have replaced a file.
         for step, standing, _, target, model in sorted(writes, key=lambda write: bool(write.target.mode)):
             try:
                 if target.mode:
@@ -79,9 +90,11 @@ def _write(
                 else:
                     worktree_files.delete(replacer, work.tree, step.path, standing, kept_directories)
             except OSError as error:
-                left.append(failed(step, error))
+                failures.append(failed(step, error))
             else:
                 written.append(step)
+        # Undoing a rename deletes the file under its new name, and writes it under its old name. If only the deletion
+        # has succeeded, put the file back under its new name.
         paths = {step.path for step in written}
         for write in writes:
             step = write.step
@@ -91,7 +104,7 @@ def _write(
 
 
 def _put_back(work: Work, replacer: Replacer, deletion: FileWrite) -> bool:
-    """A file that could not get its old name back keeps the new one. Returns whether it is there again."""
+    """Recreate a file that this undo has just deleted. Return true on success."""
     with suppress(OSError):
         if content := undo_steps.load(work, deletion.copy):
             worktree_files.write(replacer, work.tree, deletion.step.path, PathSnapshot(), content, deletion.copy)
