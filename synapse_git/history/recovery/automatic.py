@@ -1,4 +1,7 @@
-"""Reverse a loss that has just happened, for the hub. Anything that needs a person's decision is left to `recover`."""
+"""Let the hub (the background server) reverse a loss that has just happened.
+
+Any case that needs a decision by the user is refused here, and left to the `recover` command.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +18,10 @@ from synapse_git.repo.git_objects import GitObjects
 
 
 def put_back(store: Store, objects: GitObjects, loss: Loss) -> None:
-    """Add what the loss took to its files. Nothing is written unless all of it can be placed. Raises: CheckoutError."""
+    """Merge the lost changes back into their files. Nothing is written unless all of them can be merged.
+
+    Raises: CheckoutError.
+    """
     reversals = Reversals(store, objects)
     results = []
     for lost in _lost_versions(store, loss):
@@ -36,7 +42,7 @@ def put_back(store: Store, objects: GitObjects, loss: Loss) -> None:
 
 
 def _lost_versions(store: Store, loss: Loss) -> list[Version]:
-    """One for each file, which may have lost work in several steps."""
+    """Return one lost version for each file. If a file lost work in several steps, its version lists all of them."""
     by_path: dict[str, Version] = {}
     for stored in reversed(loss.entries):
         if first := by_path.get(stored.path):

@@ -1,4 +1,4 @@
-"""Make sure that the history has a readable copy of a content before that is taken away."""
+"""Make sure that the edit history has a readable copy of some content before it is overwritten or deleted."""
 
 from __future__ import annotations
 
@@ -17,7 +17,9 @@ from synapse_git.history.storage.store import Store
 
 
 def keep(blobs: Blobs, full: str, standing: PathSnapshot) -> None:
-    """Copy the file, unless its copy is intact; read the copy back, and sync it to disk.
+    """Copy the file ``full`` into ``blobs``, unless an intact copy exists. Sync the copy to disk, and verify it.
+
+    ``standing`` describes the content that the file is expected to have.
 
     Raises: ConcurrentWrite, OSError.
     """
@@ -33,10 +35,14 @@ def keep(blobs: Blobs, full: str, standing: PathSnapshot) -> None:
 
 
 def keep_staged(store: Store, worktree: int, path: str, mode: int, content: bytes, actor: Writer) -> float:
-    """Keep a version that only the index has. Returns the time by which `recover --at` finds it. Raises: OSError."""
+    """Save a version that only Git's index has. Return the Unix time at which ``recover --at`` finds it.
+
+    Raises: OSError.
+    """
     blob = store.blobs.put(content)
     _read_back(store.blobs, blob)
-    # People name a version by its second, so no other may share it.
+    # Users select a version by its time in whole seconds. So date this copy at the latest past second that no other
+    # version of the file has.
     now, entries = time.time(), (stored.entry for stored in store.entries_of(worktree, path))
     taken = {int(copy.at) for entry in entries for copy in (entry.before, entry.after) if copy}
     at = next(second for second in range(int(now) - 1, 0, -1) if second not in taken)

@@ -1,4 +1,4 @@
-"""Write a saved version beside the present file, for somebody to merge by hand."""
+"""Write a saved version next to the current file, for somebody to merge by hand (``recover --beside``)."""
 
 from __future__ import annotations
 
@@ -14,14 +14,16 @@ from synapse_git.history.recovery.write_back import write_back
 from synapse_git.history.storage.store import Store
 from synapse_git.history.storage.versions import Version
 
-# The history does not record such names either; see `selection.is_temporary`.
+# The ignore rule for the copies. The edit history does not record such names either; see `selection.is_temporary`.
 _IGNORED = b"*.recovered-[0-9]*"
 
 
 def write(store: Store, version: Version, sidecars: Sequence[Version]) -> str:
-    """Write it as ``FILE.recovered-N``, and return that path. No other file is replaced. Raises: CheckoutError.
+    """Write ``version`` as ``FILE.recovered-N``, and return that path. No existing file is replaced.
 
-    ``sidecars``: those of a database, which get names that fit the copy's.
+    ``sidecars`` are a SQLite database's extra files. They are named after the copy, as in ``app.db.recovered-1-wal``.
+
+    Raises: CheckoutError.
     """
     if not (stat.S_ISREG(version.copy.mode) or stat.S_ISLNK(version.copy.mode)):
         raise CheckoutError("what was lost is its deletion, so there is no content to write")
@@ -37,17 +39,24 @@ def write(store: Store, version: Version, sidecars: Sequence[Version]) -> str:
 
 
 def is_written(version: Version) -> bool:
+    """Return true if a copy of ``version`` already exists next to its file."""
     return os.path.lexists(_copy_of(version, may_exist=True).full)
 
 
 def _copy_of(version: Version, *, may_exist: bool) -> Version:
-    """Under the first name that is free, or that has this version already."""
+    """Return ``version`` with the first ``.recovered-N`` path that is free.
+
+    With ``may_exist``, a path that already has this content is accepted too.
+    """
     copies = (version._replace(path=f"{version.path}.recovered-{number}", replaces="") for number in count(1))
-    return next(one for one in copies if not os.path.lexists(one.full) or (may_exist and one.stands_at(one.full)))
+    return next(copy for copy in copies if not os.path.lexists(copy.full) or (may_exist and copy.stands_at(copy.full)))
 
 
 def _ignore_copies(root: str) -> None:
-    """The copy of an ignored file may hold secrets, and ``git add -A`` would stage it."""
+    """Add a rule to ``.git/info/exclude`` that ignores the copies.
+
+    The copy of an ignored file may hold secrets, and ``git add -A`` would otherwise stage it.
+    """
     if not os.path.lexists(f"{root}/.git"):
         return
     path = f"{layout.common_dir(layout.git_dir_of(root))}/info/exclude"

@@ -1,7 +1,8 @@
-"""Check the recoveries that a sandbox announces against the history.
+"""Verify the recoveries that a sandboxed process announces, before they are trusted.
 
-An announced write closes the losses that it names, and its unknown lines become the person's. So it must be one that
-`recover` would make.
+The `recover` command announces its writes, so that they are not recorded as ordinary edits. An announced write closes
+the losses that it names, and any of its lines without a known writer are credited to the user. So an announcement is
+accepted only if the edit history shows that `recover` would really make that write.
 """
 
 from __future__ import annotations
@@ -20,14 +21,16 @@ from synapse_git.repo.git_objects import GitObjects
 
 
 def confirmed(archive: Archive, root: str, files: Sequence[PendingRecovery]) -> list[PendingRecovery]:
-    """Those of ``files`` that `recover` could write now, if run at ``root``. Raises: CheckoutError."""
+    """Return the ``files`` that `recover` could write now, if it ran in ``root``. Raises: CheckoutError."""
     possible = set[PendingRecovery]()
     with closing(GitObjects(archive.common_dir)) as objects:
         reversals = Reversals(archive.store, objects)
         for lost in _named_losses(archive, files):
-            for place in {lost.root, root}:  # it may have been lost in another worktree
-                with suppress(CheckoutError):  # `recover` cannot write this file either
-                    possible.update(map(PendingRecovery.of, _ways_back(reversals, lost._replace(root=place))))
+            # The file may have been lost in another worktree than the one in which it is recovered.
+            for target_root in {lost.root, root}:
+                # If this fails, `recover` cannot write the file either.
+                with suppress(CheckoutError):
+                    possible.update(map(PendingRecovery.of, _ways_back(reversals, lost._replace(root=target_root))))
     accepted = []
     for file in files:
         names_no_loss = not file.entries
@@ -37,19 +40,21 @@ def confirmed(archive: Archive, root: str, files: Sequence[PendingRecovery]) -> 
 
 
 def _named_losses(archive: Archive, files: Sequence[PendingRecovery]) -> list[Version]:
+    """Return the lost versions that the announcements refer to."""
     entries = {entry for file in files for entry in file.entries}
     paths = {file.full for file in files}
 
     def is_named(version: Version) -> bool:
         if version.stored:
             return version.stored.id in entries
-        return version.full in paths  # an earlier release's copy has no entry
+        # A copy that an earlier release has kept has no history entry, so match it by its path.
+        return version.full in paths
 
     return archive.lost(is_named, generated=True)
 
 
 def _ways_back(reversals: Reversals, lost: Version) -> Iterator[Version]:
-    """Merged into the file, and with ``--force`` in its place."""
+    """Yield the versions that `recover` may write for this loss: the merged file, and the result of ``--force``."""
     if not lost.is_kept:
         return
     present = reversals.at_present_path(lost)
@@ -60,13 +65,14 @@ def _ways_back(reversals: Reversals, lost: Version) -> Iterator[Version]:
 
 
 def _is_saved_version(archive: Archive, file: PendingRecovery) -> bool:
-    """Has a file of that name had this content, or been deleted, in any worktree?"""
+    """Return true if this path has had the announced content, or has been missing as announced, in any worktree."""
     roots = [worktree.root for worktree in archive.store.worktrees() if file.full.startswith(f"{worktree.root}/")]
     if not roots:
         return False
     root = max(roots, key=len)
     path = repo_paths.from_bytes(os.fsencode(file.full.removeprefix(f"{root}/")))
-    if not file.blob and path.endswith(sqlite_files.SIDECARS):  # a database comes back without its later logs
+    # Recovering a SQLite database also deletes the logs that were written beside it later.
+    if not file.blob and path.endswith(sqlite_files.SIDECARS):
         return archive.store.has_entries(sqlite_files.main_path(path))
     for stored in archive.store.entries_in_any_worktree(path):
         before = stored.entry.before

@@ -1,4 +1,8 @@
-"""Keep the work of a dropped stash entry that the history has never seen, such as one from before the guard."""
+"""Save the changes in a dropped stash entry if the edit history has never seen them.
+
+An entry may be older than the installation of synapse-git, for example. After ``git stash drop``, its changes would be
+gone without any copy. `keep` copies them from the dropped commit, and records a loss that `recover` can reverse.
+"""
 
 from __future__ import annotations
 
@@ -26,27 +30,31 @@ _MAX_FILES = 1000
 
 
 def newly_dropped(store: Store, entries: Sequence[str]) -> list[str]:
-    """The entries that the stash had at the last `remember`, and that are not among ``entries``."""
+    """Return the stash entries that existed at the last call of `remember`, and are not among ``entries``."""
     known = (store.fact(*STASH_LIST) or b"").decode("ascii").split()
     return [entry for entry in known if entry not in entries]
 
 
 def remember(store: Store, entries: Sequence[str]) -> None:
+    """Store the ids of the current stash entries, for `newly_dropped` to compare with."""
     listed = " ".join(entries).encode("ascii") or None
     if listed != store.fact(*STASH_LIST):
         store.put_fact(*STASH_LIST, listed)
 
 
 def keep(recorders: Sequence[Recorder], entry: str, cause: Cause) -> None:
-    """Record as removed each file of the dropped ``entry`` whose changes are nowhere else. Raises: CheckoutError.
+    """Record a loss for each file of the dropped stash ``entry`` whose changes survive nowhere else.
 
-    ``recorders``: those of all worktrees, the main one first. They must have been synced since the drop, or the work
-    of a pop would count as lost.
+    ``recorders`` has the recorder of every worktree, the main worktree's first. They must have recorded their worktrees
+    since the drop. Otherwise the changes that a pop has applied would count as lost.
+
+    Raises: CheckoutError.
     """
     commit = read_commit(recorders[0].tree.objects, entry)
     if commit is None:  # Git has pruned it
         return
-    home = next((one for one in recorders if _was_made_in(one, commit)), recorders[0])
+    # The loss is recorded in the worktree in which the entry was made, or else in the main worktree.
+    home = next((recorder for recorder in recorders if _was_made_in(recorder, commit)), recorders[0])
     maker = makers.of(home.store, "stash", entry)
     owner = Writer((maker.agent,)) if maker and maker.agent else PERSON
     survival = Survival(home.tree, home.head, home.head)
@@ -57,12 +65,12 @@ def keep(recorders: Sequence[Recorder], entry: str, cause: Cause) -> None:
             continue
         raw = home.tree.objects.read(stashed.id, HISTORY_MAX_FILE_BYTES)
         content = content_of(raw, stashed.mode)
-        if raw is None or any(home.store.had_content(one.id, path, content.blob) for one in recorders):
+        if raw is None or any(home.store.had_content(recorder.id, path, content.blob) for recorder in recorders):
             continue
         base = _content(home, home.tree.objects.entry(commit.parent, path))
         lost = _changes(base, content, owner)
-        for one in recorders:
-            lost = _not_in_file(one, path, lost, base)
+        for recorder in recorders:
+            lost = _not_in_file(recorder, path, lost, base)
         lost = survival.in_stash(path, lost, content.whole)[1].missing
         lost = survival.not_committed(path, lost, base.parts(), commit.at, content.whole)
         if any(hunk.size for hunk in lost):
@@ -73,7 +81,7 @@ def keep(recorders: Sequence[Recorder], entry: str, cause: Cause) -> None:
 
 
 def _was_made_in(recorder: Recorder, commit: StashCommit) -> bool:
-    """Git names the branch in the entry's message."""
+    """Return true if the stash entry's message ("WIP on main: …") names the branch of the recorder's worktree."""
     branch = refs.branch(recorder.tree.git_dir)
     message = (recorder.tree.objects.read(commit.id, HISTORY_MAX_FILE_BYTES) or b"").partition(b"\n\n")[2]
     return bool(branch) and message.partition(b":")[0].endswith(b" " + repo_paths.to_bytes(branch))
@@ -86,13 +94,13 @@ def _content(recorder: Recorder, entry: TreeEntry | None) -> Content:
 
 
 def _changes(base: Content, content: Content, owner: Writer) -> list[Undone]:
-    """What ``content`` adds to ``base``."""
+    """Return the hunks that ``content`` adds to ``base``, with ``owner`` as their writer."""
     owned = file_owners.assign_fresh(file_owners.first_write(base, content, owner).owned, frozenset({owner}))
     return file_owners.all_added(owned, content)
 
 
 def _not_in_file(recorder: Recorder, path: str, changes: list[Undone], base: Content) -> list[Undone]:
-    """Those of ``changes`` that the file in this worktree lacks."""
+    """Return the parts of ``changes`` that the file in the recorder's worktree lacks."""
     state = recorder.store.file(recorder.id, path)
     if state:
         present = recorded_content(state, recorder.store.blobs)
@@ -102,9 +110,15 @@ def _not_in_file(recorder: Recorder, path: str, changes: list[Undone], base: Con
 
 
 def record_loss(recorder: Recorder, path: str, copy: Copy, base: str, lost: list[Undone], cause: Cause) -> None:
-    """Record that work which only Git still had is gone. ``copy`` has it, as a change of the version ``base``.
+    """Record the loss of changes that existed only in Git, and not in the file.
 
-    The file itself stays as it is, so the entry ends with its present state. Raises: CheckoutError.
+    The file itself has not changed, so the entry's ``after`` is the file's current state.
+
+    Args:
+        copy: the version that has the lost changes.
+        base: the committed version that the changes were made to, as in `FileState.base`.
+
+    Raises: CheckoutError.
     """
     state = recorder.store.file(recorder.id, path)
     at_head = recorder.tree.objects.entry(recorder.head, path)

@@ -1,4 +1,8 @@
-"""Find the name that a file has got since it lost work."""
+"""Find a file's current name, if it was renamed after it lost uncommitted work.
+
+Say a reset discards edits of a.py, and a.py is then renamed to b.py. `recover` should merge the edits into b.py, and
+not recreate a.py. `LaterNames.of` finds a certain rename, and `LaterNames.similar` lists guesses.
+"""
 
 from __future__ import annotations
 
@@ -23,12 +27,15 @@ _MAX_HEAD_MOVES = 200
 _MAX_NEW_FILES = 20
 _MAX_SIMILAR = 3
 _MAX_ENTRIES = 10_000
-# A rename that came with the loss may be recorded this much earlier.
+# If one command caused both the loss and the rename, the rename may be recorded up to this much earlier.
 _SAME_COMMAND_S = 2.0
 
 
 class LaterNames:
-    """For one command, since it caches what it reads. Methods may raise `CheckoutError`."""
+    """Looks up the renames of lost files.
+
+    An instance caches what it reads, so use it for only one command. Methods may raise `CheckoutError`.
+    """
 
     def __init__(self, store: Store, objects: GitObjects) -> None:
         self._store = store
@@ -40,9 +47,9 @@ class LaterNames:
         self._lines = lru_cache(_MAX_NEW_FILES)(_read_lines)
 
     def of(self, lost: Version) -> str:
-        """The path at which the file is now, '' if it is still at its own or nowhere.
+        """Return the file's new path, or '' if the file is still at its old path or cannot be found.
 
-        An uncommitted rename counts only if the content is the same. See `similar` for the others.
+        An uncommitted rename counts only if the content is unchanged. `similar` finds the other renames.
         """
         if not _is_gone(lost):
             return ""
@@ -55,36 +62,42 @@ class LaterNames:
         return ""
 
     def similar(self, lost: Version) -> list[str]:
-        """The files that may be the missing one under another name, or other work. The likeliest comes first.
+        """Return the files that resemble the missing file, likeliest first. Each may be that file, or unrelated work.
 
-        A committed file may have been renamed since the loss. A new one may have an old name, which a discard has
-        brought back.
+        If the missing file was committed, it may have been renamed since the loss. If it was new, it may itself have
+        been the result of a rename, and discarding that rename has brought the old name back.
         """
         if lost.stored is None or not lost.copy.mode or os.path.lexists(lost.full):
             return []
-        others = [*self._new_since(lost)] if lost.base else self._possible_old_names(lost, lost.stored.worktree)
-        if not others:
+        candidates = [*self._new_since(lost)] if lost.base else self._possible_old_names(lost, lost.stored.worktree)
+        if not candidates:
             return []
-        own, committed = line_matching.split(lost.load() or b""), line_matching.split(self._committed(lost))
+        lost_lines, committed_lines = (
+            line_matching.split(lost.load() or b""),
+            line_matching.split(self._committed(lost)),
+        )
 
         def likeness(path: str) -> float:
-            other = self._lines(lost._replace(path=path).full)
-            if not lost.base:  # the other file is the older one
-                return same_file.likeness(other, own)
-            return max(same_file.likeness(own, other), same_file.likeness(committed, other))
+            candidate_lines = self._lines(lost._replace(path=path).full)
+            # The lost file was new, so the candidate is the older of the two.
+            if not lost.base:
+                return same_file.likeness(candidate_lines, lost_lines)
+            return max(
+                same_file.likeness(lost_lines, candidate_lines), same_file.likeness(committed_lines, candidate_lines)
+            )
 
-        shares = {path: likeness(path) for path in others}
-        alike = [path for path, share in shares.items() if share]
-        return sorted(alike, key=lambda path: -shares[path])[:_MAX_SIMILAR]
+        scores = {path: likeness(path) for path in candidates}
+        alike = [path for path, score in scores.items() if score]
+        return sorted(alike, key=lambda path: -scores[path])[:_MAX_SIMILAR]
 
     def _possible_old_names(self, lost: Version, worktree: int) -> list[str]:
-        """List restored files that may be its old name, equal basenames first."""
+        """List the restored files that may be the lost file's old name. Those with the same basename come first."""
         by_name = self._undeleted(worktree)
         paths = chain(by_name.get(os.path.basename(lost.path), ()), chain.from_iterable(by_name.values()))
         return [*islice(paths, _MAX_NEW_FILES)]
 
     def _in_head(self, lost: Version) -> str:
-        """Follow Git's renames from the last HEAD that had the file to the present one."""
+        """Return the file's path in HEAD, by following Git's renames from the last HEAD that had the old path."""
         later: list[str] = []
         for commit in self._heads(lost.root):
             if self._objects.entry(commit, lost.path):
@@ -98,7 +111,10 @@ class LaterNames:
         return lost.path
 
     def _with_same_content(self, lost: Version) -> str:
-        """The one new file that is what the loss left, or the committed version, as after ``mv``."""
+        """Return the new file that has the committed content or the content that the loss left, as after ``mv``.
+
+        Return '' unless there is exactly one such file.
+        """
         candidates = self._new_since(lost)
         committed = self._committed(lost) if candidates else b""
         blobs = {blob_id(committed)} if committed else set()
@@ -108,6 +124,7 @@ class LaterNames:
         return same[0] if len(same) == 1 else ""
 
     def _new_since(self, lost: Version) -> dict[str, FileState]:
+        """Return the records of the files that HEAD lacks, and that have appeared since the loss."""
         states = self._new_files(lost.root).items()
         new = ((path, state) for path, state in states if state.since > lost.until - _SAME_COMMAND_S)
         return dict(islice(new, _MAX_NEW_FILES))
@@ -123,7 +140,7 @@ class LaterNames:
         return {path: state for path, state in states.items() if not state.base}
 
     def _read_undeleted(self, worktree: int) -> dict[str, list[str]]:
-        """The committed files that were deleted and have come back, by their file names and newest first."""
+        """Return the committed files that were deleted and then restored, grouped by basename and newest first."""
         by_name = defaultdict[str, list[str]](list)
         for stored in self._store.latest_entries(worktree, _MAX_ENTRIES):
             if stored.entry.at_head and stored.entry.before and not stored.entry.before.mode:
@@ -132,14 +149,14 @@ class LaterNames:
 
 
 def _read_lines(full: str) -> list[bytes]:
-    """As on disk, since what Git stores of a file in LFS says nothing about its lines."""
+    """Return the lines of the file on disk. For a file in LFS, Git's version is only a pointer without the lines."""
     with suppress(OSError):
         return line_matching.split(files.read(full, HISTORY_MAX_FILE_BYTES))
     return []
 
 
 def _is_gone(lost: Version) -> bool:
-    """Was it committed, and is it missing from a worktree that is still there?"""
+    """Return true if the file was committed, and is now missing from a worktree that still exists."""
     return bool(lost.base) and not os.path.lexists(lost.full) and os.path.lexists(f"{lost.root}/.git")
 
 
@@ -148,7 +165,7 @@ def _is_file(lost: Version, path: str) -> bool:
 
 
 def _heads(root: str) -> list[str]:
-    """The commits that HEAD was at, newest first."""
+    """Return the commits that HEAD has been at, newest first."""
     git_dir = checkout.at(root)
     moves = [move.commit for move in refs.head_log(git_dir, _MAX_HEAD_MOVES)]
     return [commit for commit in (refs.head(git_dir), *moves) if commit]

@@ -1,4 +1,8 @@
-"""The id by which advice names a loss, so that it means the same loss whenever it is typed."""
+"""Identify a loss of uncommitted work, as in ``synapse-git recover a.py --loss 12-15``.
+
+A report of a loss suggests such a command. With the id, the command refers to the same loss even if it is run after
+later losses.
+"""
 
 from __future__ import annotations
 
@@ -10,12 +14,18 @@ from typing import NamedTuple
 from synapse_git.history.storage.records import Entry
 from synapse_git.history.storage.store import Store, Stored
 
-# The person's entries have no call, so a pause separates one action from the next.
+# The user's history entries belong to no tool call. So a pause longer than this separates one action from the next.
 _PAUSE_S = 2.0
 
 
 class LossId(NamedTuple):
-    """``spans``: the ids of the first and the last entry in the history, for each action that is part of the loss."""
+    """The id of a loss, made of ranges of history entry ids.
+
+    ``spans`` has the ids of the first and the last entry of each action that is part of the loss.
+
+    >>> LossId.parse("12-15,20").spans
+    ((12, 15), (20, 20))
+    """
 
     spans: tuple[tuple[int, int], ...]
 
@@ -32,7 +42,7 @@ class LossId(NamedTuple):
 
     @classmethod
     def parse(cls, text: str) -> LossId:
-        """The reverse of `str`. Raises: ValueError."""
+        """Parse the text that `str` returns for an id. Raises: ValueError."""
         spans = []
         for part in text.split(","):
             match = re.fullmatch(r"([0-9]{1,18})(?:-([0-9]{1,18}))?", part)
@@ -45,7 +55,10 @@ class LossId(NamedTuple):
         return ",".join(str(first) if first == last else f"{first}-{last}" for first, last in self.spans)
 
     def includes(self, store: Store, stored: Stored) -> bool:
-        """Is the entry part of this loss? Undos and other writers' removals within a span are not."""
+        """Return true if the entry is part of this loss.
+
+        A span may also contain undos and other writers' removals, which are not part of the loss.
+        """
         for first, last in self.spans:
             if first <= stored.id <= last and not stored.entry.undone:
                 end = store.entry(last)

@@ -1,4 +1,8 @@
-"""Losses on record: which there are, and what each is called."""
+"""Group the edit history's entries into losses, and word the advice on how to recover each loss.
+
+A "loss" is the removal of uncommitted changes that survive nowhere else. An agent's changes that another writer has put
+into the stash are grouped in the same way.
+"""
 
 from __future__ import annotations
 
@@ -15,14 +19,18 @@ from synapse_git.history.storage.records import Copy
 from synapse_git.history.storage.store import Store, Stored
 from synapse_git.repo.git_objects import GITLINK
 
-# How long `status` shows a loss. One that the person caused was probably meant.
+# How long `status` shows a loss. A loss that the user caused was probably intended, so it is shown for less time.
 _SHOWN_S = 86_400.0
 _SHOWN_IF_BY_PERSON_S = 3600.0
-_MAX_TYPED_PATHS = 10
+# With more paths than this, the suggested command names their common directory instead.
+_MAX_PATHS_IN_COMMAND = 10
 
 
 class Loss(NamedTuple):
-    """What one writer took from the same owners in the checkout at ``root``. An empty name is the person's."""
+    """The uncommitted changes that one writer has removed from the checkout at ``root``.
+
+    ``victims`` has the names of the writers who owned the changes. An empty name stands for the user.
+    """
 
     root: str
     writer: Writer
@@ -31,11 +39,11 @@ class Loss(NamedTuple):
 
     @property
     def paths(self) -> list[str]:
-        return sorted({one.path for one in self.entries})
+        return sorted({stored.path for stored in self.entries})
 
     @property
     def at(self) -> float:
-        return max(one.entry.at for one in self.entries)
+        return max(stored.entry.at for stored in self.entries)
 
     @property
     def reason(self) -> str:
@@ -43,7 +51,7 @@ class Loss(NamedTuple):
 
     @property
     def may_be_a_save(self) -> bool:
-        """May the person have edited these lines away while an agent's program ran?"""
+        """True if the user may have removed these lines by saving an edit while an agent's command ran."""
         return self.writer.is_doubtful and all(stored.entry.after.mode for stored in self.entries)
 
     def files(self) -> str:
@@ -51,14 +59,17 @@ class Loss(NamedTuple):
 
     @property
     def kept(self) -> dict[str, Copy]:
-        """By path, the copies that can be brought back."""
-        copies = ((one.path, one.entry.before) for one in self.entries)
+        """The copies that can be brought back, by path."""
+        copies = ((stored.path, stored.entry.before) for stored in self.entries)
         return {path: copy for path, copy in copies if copy and (copy.blob or not copy.mode)}
 
     def way_back(self) -> str:
-        """What has no copy, and the command that brings the rest back, from any directory."""
+        """Return a message that says which files have no copy, and gives the command that recovers the others.
+
+        The command works from any directory.
+        """
         kept = self.kept
-        uncopied = {one.path: one.entry.before for one in self.entries if one.path not in kept}
+        uncopied = {stored.path: stored.entry.before for stored in self.entries if stored.path not in kept}
         if not uncopied:
             return self._advice()
         why = " or ".join(sorted(set(map(_why_uncopied, uncopied.values()))))
@@ -68,13 +79,15 @@ class Loss(NamedTuple):
         return f"No copy was kept of {files}: it was {why}. The rest has one. {self._advice()}"
 
     def command(self) -> str:
-        """The `recover` for the files that have a copy."""
+        """Return the `recover` command for the files that have a copy."""
         paths = sorted(self.kept)
-        if len(paths) > _MAX_TYPED_PATHS:
-            above = (one for one in repo_paths.upwards(paths[0]) if repo_paths.covers(one, paths[-1]))
-            paths = [next(above)]
-        typed = " ".join(texts.shell(f"{self.root}/{path}".rstrip("/")) for path in paths)
-        return f"synapse-git recover {typed} --loss {LossId.of(self.entries)}"
+        if len(paths) > _MAX_PATHS_IN_COMMAND:
+            common_directories = (
+                directory for directory in repo_paths.upwards(paths[0]) if repo_paths.covers(directory, paths[-1])
+            )
+            paths = [next(common_directories)]
+        arguments = " ".join(texts.shell(f"{self.root}/{path}".rstrip("/")) for path in paths)
+        return f"synapse-git recover {arguments} --loss {LossId.of(self.entries)}"
 
     def _advice(self) -> str:
         if all(copy.outdated for copy in self.kept.values()):
@@ -87,38 +100,46 @@ def _why_uncopied(copy: Copy | None) -> str:
 
 
 def grouped(store: Store, entries: Iterable[Stored]) -> list[Loss]:
-    """Newest first, if ``entries`` are."""
+    """Group ``entries`` by worktree, writer and victims, and by whether the changes were lost or stashed.
+
+    If ``entries`` are newest first, the losses are newest first too.
+    """
     groups: dict[tuple[int, Writer, tuple[str, ...], str], list[Stored]] = {}
-    for one in entries:
-        victims = tuple(names(one.entry.victims or one.entry.displaced))
-        writer = replace(one.entry.writer, seen=0.0, how="probably" if one.entry.writer.is_guess else "sure")
-        writer = replace(writer, by_script=False)  # one call sets that only for source files
-        kind = "lost" if one.entry.victims else "stashed"
-        groups.setdefault((one.worktree, writer, victims, kind), []).append(one)
+    for stored in entries:
+        victims = tuple(names(stored.entry.victims or stored.entry.displaced))
+        writer = replace(stored.entry.writer, seen=0.0, how="probably" if stored.entry.writer.is_guess else "sure")
+        # A call sets `by_script` only for source files. Clear it, so that all files of the call form one group.
+        writer = replace(writer, by_script=False)
+        kind = "lost" if stored.entry.victims else "stashed"
+        groups.setdefault((stored.worktree, writer, victims, kind), []).append(stored)
     return [
-        Loss(store.root_of(worktree), writer, victims, some) for (worktree, writer, victims, _), some in groups.items()
+        Loss(store.root_of(worktree), writer, victims, group)
+        for (worktree, writer, victims, _), group in groups.items()
     ]
 
 
 def recent(store: Store) -> list[Loss]:
-    """The reported losses that are not back yet, as long as they are news."""
+    """Return the reported losses that are not recovered yet, and are recent enough for `status` to show."""
     now = time.time()
-    found = store.reported_removals(after=now - _SHOWN_S)
-    news = (one for one in found if one.entry.writer.agents or one.entry.at > now - _SHOWN_IF_BY_PERSON_S)
-    return grouped(store, (one for one in news if one.entry.victims))
+    reported = store.reported_removals(after=now - _SHOWN_S)
+    shown = (
+        stored for stored in reported if stored.entry.writer.agents or stored.entry.at > now - _SHOWN_IF_BY_PERSON_S
+    )
+    return grouped(store, (stored for stored in shown if stored.entry.victims))
 
 
 def still_open(store: Store, loss: Loss) -> Loss:
-    """``loss`` without the entries whose work is back by now, or has gone from the stash since."""
-    from synapse_git.history.storage import versions  # `status` starts sooner without it
+    """Return ``loss`` without the entries whose changes are back by now, or have since left the stash."""
+    # Imported here so that `status` starts faster.
+    from synapse_git.history.storage import versions
 
-    wanted = {one.id for one in loss.entries}
+    wanted = {stored.id for stored in loss.entries}
     was_lost = bool(loss.entries[0].entry.victims)
     entries = []
-    for one in store.removals():
-        if one.id not in wanted or not (one.entry.victims if was_lost else one.entry.displaced):
+    for stored in store.removals():
+        if stored.id not in wanted or not (stored.entry.victims if was_lost else stored.entry.displaced):
             continue
-        before = versions.before(store, loss.root, one)
+        before = versions.before(store, loss.root, stored)
         if not before.stands_at(before.full):
-            entries.append(one)
+            entries.append(stored)
     return loss._replace(entries=entries)

@@ -1,4 +1,4 @@
-"""Name a saved version by its time, as ``recover --at`` reads it."""
+"""Format the time of a saved version in the way that ``recover --at`` accepts."""
 
 from __future__ import annotations
 
@@ -9,24 +9,28 @@ from synapse_git.history.storage.records import Copy
 
 
 def moment(instant: float) -> str:
+    """Format a Unix time as local time, with the date unless it is today."""
     then = time.localtime(instant)
     return time.strftime("%H:%M:%S" if then[:3] == time.localtime()[:3] else "%Y-%m-%dT%H:%M:%S", then)
 
 
 def exact_moment(instant: float) -> str:
-    """With the date and milliseconds, for a version that may share its second with others."""
+    """Format a Unix time with its date and milliseconds, for a version that may share its second with others."""
     return time.strftime("%Y-%m-%dT%H:%M:%S", time.localtime(instant)) + _milliseconds(instant)
 
 
 def is_whole_second(at: float) -> bool:
-    """Was the time typed without milliseconds? ``--at`` stands for the last microsecond of what was typed."""
+    """Return true if the user gave the time ``at`` without milliseconds.
+
+    ``--at`` parses a time as its last microsecond, so ``12:00:05`` becomes 12:00:05.999999.
+    """
     return at % 1 > 0.9999
 
 
 def command_for_copy(full_path: str, copy: Copy, following: Copy | None) -> str:
-    """The command that writes ``copy`` beside its file.
+    """Return the command that writes ``copy`` next to its file.
 
-    The time has milliseconds only if the following version is from the same second.
+    The time has milliseconds only if the ``following`` version is from the same second.
     """
     at = moment(copy.at)
     if following and int(following.at) == int(copy.at):

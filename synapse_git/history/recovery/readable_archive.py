@@ -1,4 +1,4 @@
-"""An `Archive` that brings back only the files that the calling process may read."""
+"""Keep `recover` from restoring a file that the calling process may not read, such as a secret in a sandbox."""
 
 from __future__ import annotations
 
@@ -16,9 +16,9 @@ from synapse_git.history.storage.versions import Version
 
 
 class ReadableArchive(Archive):
-    """All versions are listed. Loading one raises `CheckoutError` if its file is denied.
+    """An `Archive` that lists all versions, but raises `CheckoutError` on loading a version of a denied file.
 
-    A version can come back in another worktree than it was in, so both places are checked.
+    A version can be restored into another worktree than the one it came from, so its path is checked in both.
     """
 
     def __init__(
@@ -52,7 +52,11 @@ class ReadableArchive(Archive):
         return version.load()
 
     def _may_be_a_secret(self, path: str) -> bool:
-        """A Linux sandbox masks only paths that exist. An agent in it cannot delete a masked file."""
+        """Return true if the missing file was ignored by Git, and no agent made its latest deletion.
+
+        A Linux sandbox masks only paths that exist, so there is no way to see whether it would deny a missing file. But
+        a sandboxed agent cannot delete a masked file. So a file that an agent has deleted was not masked.
+        """
         entries = [stored.entry for stored in self.store.entries_in_any_worktree(path)]
         deletion = next((entry for entry in entries if not entry.after.mode), None)
         return any(entry.ignored for entry in entries) and not (deletion and deletion.writer.agents)

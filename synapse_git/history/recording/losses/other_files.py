@@ -1,4 +1,8 @@
-"""Does what a file has lost survive in another uncommitted file?"""
+"""Check whether the content that a file has lost survives in another uncommitted file.
+
+After ``cp a.py a.py.bak && git checkout a.py``, or after lines were copied to another file and then cut, nothing is
+lost. The recorder asks `OtherFiles` before it records a loss.
+"""
 
 from __future__ import annotations
 
@@ -19,17 +23,21 @@ from synapse_git.history.storage.records import Copy, FileState
 from synapse_git.history.storage.store import FileSet, Store
 
 CARRIED_WITHIN_S = 600.0
-"""Lines that leave one worktree and arrive in another within this time were carried there."""
+"""Lines that leave one worktree and arrive in another within this time count as carried over, not as new work."""
 SAME_COMMAND_S = 5.0
-"""Changes in two worktrees within this time may be those of one command."""
+"""Changes in two worktrees within this time may come from the same command."""
 
+# How many files with identical content to check.
 _MAX_TWINS = 5
-# Lines are looked for in the files of this many of the latest entries.
+# Copied lines are searched for in the files of this many of the latest history entries.
 _MAX_RECENT = 50
 
 
 class OtherFiles:
-    """For one pass over a worktree. ``changing``: the paths of that pass, whose records are out of date."""
+    """Searches the other uncommitted files, during one pass of the recorder over a worktree.
+
+    ``changing`` has the paths that this pass is recording. Their stored records are out of date.
+    """
 
     def __init__(self, store: Store, worktree: int, changing: Collection[str] = ()) -> None:
         self._store = store
@@ -37,32 +45,41 @@ class OtherFiles:
         self._changing = changing
 
     def has_a_twin(self, path: str, state: FileState, by: Writer, removed_at: float) -> bool:
-        """Is the content still in a copy, in any worktree: one with the file's name in its own, or that ``by`` made?
+        """Return true if a copy of the file (a "twin") still has the lost content, in any worktree.
 
-        Any other file with the same content is a coincidence, and nobody would look for the lost one there.
-        ``removed_at``: when the file lost that content, in Unix seconds.
+        A file counts as a copy if its name contains the original's name, as ``a.py.bak`` does, or if ``by`` made it.
+        Any other file with the same content is a coincidence, and nobody would look for the lost content there.
+
+        Args:
+            state: the file's record from before the loss.
+            by: the writer who removed the content.
+            removed_at: when the file lost that content, in Unix seconds.
         """
-        for number, name in self._with_same_content(state.copy):
-            if (number, name) == (self._worktree, path):
+        for twin_worktree, twin_path in self._with_same_content(state.copy):
+            if (twin_worktree, twin_path) == (self._worktree, path):
                 continue
-            twin = self._store.file(number, name)
+            twin = self._store.file(twin_worktree, twin_path)
             try:
-                found = os.lstat(os.fsencode(self._store.root_of(number)) + b"/" + repo_paths.to_bytes(name))
+                status = os.lstat(
+                    os.fsencode(self._store.root_of(twin_worktree)) + b"/" + repo_paths.to_bytes(twin_path)
+                )
             except OSError:
                 continue
-            if not twin or (twin.pending and not state.copy.fingerprint) or found.st_ctime_ns != twin.stamp.changed_ns:
+            if not twin or (twin.pending and not state.copy.fingerprint) or status.st_ctime_ns != twin.stamp.changed_ns:
                 continue
-            if name == path and _is_carried(state, twin, by, found.st_ctime - removed_at):
-                continue  # `carried_lines` gives the copy to its writers, and needs the loss for that
-            is_namesake = os.path.basename(path) in os.path.basename(name)
+            if twin_path == path and _is_carried(state, twin, by, status.st_ctime - removed_at):
+                # The work was carried to another worktree. `carried_lines` gives the copy back to its writers, and
+                # needs a recorded loss to do so.
+                continue
+            is_namesake = os.path.basename(path) in os.path.basename(twin_path)
             if is_namesake or any(map(by.overlaps, twin.ownership.owners)):
                 return True
         return False
 
     def is_outward_link(self, path: str, state: FileState) -> bool:
-        """Is it an untracked link by which a linked worktree uses a file that lies elsewhere, such as ``.env``?
+        """Return true if this is an untracked symlink from a linked worktree to a file outside that worktree.
 
-        Removing that worktree takes nothing with it.
+        An example is a link to the main worktree's ``.env``. Removing the linked worktree does not lose that file.
         """
         target = self._store.blobs.get(state.copy.blob) if stat.S_ISLNK(state.copy.mode) and state.copy.blob else None
         if target is None or state.base:
@@ -74,7 +91,10 @@ class OtherFiles:
         return is_linked and not repo_paths.covers(root, os.path.realpath(leads_to))
 
     def _with_same_content(self, copy: Copy) -> list[tuple[int, str]]:
-        """The worktree and the path of each. Large files are compared by their fingerprints."""
+        """Return the worktree id and path of files with the content of ``copy``.
+
+        Large files are compared by their fingerprints, and only within this worktree.
+        """
         if copy.size and copy.fingerprint:
             return [
                 (self._worktree, path)
@@ -86,9 +106,10 @@ class OtherFiles:
         return self._store.files_with_content(copy.blob, _MAX_TWINS)
 
     def not_copied(self, path: str, hunks: Sequence[Undone], by: Writer | None = None) -> list[Undone]:
-        """What is left of ``hunks`` without the lines that were added to another file lately, as in copy, then cut.
+        """Return ``hunks`` without the lines that were recently added to another file, as by a copy before the cut.
 
-        ``by``: who has cut them. Only its lines count then: their owner may have written the same line in two files.
+        ``by`` is the writer who cut the lines. If it is given, only copies by that writer count, because the lines'
+        owner may simply have written the same line in two files.
         """
         rest = list(hunks)
         for _, copies in self._added_elsewhere(path, by):
@@ -97,11 +118,15 @@ class OtherFiles:
 
     @cached_property
     def recent(self) -> dict[str, FileState]:
-        """The files that were written last, and still differ from HEAD."""
+        """The records of the most recently written files that still differ from HEAD, by path."""
         paths = (path for path in self._store.latest_paths(self._worktree, _MAX_RECENT) if path not in self._changing)
         return {path: state for path in paths if (state := self._store.file(self._worktree, path))}
 
     def _added_elsewhere(self, path: str, by: Writer | None) -> Iterator[tuple[str, Counter[bytes]]]:
+        """Yield each recent file other than ``path``, with the fingerprints of the lines that ``by`` added to it.
+
+        If ``by`` is None, the lines of all writers count.
+        """
         for other, added in self._added.items():
             if other != path:
                 yield other, Counter(text for text, writers in added if not by or any(map(by.overlaps, writers)))
@@ -119,17 +144,20 @@ class OtherFiles:
 
 
 def _is_carried(original: FileState, twin: FileState, by: Writer, written_later_s: float) -> bool:
-    """Has an agent just copied others' work, or has the person moved an agent's, as by a stash and its pop?
+    """Return true if ``twin`` has somebody else's work that ``by`` has just carried over from another worktree.
 
-    ``written_later_s``: how long after the original's removal the twin was written; negative if before.
+    Either an agent has copied other writers' work, or the user has moved an agent's work, as by a stash and a pop.
+    ``written_later_s`` is how long after the original's removal the twin was written. It is negative if the twin came
+    first.
     """
     if not by.agents:
         has_agents_lines = any(owner.agents for owner in original.ownership.owners)
-        is_new_and_persons = written_later_s > -SAME_COMMAND_S and twin.ownership.owners == {PERSON}
-        return has_agents_lines and is_new_and_persons and not original.ignored
+        is_new_and_by_user = written_later_s > -SAME_COMMAND_S and twin.ownership.owners == {PERSON}
+        return has_agents_lines and is_new_and_by_user and not original.ignored
     has_others_lines = not all(map(by.overlaps, original.ownership.owners))
-    # What a call writes in a worktree that it has just made may count as the person's.
+    # If a call creates a worktree and writes into it at once, those writes may have been credited to the user.
     has_just_arrived = twin.ownership.owners == {PERSON} and twin.since > time.time() - SAME_COMMAND_S / 2
     is_by_carrier = has_just_arrived or all(owner.agents == by.agents for owner in twin.ownership.owners)
-    is_recent = twin.copy.at > time.time() - CARRIED_WITHIN_S / 2  # with room for the rest of the call
+    # Use only half of the time limit, to leave time for the rest of the call.
+    is_recent = twin.copy.at > time.time() - CARRIED_WITHIN_S / 2
     return has_others_lines and is_by_carrier and is_recent and not original.ignored

@@ -1,4 +1,8 @@
-"""Let whoever records next know that `recover` is writing a file, so that this is not taken for an edit or a loss."""
+"""Announce which files the `recover` command is about to write.
+
+Another process may be the one that records those writes. Without the announcement, it would take them for ordinary
+edits or for new losses. Announcements are kept in the history's store.
+"""
 
 from __future__ import annotations
 
@@ -12,14 +16,18 @@ from synapse_git.history.storage.records import Copy
 from synapse_git.history.storage.store import Store, Stored
 from synapse_git.history.storage.versions import Version, matches
 
+# The two kinds of stored facts about a file: the id of the announced content, and the ids of the reversed entries.
 _KIND = "recovery"
 _ENTRIES = "recovered entries"
 
 
 class PendingRecovery(NamedTuple):
-    """The file at the absolute path ``full`` is about to get ``blob``, or to be deleted if that is ''.
+    """A write that `recover` is about to make.
 
-    ``entries``: the ids of the changes that this reverses. There are none if it replaces the whole file.
+    Attributes:
+        full: the file's absolute path.
+        blob: the id of the new content, or '' if the file will be deleted.
+        entries: the ids of the history entries that the write reverses. Empty if it replaces the whole file.
     """
 
     full: str
@@ -32,7 +40,7 @@ class PendingRecovery(NamedTuple):
 
 
 def announce(store: Store, versions: Iterable[Version]) -> None:
-    """These are about to be written. One with steps reverses the loss that those made."""
+    """Record that these versions are about to be written. A version's ``steps`` are the entries that it reverses."""
     save(store, map(PendingRecovery.of, versions))
 
 
@@ -44,12 +52,13 @@ def save(store: Store, files: Iterable[PendingRecovery]) -> None:
 
 
 def withdraw(store: Store) -> None:
-    """All that was announced is recorded by now."""
+    """Delete all announcements. Call this once the announced writes have been recorded."""
     store.delete_facts(_KIND)
     store.delete_facts(_ENTRIES)
 
 
 def is_announced(store: Store, full: str, reading: Reading) -> bool:
+    """Return true if the file now has the content that was announced for it."""
     blob = store.fact(_KIND, _key(full))
     if blob is None or bool(blob) != bool(reading.mode):
         return False
@@ -59,11 +68,12 @@ def is_announced(store: Store, full: str, reading: Reading) -> bool:
 
 
 def reverses_a_loss(store: Store, full: str) -> bool:
+    """Return true if the announced write reverses particular entries, rather than replacing the whole file."""
     return bool(store.fact(_ENTRIES, _key(full)))
 
 
 def reversed_entries(store: Store, full: str, reading: Reading) -> list[Stored]:
-    """The entries of the loss that this content was announced to reverse, oldest first."""
+    """Return the open entries of the loss that the file's content was announced to reverse, oldest first."""
     if not is_announced(store, full, reading):
         return []
     numbers = (store.fact(_ENTRIES, _key(full)) or b"").split()
@@ -72,5 +82,5 @@ def reversed_entries(store: Store, full: str, reading: Reading) -> list[Stored]:
 
 
 def _key(full: str) -> str:
-    """SQLite's text cannot hold a name that is not UTF-8."""
+    """Encode the path as hex, because SQLite's text type cannot hold a name that is not UTF-8."""
     return os.fsencode(full).hex()

@@ -1,6 +1,8 @@
-"""Notice a write from a copy of a file that is older than a landing beneath its uncommitted lines.
+"""Detect a write from a stale copy of a file that removes the lines of a landing.
 
-The landed lines are committed, so they have no owner, and their removal would pass for an ordinary edit.
+A "landing" moves a checkout's HEAD to new commits, and merges their lines into files that have uncommitted edits. An
+editor may still have the old text of such a file open. Saving that text removes the landed lines. They are committed
+and so have no owner, which would make their removal look like an ordinary edit.
 """
 
 from __future__ import annotations
@@ -19,7 +21,7 @@ from synapse_git.repo import refs
 
 
 def note(store: Store, worktree: int, tree: WorkingTree, old_head: str, drafts: Iterable[Draft]) -> None:
-    """Store which of these changes take landed lines out, or bring them back. Raises: CheckoutError."""
+    """Record which of these changes remove landed lines, and which bring them back. Raises: CheckoutError."""
     if not landing_journal.stamp(tree.git_dir):
         return
     for draft in drafts:
@@ -35,6 +37,7 @@ def note(store: Store, worktree: int, tree: WorkingTree, old_head: str, drafts: 
 
 
 def _old_content(tree: WorkingTree, old_head: str, draft: Draft) -> bytes:
+    """Return the file's content before this change: the last recorded version, or else that of ``old_head``."""
     if draft.reading.old:
         return b"".join(draft.old.texts or ())
     committed = tree.objects.entry(old_head, draft.path)
@@ -44,10 +47,12 @@ def _old_content(tree: WorkingTree, old_head: str, draft: Draft) -> bytes:
 
 
 def _may_be_stale(tree: WorkingTree, old_head: str, draft: Draft, landed: LandedFile) -> bool:
+    """Return true if the write may have removed the landed lines by accident, from an out-of-date copy."""
     cause = draft.cause
     if draft.is_merge_result or cause.kind is CallKind.ONLY_GIT:
         return False
-    if cause.exact and cause.began > landed.at:  # the edit has quoted the lines
+    # An edit tool has to quote the lines that it replaces, so the agent has seen the landed lines.
+    if cause.exact and cause.began > landed.at:
         return False
     reading = draft.reading
     if reading.old:
@@ -56,5 +61,6 @@ def _may_be_stale(tree: WorkingTree, old_head: str, draft: Draft, landed: Landed
         has_same_base = tree.objects.entry(old_head, draft.path) == reading.base
     if has_same_base:
         return not reading.clean
-    # A switch, reset or revert takes the lines away on purpose. A commit may follow a stale write at once.
+    # HEAD's version of the file has changed too. A switch, reset or revert removes the lines on purpose. But a commit
+    # may directly follow a stale write.
     return any(move.message.startswith("commit") for move in refs.head_log(tree.git_dir, 1))

@@ -1,4 +1,8 @@
-"""Recognise that an agent's program has put a file back to a checkpoint, as ``/rewind`` does. No hook reports that."""
+"""Recognise that a coding agent's program has restored a file to a checkpoint, as ``/rewind`` does.
+
+No hook reports a rewind, so the change would be credited to the user. `recognized` detects it from the content and the
+timing. A "turn" is the agent's work on one prompt, and a "checkpoint" is the file as a turn left it.
+"""
 
 from __future__ import annotations
 
@@ -16,14 +20,18 @@ from synapse_git.history.storage.records import Entry
 from synapse_git.history.storage.store import Store
 from synapse_git.repo.git_objects import TreeEntry
 
-# The reason of such a change.
+# The `Cause.reason` of such a change.
 REWIND = "a rewind"
 # Maximum number of changes of a file that are searched for the checkpoint.
 _MAX_ENTRIES = 100
 
 
 def recognized(store: Store, worktree: int, tree: WorkingTree, reading: Reading, cause: Cause) -> Cause:
-    """``cause``, unless the file has returned between an agent's turns to how an earlier turn of that agent left it."""
+    """Return a cause that credits the change to an agent's rewind, or ``cause`` itself if it is not a rewind.
+
+    A change is a rewind if it happened between an agent's turns, and made the file what an earlier turn of that agent
+    had left.
+    """
     is_unexplained = cause.writer == PERSON and not cause.restores
     if not is_unexplained or not _may_be_a_checkpoint(store, worktree, tree, reading):
         return cause
@@ -39,7 +47,11 @@ def recognized(store: Store, worktree: int, tree: WorkingTree, reading: Reading,
 
 
 def without_renames(found: Sequence[tuple[Reading, Cause]]) -> list[tuple[Reading, Cause]]:
-    """A file that the person has renamed is missing, as before the turn that created it. That is no rewind."""
+    """Return ``found`` with each supposed rewind that is really a rename credited to the user.
+
+    If the user renames a file that an agent created, the old path is missing, just as it was before the agent's turn.
+    That looks like a rewind, but the same content has arrived under a new name.
+    """
     arrivals = {}
     for reading, cause in found:
         if reading.blob and cause.writer == PERSON and not (reading.old or reading.base):
@@ -53,11 +65,12 @@ def without_renames(found: Sequence[tuple[Reading, Cause]]) -> list[tuple[Readin
 
 
 def _may_be_a_checkpoint(store: Store, worktree: int, tree: WorkingTree, reading: Reading) -> bool:
-    """A file that Git has made clean was discarded or committed."""
+    """Return true if the file has changed to a state that it may have had before. This is a quick first test."""
     old = reading.old
     if old and (old.base != reading.base_key or (old.copy.blob, old.copy.mode) == (reading.blob, reading.mode)):
         return False
     if reading.clean:
+        # If Git has made the file match HEAD, its changes were discarded or committed, and not rewound.
         return not tree.index_was_written(since=reading.changed_at)
     if not old or not reading.mode:
         return store.has_entries(reading.path)
@@ -65,21 +78,26 @@ def _may_be_a_checkpoint(store: Store, worktree: int, tree: WorkingTree, reading
 
 
 def _was_idle(session: str, at: float) -> bool:
-    """Its next turn may have begun before the change is seen. An ended session has no program that could rewind."""
+    """Return true if the session was between two turns at the Unix time ``at``."""
+    # An ended session has no running program that could rewind.
     if KnownActors(os.environ).state(session) is ActorState.ENDED:
         return False
     task = agent_tasks.of(os.environ, session)
+    # The session's next turn may have begun between the change and this check.
     return task is not None and (task.since > at if task.working else task.since <= at + CLOCK_STEP_S)
 
 
 def _turn_starts(store: Store, session: str) -> list[float]:
-    """Without those of earlier sessions that had the same name."""
+    """Return the start times of the session's turns, without those of earlier sessions that had the same name."""
     began = next((known.began for known in agent_names.sessions(os.environ) if known.name == session), 0.0)
     return [start for start in turns.starts(store, session) if start >= began]
 
 
 def _checkpoints(entries: Sequence[Entry], session: str, starts: Sequence[float]) -> Iterator[Entry]:
-    """The first change of the file after each turn of ``session``, if the session has changed the file since."""
+    """Yield the file's first entry after each turn of ``session``. The version before that entry is a checkpoint.
+
+    A turn counts only if the session has changed the file in a later turn.
+    """
     last_write = max(entry.at for entry in entries if entry.writer.may_be(session))
     for start in starts[1:]:
         if start <= last_write:
@@ -87,13 +105,17 @@ def _checkpoints(entries: Sequence[Entry], session: str, starts: Sequence[float]
 
 
 def _was_in_head(entry: Entry, reading: Reading) -> bool:
-    """Is the file as HEAD had it then? A later turn may have committed."""
+    """Return true if the file matches the version that HEAD had at the time of ``entry``.
+
+    HEAD may have another version by now, because a later turn may have committed.
+    """
     if not entry.at_head:
         return entry.at_head is not None and not reading.mode
     return has_content(TreeEntry(reading.mode, entry.at_head.partition(" ")[2]), reading.stored)
 
 
 def _is_as_before(entry: Entry, reading: Reading) -> bool:
+    """Return true if the file now has the content that ``entry`` replaced."""
     before = entry.before
     if before is None:
         return reading.clean if entry.at_head == reading.base_key else _was_in_head(entry, reading)

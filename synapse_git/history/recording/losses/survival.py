@@ -1,6 +1,10 @@
-"""Does an undone change survive somewhere: in another file, in the stash, or on a branch?
+"""Check whether uncommitted changes that have left a file survive in the stash or on a branch.
 
-Refs of other tools, such as jj's or those of checkpoints, do not count: users do not know to look there.
+Changes that survive are not recorded as a loss. Refs of other tools, such as jj's or those of checkpoints, do not
+count, because users do not know to look there. `divide` also serves to search other files.
+
+An `Undone` is a hunk that has left a file. It lists its lines by "fingerprint": their text without what a formatter
+changes.
 """
 
 from __future__ import annotations
@@ -21,71 +25,88 @@ from synapse_git.repo import commit_lists, git, ref_lists
 from synapse_git.repo.git_objects import GITLINK, TreeEntry
 
 _MAX_COMMITS = 30
-# Commits have whole seconds.
+# The tolerance for comparing with a commit's date, which has only whole seconds.
 _DATE_STEP_S = 2.0
 
 
 class Divided(NamedTuple):
-    """Changes that were found somewhere, and those that were not."""
+    """The hunks that a search has found, and the hunks or parts of hunks that it has not found."""
 
     found: list[Undone]
     missing: list[Undone]
 
 
 def divide(hunks: Iterable[Undone], added: Counter[bytes], removed: Counter[bytes]) -> Divided:
-    """Which parts of ``hunks`` are in a change that adds and removes these lines. An edited line counts as there."""
+    """Split ``hunks`` by whether they are part of a change that has these ``added`` and ``removed`` lines.
+
+    A hunk is found if the change has at least half of its lines. The whole hunk then goes into ``found``, and its
+    absent lines also go into ``missing``. An added line of a found hunk is not absent if the change has an edited form
+    of it.
+
+    >>> hunk = Undone(frozenset(), added=(b"a=1", b"b=2"))
+    >>> found, missing = divide([hunk], Counter([b"a=1"]), Counter())
+    >>> found == [hunk], missing[0].added
+    (True, (b'b=2',))
+    """
     result = Divided([], [])
     for hunk in hunks:
         if not hunk.is_in(added, removed):
             result.missing.append(hunk)
             continue
-        rest = [text for text in hunk.added if not added[text]]
-        if rest:
+        absent = [text for text in hunk.added if not added[text]]
+        if absent:
             others = [text for text in added.keys() - hunk.added if text[:1] != b"\0"]
-            edited = {index for index, _ in line_matching.similar_pairs(rest, others)}
-            rest = [text for index, text in enumerate(rest) if index not in edited]
-        left = Undone(hunk.owners, tuple(rest), tuple(text for text in hunk.removed if not removed[text]))
+            edited = {index for index, _ in line_matching.similar_pairs(absent, others)}
+            absent = [text for index, text in enumerate(absent) if index not in edited]
+        missing_part = Undone(hunk.owners, tuple(absent), tuple(text for text in hunk.removed if not removed[text]))
         result.found.append(hunk)
-        result.missing.extend([left] if left.size else [])
-    if result.found:  # blank lines and brackets go with the rest
+        result.missing.extend([missing_part] if missing_part.size else [])
+    # If anything was found, the hunks that have only blank lines and brackets count as found too.
+    if result.found:
         result.found.extend(hunk for hunk in result.missing if not hunk.size)
     return Divided(result.found, [hunk for hunk in result.missing if hunk.size or not result.found])
 
 
 class Survival:
-    """For one pass over ``tree``, whose HEAD went from ``old_head`` to ``head``. Raises: CheckoutError."""
+    """Searches the stash and the branches, during one pass of the recorder over ``tree``.
+
+    HEAD has gone from ``old_head`` to ``head`` since the previous pass. Methods may raise `CheckoutError`.
+    """
 
     def __init__(self, tree: WorkingTree, old_head: str, head: str) -> None:
         self._tree = tree
         self._old_head = old_head
         self._head = head
-        # An entry may be popped between the reading of a file and the search for its lines.
+        # List the stash now too, because an entry may be popped between the reading of a file and the search.
         self._stashes_before = tree.stashes()[:MAX_STASHES]
 
     def in_stash(self, path: str, hunks: Sequence[Undone], whole: bytes = b"") -> tuple[str, Divided]:
-        """The newest entry of the stash that has some of ``hunks``, and which ones.
+        """Return the id of the newest stash entry that has some of ``hunks``, and which hunks it has.
 
-        ``whole``: the `Content.whole` that had them. A version with that content has them all, also moved lines.
+        The id is '' if no entry has any. ``whole`` is the `Content.whole` of the version that had the hunks. A stashed
+        version with exactly that content has all of them, including moved lines.
         """
         for commit in self._stashes:
             entry = commit.entry(self._tree.objects, path)
             if entry == self._tree.objects.entry(commit.parent, path):
                 continue
-            there = self._parts(entry)
-            if there is None:  # too large to compare
+            stashed_parts = self._parts(entry)
+            # The stashed file is too large to compare. Assume that it has the hunks if it was stashed on the previous
+            # HEAD.
+            if stashed_parts is None:
                 if commit.parent == self._old_head:
                     return commit.id, Divided(list(hunks), [])
                 continue
-            if there[whole]:
+            if stashed_parts[whole]:
                 return commit.id, Divided(list(hunks), [])
             base = self.base_of_stash(commit.id, path)
-            divided = divide(hunks, fingerprints(there - base), fingerprints(base - there))
+            divided = divide(hunks, fingerprints(stashed_parts - base), fingerprints(base - stashed_parts))
             if divided.found:
                 return commit.id, divided
         return "", Divided([], list(hunks))
 
     def base_of_stash(self, stash: str, path: str) -> Counter[bytes]:
-        """The version that the changes in that entry were made to, as `Content.parts`."""
+        """Return the version of the file on which the stash entry was made, as `Content.parts`."""
         known = (commit for commit in self._stashes if commit.id == stash)
         commit = next(known, None) or self._read(stash)
         return self._parts(self._tree.objects.entry(commit.parent, path)) or Counter()
@@ -93,31 +114,39 @@ class Survival:
     def not_committed(
         self, path: str, hunks: Sequence[Undone], base: Counter[bytes], since: float, whole: bytes = b""
     ) -> list[Undone]:
-        """What is left of ``hunks`` without the parts that are on a branch.
+        """Return ``hunks`` without the parts that are committed on a branch.
 
-        ``base``: the version that they changed, as `Content.parts`; ``since``: when the file began to differ from it.
+        Args:
+            base: the version that the hunks changed, as `Content.parts`.
+            since: when the file began to differ from ``base``, in Unix seconds.
+            whole: the `Content.whole` of the version that had the hunks.
         """
         rest, seen = list(hunks), set[object]()
         for commit, entry in self._committed_versions(path):
-            # An older commit lacks a line because it never had it, not because the removal was committed.
-            recent = commit.at >= since - _DATE_STEP_S
-            if (entry, recent) in seen:
+            # Only a recent commit can contain the hunks' removals. If an older commit lacks a line, it never had that
+            # line.
+            is_recent = commit.at >= since - _DATE_STEP_S
+            if (entry, is_recent) in seen:
                 continue
-            seen.add((entry, recent))
-            there = self._parts(entry)
-            if there is not None and there[whole]:
+            seen.add((entry, is_recent))
+            committed_parts = self._parts(entry)
+            if committed_parts is not None and committed_parts[whole]:
                 return []
-            if there is not None:
-                removed = fingerprints(base - there) if recent else Counter()
-                rest = divide(rest, fingerprints(there - base), removed).missing
-            elif recent and entry and self._is_large_and_new(path, entry):
+            if committed_parts is not None:
+                removed = fingerprints(base - committed_parts) if is_recent else Counter()
+                rest = divide(rest, fingerprints(committed_parts - base), removed).missing
+            elif is_recent and entry and self._is_large_and_new(path, entry):
                 return []
             if not any(hunk.size for hunk in rest):
                 return []
         return rest
 
     def _committed_versions(self, path: str) -> Iterator[tuple[StashCommit, TreeEntry | None]]:
-        """Without those whose tree a partial clone lacks. They were fetched, so they have no work from here."""
+        """Yield each commit to search, with its version of the file.
+
+        Commits whose tree a partial clone lacks are skipped. They were fetched, so they have no work from this
+        checkout.
+        """
         for commit in self._commits():
             try:
                 entry = commit.entry(self._tree.objects, path)
@@ -126,12 +155,16 @@ class Survival:
             yield commit, entry
 
     def _is_large_and_new(self, path: str, unread: TreeEntry) -> bool:
-        """Then it may be the work that is looked for. One that a partial clone lacks was not written here."""
+        """Return true if a version that could not be read may be the committed form of the missing work.
+
+        It must differ from the previous HEAD's version. It must also exist locally: a blob that a partial clone lacks
+        was not written here.
+        """
         objects = self._tree.objects
         return unread != objects.entry(self._old_head, path) and objects.has(unread.id)
 
     def _parts(self, entry: TreeEntry | None) -> Counter[bytes] | None:
-        """None if the file is too large, or a partial clone lacks it."""
+        """Return the version's `Content.parts`, or None if the file is too large or a partial clone lacks it."""
         if entry is None or entry.mode == GITLINK or stat.S_ISDIR(entry.mode):
             return Counter()
         raw = self._tree.objects.read(entry.id, HISTORY_MAX_FILE_BYTES)
@@ -165,5 +198,9 @@ class Survival:
 
 
 def fingerprints(parts: Counter[bytes]) -> Counter[bytes]:
-    """Taken after the comparison, so that a change of indentation counts as one."""
+    """Return the fingerprint of each line in ``parts``.
+
+    Callers subtract two versions first, and take fingerprints afterwards. In the other order, a change of indentation
+    would not show as a change.
+    """
     return Counter(map(line_matching.fingerprint, parts.elements()))
