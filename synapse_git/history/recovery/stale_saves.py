@@ -1,4 +1,9 @@
-"""Tell a save from a stale editor buffer from the person's correction of an agent's lines."""
+"""Decide whether the user removed an agent's lines on purpose, or by saving an outdated editor buffer.
+
+Say the user has a.py open in an editor while an agent writes to it. If the user then saves without reloading, the
+agent's change disappears by accident. The user may also delete the agent's lines deliberately, as a correction.
+`may_be_stale` distinguishes the two cases.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +21,7 @@ _MAX_ENTRIES = 200
 
 
 class Correction(Enum):
-    """What a save did to an agent's lines. ``PUT_BACK``: to those that the agent had deleted."""
+    """What the user's save did to an agent's lines. ``PUT_BACK`` restores lines that the agent had deleted."""
 
     REMOVED = auto()
     REPLACED = auto()
@@ -24,9 +29,12 @@ class Correction(Enum):
 
 
 def may_be_stale(store: Store, save: Stored) -> bool:
-    """Does ``save`` take out all of an agent's latest write to the file, and bring changes elsewhere in it?
+    """Return true if ``save`` may have come from an outdated editor buffer.
 
-    True also if the versions cannot be compared. Raises: HistoryError.
+    Such a save reverts all of an agent's latest write to the file, and also changes the file elsewhere. The result is
+    also true if the versions cannot be compared.
+
+    Raises: HistoryError.
     """
     entry = save.entry
     before, after = _lines(store, entry.before), _lines(store, entry.after)
@@ -36,41 +44,48 @@ def may_be_stale(store: Store, save: Stored) -> bool:
     if not _changes_other_places(entry, before, hunks):
         return False
     write = _latest_write(store, save)
-    return write is None or _takes_out(store, entry, write)
+    return write is None or _reverts_whole_write(store, entry, write)
 
 
 def places(store: Store, entry: Entry) -> dict[Correction, list[int]]:
-    """The line numbers, after the save ``entry``, at which it has undone changes. Raises: HistoryError."""
+    """Return the line numbers at which the save ``entry`` has reverted agents' changes, by kind of correction.
+
+    The numbers refer to the file after the save.
+
+    Raises: HistoryError.
+    """
     before, after = _lines(store, entry.before), _lines(store, entry.after)
     if before is None or after is None:
         return {}
-    taken, revived = _undone(entry)
+    dropped, restored = _reverted_agent_lines(entry)
     numbers = defaultdict[Correction, list[int]](list)
     growth = 0
     for start, end, new in line_matching.hunks(before, after):
         number = start + growth + 1
-        takes_lines = bool(_code(before[start:end]) & taken)
-        if takes_lines and _code(new):
+        takes_lines = bool(_significant_lines(before[start:end]) & dropped)
+        if takes_lines and _significant_lines(new):
             numbers[Correction.REPLACED].append(number)
         elif takes_lines:
             numbers[Correction.REMOVED].append(number)
-        elif _code(new) & revived:
+        elif _significant_lines(new) & restored:
             numbers[Correction.PUT_BACK].append(number)
         growth += len(new) - (end - start)
     return dict(numbers)
 
 
 def _changes_other_places(entry: Entry, before: Sequence[bytes], hunks: Iterable[Hunk]) -> bool:
-    taken, revived = _undone(entry)
+    """Return true if the save does more than remove, replace or restore lines that agents had changed."""
+    dropped, restored = _reverted_agent_lines(entry)
     for hunk in hunks:
-        old, new = _code(before[hunk.start : hunk.end]), _code(hunk.new)
-        is_replacement = bool(old & taken) and not new & revived
-        if old - new - taken or (new - old - revived and not is_replacement):
+        old, new = _significant_lines(before[hunk.start : hunk.end]), _significant_lines(hunk.new)
+        is_replacement = bool(old & dropped) and not new & restored
+        if old - new - dropped or (new - old - restored and not is_replacement):
             return True
     return False
 
 
 def _latest_write(store: Store, save: Stored) -> Entry | None:
+    """Return the last entry before ``save`` in which an agent wrote to the file, or None if none is found."""
     for stored in store.latest_entries_of(save.worktree, save.path, _MAX_ENTRIES):
         entry = stored.entry
         if stored.id < save.id and entry.writer.agents and not (entry.late or entry.moved):
@@ -78,22 +93,33 @@ def _latest_write(store: Store, save: Stored) -> Entry | None:
     return None
 
 
-def _takes_out(store: Store, save: Entry, write: Entry) -> bool:
-    """Has ``save`` undone every line that ``write`` had added or removed?"""
-    taken, revived = _undone(save)
+def _reverts_whole_write(store: Store, save: Entry, write: Entry) -> bool:
+    """Return true if ``save`` has reverted every line that ``write`` had added or removed.
+
+    Also return true if the versions before and after ``write`` cannot be compared.
+    """
+    dropped, restored = _reverted_agent_lines(save)
+    # The agent's write was the first change since HEAD, and the history has no copy of HEAD's version to diff against.
+    # So use the recorded owners of the lines instead.
     if write.before is None:
         added, removed = _agents_changes(store, save)
-        return added <= taken and removed <= revived
+        return added <= dropped and removed <= restored
     earlier, written = _lines(store, write.before), _lines(store, write.after)
     if earlier is None or written is None:
         return True
-    before, after = _code(_lines(store, save.before) or ()), _code(_lines(store, save.after) or ())
-    added, removed = _code(written) - _code(earlier), _code(earlier) - _code(written)
+    before, after = (
+        _significant_lines(_lines(store, save.before) or ()),
+        _significant_lines(_lines(store, save.after) or ()),
+    )
+    added, removed = (
+        _significant_lines(written) - _significant_lines(earlier),
+        _significant_lines(earlier) - _significant_lines(written),
+    )
     return bool(added or removed) and added <= before - after and removed <= after - before
 
 
 def _agents_changes(store: Store, save: Entry) -> tuple[Counter[bytes], Counter[bytes]]:
-    """The lines that agents had added and removed before ``save``. The history has no copy of HEAD's version."""
+    """Return the uncommitted lines that agents had added before ``save``, and the lines that they had removed."""
     lines = save.ownership.with_text(_lines(store, save.before)).lines if save.ownership else None
     added, removed = [], []
     for line in lines or ():
@@ -101,25 +127,26 @@ def _agents_changes(store: Store, save: Entry) -> tuple[Counter[bytes], Counter[
             added.append(line.text)
         elif any(writer.agents for writer in line.removed_by):
             removed.append(line.text)
-    return _code(added), _code(removed)
+    return _significant_lines(added), _significant_lines(removed)
 
 
-def _undone(entry: Entry) -> tuple[Counter[bytes], Counter[bytes]]:
-    """The agents' lines that ``entry`` has taken out, and the lines that it has brought back."""
-    taken, revived = Counter[bytes](), Counter[bytes]()
+def _reverted_agent_lines(entry: Entry) -> tuple[Counter[bytes], Counter[bytes]]:
+    """Return the lines that agents had added and ``entry`` removed, and those they had deleted and it restored."""
+    dropped, restored = Counter[bytes](), Counter[bytes]()
     for hunk in entry.lost:
         if any(owner.agents for owner in hunk.owners):
-            taken.update(hunk.added)
-            revived.update(hunk.removed)
-    return taken, revived
+            dropped.update(hunk.added)
+            restored.update(hunk.removed)
+    return dropped, restored
 
 
-def _code(texts: Iterable[bytes]) -> Counter[bytes]:
+def _significant_lines(texts: Iterable[bytes]) -> Counter[bytes]:
+    """Count the lines by their text without formatting. Blank lines and lone brackets are left out."""
     return Counter(map(fingerprint, filter(is_significant, texts)))
 
 
 def _lines(store: Store, copy: Copy | None) -> list[bytes] | None:
-    """None unless the history has that version, and it is text."""
+    """Return the lines of a version of a file. Return None unless the history has that version and it is text."""
     if copy is None or not copy.blob or copy.outdated or copy.size > HISTORY_MAX_FILE_BYTES:
         return None
     content = store.blobs.get(copy.blob)

@@ -1,4 +1,8 @@
-"""Record the work that is lost when a stash entry is dropped."""
+"""Record the uncommitted changes that are lost when a stash entry is dropped.
+
+When `git stash` removes changes from a file, the history notes them as stashed, not as lost. After `git stash drop`
+they may exist nowhere, so the history entries have to be updated.
+"""
 
 from __future__ import annotations
 
@@ -18,33 +22,40 @@ from synapse_git.repo import git
 
 
 def record(recorder: Recorder, dropped: Collection[str], cause: Cause) -> None:
-    """Record as lost what survived only in the stash entries ``dropped``.
+    """Mark as lost the changes that existed only in the stash entries whose ids are in ``dropped``.
 
-    The checkout must have been synced since they were dropped, or the work of a pop would count as lost.
+    The caller must first let the recorder catch up with the checkout's files. `git stash pop` drops an entry too, and
+    the changes that it has put back into the files would otherwise count as lost.
     """
     store = recorder.store
     survival = Survival(recorder.tree, "", recorder.head)
-    others = OtherFiles(store, recorder.id)
-    for one in store.stashed_removals(recorder.id):
-        if one.entry.stash not in dropped:
+    other_files = OtherFiles(store, recorder.id)
+    for removal in store.stashed_removals(recorder.id):
+        if removal.entry.stash not in dropped:
             continue
-        stash, (stashed, lost) = survival.in_stash(one.path, one.entry.stashed)
-        lost = survival.not_committed(one.path, lost, _base(survival, one), one.entry.at)
-        lost = others.not_copied(one.path, lost)
-        if (state := store.file(recorder.id, one.path)) and not state.copy.mode:
-            # The file is deleted or moved, so the lines that the entry removed are gone from it too.
+        # A change is not lost if it is in another stash entry, in a commit, or in another file.
+        stash, (stashed, lost) = survival.in_stash(removal.path, removal.entry.stashed)
+        lost = survival.not_committed(removal.path, lost, _version_before_stash(survival, removal), removal.entry.at)
+        lost = other_files.not_copied(removal.path, lost)
+        if (state := store.file(recorder.id, removal.path)) and not state.copy.mode:
+            # The file has been deleted or moved. Lines that the stashed change had removed are gone from the file
+            # anyway, so only added lines can be lost.
             lost = [replace(hunk, removed=()) for hunk in lost if hunk.added]
-        entry = replace(one.entry, stash=stash, stashed=tuple(stashed), lost=(*one.entry.lost, *lost))
+        entry = replace(removal.entry, stash=stash, stashed=tuple(stashed), lost=(*removal.entry.lost, *lost))
         if lost and cause.call and cause.call == entry.call:
-            # One call has stashed and dropped it. That is a discard, as it is if no pass falls between the two.
+            # The same tool call has stashed the changes and dropped the stash entry. Record a plain discard, which is
+            # also the result when the recorder does not run between the two commands.
             entry = replace(entry, moved="")
         elif lost:
             entry = replace(entry, at=time.time(), writer=cause.writer, call=cause.call, reason=STASH_DROP)
-        store.put_entry(one.worktree, one.path, replace(entry, removal=bool(stash or entry.lost)), replaces=one.id)
+        store.put_entry(
+            removal.worktree, removal.path, replace(entry, removal=bool(stash or entry.lost)), replaces=removal.id
+        )
 
 
-def _base(survival: Survival, one: Stored) -> Counter[bytes]:
+def _version_before_stash(survival: Survival, removal: Stored) -> Counter[bytes]:
+    """Return the lines of the committed version that the stashed changes were made to."""
     try:
-        return survival.base_of_stash(one.entry.stash, one.path)
+        return survival.base_of_stash(removal.entry.stash, removal.path)
     except git.GitFailed:  # the dropped commit was pruned
         return Counter()

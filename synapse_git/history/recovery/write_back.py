@@ -1,4 +1,4 @@
-"""Put an earlier content back in its place, without losing what is there."""
+"""Write an earlier version of a file back to disk, after saving a copy of the content that it replaces."""
 
 from __future__ import annotations
 
@@ -19,31 +19,41 @@ from synapse_git.repo import uncommitted
 
 
 def replacer_for(store: Store) -> Replacer:
-    """A sandbox cannot write to the history's folder."""
+    """Return a `Replacer` that keeps its log in the history's folder.
+
+    In a sandbox that folder is read-only, so the log goes to the temporary directory.
+    """
     return Replacer(store.folder if store.writable else tempfile.gettempdir())
 
 
 def write_back(store: Store, root: str, version: Version, replacer: Replacer | None = None) -> float:
-    """Write ``version`` into the worktree at ``root``. Returns when a copy was made of what stood there, else 0.
+    """Write ``version`` into the worktree at ``root``.
 
-    Many files are quicker with one ``replacer``. Raises: CheckoutError, which leaves the file as it is.
+    To write many files faster, pass the same ``replacer`` to each call.
+
+    Returns:
+        The Unix time of the history's copy of the replaced file, or 0 if there is no such copy.
+
+    Raises:
+        CheckoutError: if the version cannot be written. The file is then unchanged.
     """
     full, name = version._replace(root=root).full, repo_paths.show(version.path)
     content = version.load() if version.copy.mode else b""
     if content is None:
         raise CheckoutError(f"the copy of {name} is damaged or was erased")
-    _check_way(root, version.path)
+    _check_no_obstacle(root, version.path)
     try:
-        standing = snapshot(full)
-        # The same recovery may just have deleted the file under another letter case.
-        if standing.mode and version.replaces not in (None, standing.blob):
+        on_disk = snapshot(full)
+        # Refuse if the file has changed since ``version`` was computed. A missing file is accepted: the same recovery
+        # may just have deleted it under a name that differs only in letter case.
+        if on_disk.mode and version.replaces not in (None, on_disk.blob):
             raise ConcurrentWrite
-        kept_at = _keep(store, root, version.path, full, standing) if standing.mode else 0.0
+        kept_at = _back_up(store, root, version.path, full, on_disk) if on_disk.mode else 0.0
         if version.copy.mode:
             _make_directories(root, version)
         with ExitStack() as stack:
             replacer = replacer or stack.enter_context(replacer_for(store))
-            replacer.replace(full, standing, NewFile(version.copy.mode, content) if version.copy.mode else None)
+            replacer.replace(full, on_disk, NewFile(version.copy.mode, content) if version.copy.mode else None)
     except ConcurrentWrite as error:
         raise CheckoutError(f"{name} is left as it is: {error.strerror}") from error
     except OSError as error:
@@ -52,33 +62,40 @@ def write_back(store: Store, root: str, version: Version, replacer: Replacer | N
 
 
 def keep_present(store: Store, version: Version) -> Version:
-    """Copy what stands in the place of ``version``, and return that. Raises: CheckoutError."""
-    _check_way(version.root, version.path)
+    """Copy the file that is now at the path of ``version`` into the history, and return it as a `Version`.
+
+    Raises: CheckoutError.
+    """
+    _check_no_obstacle(version.root, version.path)
     try:
-        standing = snapshot(version.full)
-        kept_at = _keep(store, version.root, version.path, version.full, standing) if standing.mode else 0.0
+        on_disk = snapshot(version.full)
+        kept_at = _back_up(store, version.root, version.path, version.full, on_disk) if on_disk.mode else 0.0
     except OSError as error:
         raise CheckoutError(f"{repo_paths.show(version.path)} is left as it is: {error}") from error
-    copy = Copy(standing.mode, standing.size, standing.blob, kept_at)
+    copy = Copy(on_disk.mode, on_disk.size, on_disk.blob, kept_at)
     return version._replace(copy=copy, load=partial(store.blobs.get, copy.blob))
 
 
-def _check_way(root: str, path: str) -> None:
-    """Raises: CheckoutError, where a link, a file or a directory is in the way."""
-    for above in filter(None, repo_paths.upwards(path)):
-        full = os.fsencode(root) + b"/" + repo_paths.to_bytes(above)
+def _check_no_obstacle(root: str, path: str) -> None:
+    """Make sure that a file can be written at ``path``. An empty directory at that path is removed.
+
+    Raises:
+        CheckoutError: if ``path`` is a directory with files, or a link or a file has replaced a parent directory.
+    """
+    for prefix in filter(None, repo_paths.upwards(path)):
+        full = os.fsencode(root) + b"/" + repo_paths.to_bytes(prefix)
         is_directory = os.path.isdir(full) and not os.path.islink(full)
-        if above == path and is_directory and not _remove_if_empty(full):
+        if prefix == path and is_directory and not _remove_if_empty(full):
             raise CheckoutError(f"{repo_paths.show(path)} is a directory now. Move it away, and try again")
-        if above != path and os.path.lexists(full) and not is_directory:
-            way = "Move it away, and try again"
+        if prefix != path and os.path.lexists(full) and not is_directory:
+            advice = "Move it away, and try again"
             if os.path.islink(full):
-                way = f"Remove the link that is there now, and try again: rm {texts.shell(os.fsdecode(full))}"
-            raise CheckoutError(f"{repo_paths.show(above)} is no longer a directory. {way}")
+                advice = f"Remove the link that is there now, and try again: rm {texts.shell(os.fsdecode(full))}"
+            raise CheckoutError(f"{repo_paths.show(prefix)} is no longer a directory. {advice}")
 
 
 def _remove_if_empty(directory: bytes) -> bool:
-    """Also if it holds only empty directories."""
+    """Remove ``directory`` if it is empty or contains only empty directories. Return true if it was removed."""
     if any(names for _, _, names in os.walk(directory)):
         return False
     try:
@@ -90,7 +107,10 @@ def _remove_if_empty(directory: bytes) -> bool:
 
 
 def _make_directories(root: str, version: Version) -> None:
-    """A directory that was private is made private again: it may be all that protected the file."""
+    """Create the missing parent directories of the file.
+
+    A directory that only its owner could enter gets that mode again, since it may be the file's only protection.
+    """
     os.makedirs(os.path.dirname(root), exist_ok=True)
     directory = os.fsencode(root)
     for depth, name in enumerate(repo_paths.to_bytes(version.path).split(b"/")):
@@ -99,20 +119,28 @@ def _make_directories(root: str, version: Version) -> None:
         directory += b"/" + name
 
 
-def _keep(store: Store, root: str, path: str, full: str, standing: PathSnapshot) -> float:
+def _back_up(store: Store, root: str, path: str, full: str, on_disk: PathSnapshot) -> float:
+    """Save a copy of the file in the history, and return the copy's Unix time, or 0 if no copy is needed."""
     if not store.writable:
-        return _kept_by_the_hub(store, root, path, standing)
-    backups.keep(store.blobs, full, standing)
+        return _require_hub_backup(store, root, path, on_disk)
+    backups.keep(store.blobs, full, on_disk)
     now = time.time()
-    entry = Entry(now, after=Copy(standing.mode, standing.size, standing.blob, now), late=True)
+    entry = Entry(now, after=Copy(on_disk.mode, on_disk.size, on_disk.blob, now), late=True)
     store.put_entry(store.worktree(root).id, path, entry)
     return now
 
 
-def _kept_by_the_hub(store: Store, root: str, path: str, standing: PathSnapshot) -> float:
-    """A sandbox cannot add a copy. The hub must have made one, unless the file is as committed."""
+def _require_hub_backup(store: Store, root: str, path: str, on_disk: PathSnapshot) -> float:
+    """Return the Unix time of the copy that the hub (the background process) has made of the current file.
+
+    A process in a sandbox cannot add a copy to the history itself. Return 0 if the file is as committed, and so needs
+    no copy.
+
+    Raises:
+        CheckoutError: if the file needs a copy and has none.
+    """
     state = store.file(store.worktree(root).id, path)
-    if state and state.copy.blob == standing.blob and store.blobs.is_intact(standing.blob):
+    if state and state.copy.blob == on_disk.blob and store.blobs.is_intact(on_disk.blob):
         return state.copy.at
     status = ["status", "--porcelain", "--ignored", "--untracked-files=all", "--", *uncommitted.specs([path])]
     if state or uncommitted.ask(root, status):

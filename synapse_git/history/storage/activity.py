@@ -1,4 +1,8 @@
-"""Undos, recoveries and adoptions, for `log`. Each is one fact, which expires like any other."""
+"""Record undos, recoveries and adoptions, so that the `log` command can list them.
+
+In an adoption, uncommitted lines get a new owner. A "turn" is all that an agent does for one prompt. Each activity is
+one row in the history's key-value table of "facts", and expires like any other row there.
+"""
 
 from __future__ import annotations
 
@@ -34,10 +38,16 @@ class ActivityKind(StrEnum):
 class Activity(msgspec.Struct, frozen=True):
     """One undo, recovery or adoption.
 
-    ``actor``: '' for the person. ``files``: some of them, in words. ``at``: in Unix seconds.
-    Of an undo, ``writer`` says whose changes it took out, and ``part`` which, such as ``turn 2``; '' for all.
-    ``whole_turns``: the numbers of the turns of which it left nothing. Of an adoption, ``writer`` says whose the
-    lines were, and ``to`` whose they are. A redo is a recovery with the ``writer`` and ``part`` of its undo.
+    A redo is stored as a recovery, with the ``writer`` and ``part`` of the undo that it reversed.
+
+    Attributes:
+        at: when it happened, in Unix seconds.
+        actor: the agent that did it, or '' for the user.
+        files: a text for display that names some of the files.
+        writer: for an undo, whose changes were removed. For an adoption, the previous owner of the lines.
+        part: for an undo, which of the writer's changes were removed, such as ``turn 2``. '' means all.
+        whole_turns: for an undo, the numbers of the turns that it removed completely.
+        to: for an adoption, the new owner of the lines.
     """
 
     format: int
@@ -65,7 +75,7 @@ def record(
     whole_turns: tuple[int, ...] = (),
     to: str = "",
 ) -> None:
-    """Store an activity. Best effort: the files have been changed already."""
+    """Store an activity. A failure to store it is ignored, because the files have already been changed."""
     files = texts.few([*map(repo_paths.show, sorted(paths))], _MAX_NAMED_FILES)
     activity = Activity(FORMAT, action, time.time(), actor, files, writer, part, whole_turns, to)
     with suppress(HistoryError):
@@ -73,7 +83,7 @@ def record(
 
 
 def read(store: Store) -> list[Activity]:
-    """Load all activities. Those of a newer format are left out. Raises: HistoryError."""
+    """Load all activities, except those in a newer format. Raises: HistoryError."""
     activities = []
     for raw in store.facts(_KIND).values():
         with suppress(msgspec.DecodeError):
@@ -82,10 +92,14 @@ def read(store: Store) -> list[Activity]:
 
 
 def undone_turns(store: Store, since: float, stands: Callable[[Stored], bool]) -> dict[TurnKey, dict[int, float]]:
-    """Find the turns that were undone as a whole since that Unix time, and are still out.
+    """Find the turns that were undone completely since the Unix time ``since``, and not brought back.
 
-    Each has the time of that undo, by worktree: it covers only what the turn had written there until then.
-    ``stands``: does the undo with this entry still stand in its file?
+    Args:
+        stands: takes the history entry of an undo, and returns true if the undo is still in effect in that file.
+
+    Returns:
+        For each turn, the time of its undo by worktree id. An undo covers only what the turn had written in that
+        worktree up to that time.
     """
     times_by_turn = _times_of_whole_undos(store, since)
     if not times_by_turn:
@@ -97,21 +111,23 @@ def undone_turns(store: Store, since: float, stands: Callable[[Stored], bool]) -
         for stored in store.undo_entries(worktree.id, since):
             for turn in stored.entry.undone_turns:
                 undos_by_turn[turn].append(stored)
-    found = {}
+    still_undone = {}
     for turn, times in times_by_turn.items():
-        undone_at = _by_worktree(times, undos_by_turn[turn])
-        # A turn may have been undone, brought back and undone again. Its last undo of each file counts.
+        undone_at = _latest_time_by_worktree(times, undos_by_turn[turn])
+        # A turn may have been undone, redone and undone again. Only the last undo of each file counts.
         last_undos = {}
         for stored in undos_by_turn[turn]:
+            # Skip an undo that was redone before the last undo. If the file was renamed in between, the last undo
+            # has another path, and would not replace this one in `last_undos`.
             if redone_at.get(stored.entry.call, math.inf) < undone_at.get(stored.worktree, 0.0):
-                continue  # the later undo may have found this file under a new name
+                continue
             last_undos[stored.worktree, stored.path] = stored
         for stored in last_undos.values():
             if not stands(stored):
                 undone_at.pop(stored.worktree, None)
         if undone_at:
-            found[turn] = undone_at
-    return found
+            still_undone[turn] = undone_at
+    return still_undone
 
 
 def _times_of_whole_undos(store: Store, since: float) -> dict[TurnKey, list[float]]:
@@ -123,8 +139,12 @@ def _times_of_whole_undos(store: Store, since: float) -> dict[TurnKey, list[floa
     return times
 
 
-def _by_worktree(times: Collection[float], undos: Collection[Stored]) -> dict[int, float]:
-    """The last of these activities' times in each worktree. An activity names none, but follows its undo's entries."""
+def _latest_time_by_worktree(times: Collection[float], undos: Collection[Stored]) -> dict[int, float]:
+    """Return, for each worktree id, the latest of the activity ``times`` that belongs to that worktree.
+
+    An activity does not name its worktree. But it is recorded right after the history entries of its undo, so the
+    newest entry before it shows the worktree.
+    """
     latest = {}
     for at in sorted(times):
         if earlier := [stored for stored in undos if stored.entry.at <= at]:

@@ -1,6 +1,7 @@
-"""File contents as loose Git objects in a private directory.
+"""Store copies of file contents as loose Git objects in a private directory.
 
-They are written with zlib and hashlib, not pygit2: these stream a large file and release the GIL meanwhile.
+The objects are written with zlib and hashlib rather than pygit2, because those two can stream a large file and release
+the GIL while they work. In this file, ``blob`` is always an object's id.
 """
 
 from __future__ import annotations
@@ -19,19 +20,19 @@ from synapse_git.base import digests, files, texts
 from synapse_git.base.constants import HISTORY_MAX_BYTES
 
 _CHUNK_BYTES = 1 << 20
-# Compressing more than this would hold up a hook.
+# Larger contents are stored uncompressed, because compressing them would delay a hook.
 _MAX_COMPRESSED_BYTES = 16 << 20
-# A full store still takes files of this size: most source files are smaller.
+# Even a full store accepts files up to this size. Most source files are smaller.
 _ALWAYS_TAKEN_BYTES = 256 << 10
-# The store's size is measured again after a sixteenth of its limit was offered to it.
+# Measure the store's size again whenever the large files offered to it add up to a sixteenth of its limit.
 _MEASUREMENTS = 16
-# The next edit of a file reads its last copy twice, so the newest copies are cached.
+# Recording a file's next edit reads its last copy twice, so the newest copies are cached.
 _MAX_CACHED = 4
 _MAX_CACHED_BYTES = 512 << 10
 
 
 class _CachedBlob(NamedTuple):
-    """``packed``: the bytes of its file."""
+    """A recently written object. ``packed`` is the compressed data of its file on disk."""
 
     blob: str
     packed: bytes
@@ -39,7 +40,7 @@ class _CachedBlob(NamedTuple):
 
 
 def blob_id(content: bytes, algorithm: str = "sha1") -> str:
-    """Git's id of ``content``. The history always uses SHA-1, whatever the repository does."""
+    """Return the id that Git gives ``content``. The history always uses SHA-1, even in a SHA-256 repository."""
     if len(content) <= _MAX_CACHED_BYTES:
         return _cached_id(content, algorithm)
     return _computed_id(content, algorithm)
@@ -56,7 +57,7 @@ _cached_id = lru_cache(_MAX_CACHED)(_computed_id)
 
 
 def stream_id(file: BinaryIO, size: int) -> str:
-    """`blob_id` of a file that is too large for memory. Raises: OSError."""
+    """Compute `blob_id` for a file that is too large to hold in memory. Raises: OSError."""
     digest = digests.stream("sha1", _header(size))
     while chunk := file.read(_CHUNK_BYTES):
         digest.update(chunk)
@@ -64,7 +65,7 @@ def stream_id(file: BinaryIO, size: int) -> str:
 
 
 class Blobs:
-    """The objects below ``folder``. Writing raises OSError, and leaves nothing behind then."""
+    """The object store in ``folder``. A write that fails raises OSError and leaves no partial file behind."""
 
     def __init__(self, folder: str, max_bytes: int = HISTORY_MAX_BYTES) -> None:
         self.is_full = False
@@ -74,8 +75,10 @@ class Blobs:
         self._cache: deque[_CachedBlob] = deque(maxlen=_MAX_CACHED)
 
     def put(self, content: bytes) -> str:
+        """Store ``content``, and return its id."""
         blob = blob_id(content)
-        if self.is_intact(blob):  # a power cut can leave an empty or short file
+        # Check the content of an existing object, because a power cut can leave its file empty or truncated.
+        if self.is_intact(blob):
             with suppress(FileNotFoundError):
                 os.utime(self._path(blob))
                 return blob
@@ -86,7 +89,10 @@ class Blobs:
         return blob
 
     def put_stream(self, file: BinaryIO, size: int, *, beyond_limit: bool = False) -> str:
-        """The id, or '' if the file has fewer than ``size`` bytes by now."""
+        """Store the next ``size`` bytes of ``file``, and return their id, or '' if the file has become shorter.
+
+        If ``beyond_limit`` is true, the content is accepted even when the store is full.
+        """
         if not beyond_limit:
             self._check_room(size)
 
@@ -102,7 +108,7 @@ class Blobs:
         return bool(blob) and os.path.exists(self._path(blob))
 
     def is_intact(self, blob: str) -> bool:
-        """Can it be read, and is it the content that its id names? It needs little memory."""
+        """Return true if the object can be read and its content matches its id. The check uses little memory."""
         if self._cached(blob) is not None:
             return True
         digest, unpacker = digests.stream(_algorithm_of(blob)), zlib.decompressobj()
@@ -116,7 +122,7 @@ class Blobs:
         return unpacker.eof and digest.hexdigest() == blob
 
     def get(self, blob: str) -> bytes | None:
-        """None if it is missing or damaged."""
+        """Return the object's content, or None if it is missing or damaged."""
         if (content := self._cached(blob)) is not None:
             return content
         try:
@@ -126,27 +132,29 @@ class Blobs:
         return stored.partition(b"\0")[2] if digests.of(_algorithm_of(blob), stored).hex() == blob else None
 
     def sync(self, blob: str) -> None:
-        """Write it to disk now, because it is about to be the only copy. Raises: OSError."""
+        """Flush the object to disk. Call this before it becomes the only copy of a file. Raises: OSError."""
         with open(self._path(blob), "rb") as file:
             os.fsync(file.fileno())
 
     def sizes(self) -> dict[str, int]:
-        """The bytes that each object takes."""
-        return {blob: found.st_size for blob, _, found in self._listing()}
+        """Return the size in bytes of each object's file, by id."""
+        return {blob: status.st_size for blob, _, status in self._listing()}
 
     def collect(self, needed: Collection[str], before: float) -> None:
-        """Delete all other objects and drafts that were last written before that time.
+        """Delete the objects and temporary files that are not in ``needed`` and are older than the time ``before``.
 
-        An object is written before the entry that names it, so new ones have to stay.
+        An object is written before the history entry that refers to it. A new object may therefore be needed soon, and
+        has to stay.
         """
-        for blob, path, found in self._listing():
-            if blob not in needed and found.st_mtime < before:
+        for blob, path, status in self._listing():
+            if blob not in needed and status.st_mtime < before:
                 with suppress(FileNotFoundError):
                     os.unlink(path)
 
     def _cached(self, blob: str) -> bytes | None:
-        """The content from the cache. None also if its file has been damaged or removed since."""
-        for cached in self._cache.copy():  # another thread may add one
+        """Return the cached content. Return None if there is none, or if the object's file is damaged or gone."""
+        # Iterate over a copy, because another thread may add to the cache.
+        for cached in self._cache.copy():
             with suppress(OSError):
                 if cached.blob == blob and cached.packed == self._packed(blob):
                     return cached.content
@@ -157,12 +165,14 @@ class Blobs:
             return file.read()
 
     def _listing(self) -> Iterator[tuple[str, str, os.stat_result]]:
+        """Yield the id, path and `stat` result of each file in the store."""
         for folder, _, names in os.walk(self._folder):
             for name in names:
                 with suppress(FileNotFoundError):
                     yield folder[-2:] + name, f"{folder}/{name}", os.stat(f"{folder}/{name}")
 
     def _check_room(self, size: int) -> None:
+        """Raise OSError if the store is too full to accept a content of ``size`` bytes."""
         if size <= _ALWAYS_TAKEN_BYTES:
             return
         self._unmeasured_bytes += size
@@ -174,6 +184,7 @@ class Blobs:
             raise OSError(errno.EDQUOT, f"it has reached {limit}, and takes only files of up to {taken}")
 
     def _write(self, chunks: Iterable[bytes], size: int) -> str:
+        """Write an object atomically, and return its id. Return '' if the chunks do not add up to ``size`` bytes."""
         draft = f"{self._folder}/draft-{os.getpid()}-{threading.get_ident()}"
         digest = digests.stream("sha1", _header(size))
         packer = zlib.compressobj(1 if size <= _MAX_COMPRESSED_BYTES else 0)
@@ -201,7 +212,7 @@ class Blobs:
 
 
 def _algorithm_of(blob: str) -> str:
-    """A folder that Git has written may have SHA-256 ids."""
+    """Return the hash algorithm of an id. A directory that Git itself has written may have SHA-256 ids."""
     return "sha256" if len(blob) == 64 else "sha1"
 
 

@@ -1,6 +1,11 @@
-"""The blocks with others' lines that an agent has cut in its present turn, and not pasted yet.
+"""Remember blocks of lines that an agent has cut from a file and has not pasted yet.
 
-Each session has one fact for each worktree. Functions may raise `HistoryError`.
+An agent may move Ana's function with two edits: one deletes it, and the next adds it elsewhere. The clipboard keeps the
+owners of the lines in between. It holds blocks that contain other writers' lines, and only for the agent's current turn
+(its work on one prompt).
+
+Each session has one clipboard for each worktree, stored in the history's key-value table of "facts". Functions may
+raise `HistoryError`.
 """
 
 from __future__ import annotations
@@ -18,15 +23,16 @@ from synapse_git.history.storage.store import Store
 
 # The number is the version of the format.
 _KIND = "clipboard-1"
-# Each later write of the turn reads the fact, so older blocks are dropped beyond this.
+# Each later edit in the turn reads the whole clipboard, so older blocks are dropped beyond this many lines.
 _MAX_LINES = 5000
 
 
 class CutBlock(msgspec.Struct, frozen=True):
-    """Consecutive lines that left ``path`` at the Unix time ``at``, with the owners that they had.
+    """Consecutive lines that were cut from ``path`` at the Unix time ``at``, with the owners that they had.
 
-    ``removals``: the lines that other writers had removed among them.
-    ``calls``: the functions that are now called in their place, and into which they may have been extracted.
+    Attributes:
+        removals: the lines that other writers had already removed from within the block.
+        calls: the functions that are now called where the block was. It may have been extracted into one of them.
     """
 
     path: bytes
@@ -37,13 +43,16 @@ class CutBlock(msgspec.Struct, frozen=True):
 
 
 def turn_start(store: Store, session: str) -> float:
-    """In Unix seconds. An agent that reports no prompts has one long turn."""
+    """Return the Unix time at which the session's current turn began.
+
+    An agent that reports no prompts has one long turn, which began at 0.
+    """
     turn = turns.newest(store, session)
     return turn.start if turn else 0.0
 
 
 def read(store: Store, worktree: int, session: str) -> list[CutBlock]:
-    """Newest first. The blocks of an earlier turn are deleted."""
+    """Return the session's cut blocks, newest first. A clipboard left from an earlier turn is deleted instead."""
     raw = store.fact(_KIND, f"{worktree} {session}")
     if raw is None:
         return []
@@ -55,12 +64,12 @@ def read(store: Store, worktree: int, session: str) -> list[CutBlock]:
 
 
 def write(store: Store, worktree: int, session: str, blocks: Sequence[CutBlock]) -> None:
-    """``blocks``: newest first."""
+    """Replace the session's clipboard with ``blocks``, which must be ordered newest first."""
     kept = []
     line_count = 0
     for block in blocks:
         if line_count < _MAX_LINES:
-            # Earlier releases reject a line with more fields.
+            # Earlier releases reject a stored line that has more than `STORED_FIELDS` fields.
             lines = [line[:STORED_FIELDS] for line in block.lines]
             kept.append(msgspec.structs.replace(block, lines=lines))
             line_count += len(block.lines)
@@ -68,7 +77,7 @@ def write(store: Store, worktree: int, session: str, blocks: Sequence[CutBlock])
 
 
 def forget(store: Store, within: str) -> None:
-    """Delete each clipboard that has lines from this path or below it."""
+    """Delete each clipboard that has lines from the file or directory ``within``."""
     for key, raw in store.facts(_KIND).items():
         if any(repo_paths.covers(within, repo_paths.from_bytes(block.path)) for block in _decoded(store, raw)):
             store.put_fact(_KIND, key, None)

@@ -1,4 +1,7 @@
-"""A damaged history is set aside in its folder, with its copies, so that a new one can begin there."""
+"""Move a damaged edit history out of the way, so that a new history can begin in the same folder.
+
+The damaged database and its copies of files are "set aside": they stay in the folder under other names.
+"""
 
 from __future__ import annotations
 
@@ -13,14 +16,19 @@ _DATABASE_SUFFIXES = ("", "-wal", "-shm")
 
 
 def is_damage(error: Exception) -> bool:
-    """Does this error of a statement show that the database is damaged?"""
+    """Return true if this error from an SQL statement shows that the database is damaged."""
     if isinstance(error, sqlite3.OperationalError) and str(error).startswith("Could not decode to UTF-8"):
         return True
     return str(getattr(error, "sqlite_errorname", "")).startswith(("SQLITE_NOTADB", "SQLITE_CORRUPT"))
 
 
 def set_aside(folder: str) -> None:
-    """It replaces what was set aside earlier. The caller holds the write lock. Raises: OSError."""
+    """Rename the damaged database and its copies of files. Any history that was set aside earlier is deleted.
+
+    The caller must hold the write lock.
+
+    Raises: OSError.
+    """
     erase(folder)
     for suffix in _DATABASE_SUFFIXES:
         with suppress(FileNotFoundError):
@@ -31,12 +39,12 @@ def set_aside(folder: str) -> None:
 
 
 def set_aside_at(folder: str) -> float:
-    """The Unix time at which a history was set aside in ``folder``, 0 if there is none."""
+    """Return the Unix time at which a history was set aside in ``folder``, or 0 if there is none."""
     return files.written_at(f"{folder}/{location.DAMAGED}")
 
 
 def erase(folder: str) -> None:
-    """Delete what was set aside. Raises: OSError."""
+    """Delete the history that was set aside in ``folder``. Raises: OSError."""
     import shutil  # slow to import
 
     with suppress(FileNotFoundError):
@@ -47,5 +55,5 @@ def erase(folder: str) -> None:
 
 
 def erase_command(folder: str) -> str:
-    """`erase` for a shell."""
+    """Return a shell command that does the same as `erase`."""
     return f"rm -r {texts.shell(folder)}/damaged*"

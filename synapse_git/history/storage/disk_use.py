@@ -1,4 +1,4 @@
-"""Keep the histories of all repositories together within one bound on disk."""
+"""Keep the total disk use of all repositories' edit histories below one limit. Start reading at `shrink`."""
 
 from __future__ import annotations
 
@@ -13,16 +13,16 @@ from synapse_git.base.errors import CheckoutError
 from synapse_git.history.storage import upkeep
 from synapse_git.history.storage.store import Store
 
-# `undo` goes back to the versions of work in progress.
+# Copies from the last hour are kept, because `undo` needs the recent versions of work in progress.
 _SPARED_S = 3600.0
-# Shrinking leaves this share of the bound free for what comes until the next time.
+# `shrink` frees this fraction of the limit as well, to leave room for new copies until its next run.
 _HEADROOM = 0.1
 _STAT_BLOCK_BYTES = 512
 _DISK_BLOCK_BYTES = 4096
 
 
 class _Copy(NamedTuple):
-    """A content that only old versions need. ``used_at``: the time of the newest of them."""
+    """A stored file content that only old versions need. ``used_at`` is the time of the newest such version."""
 
     used_at: float
     folder: str
@@ -31,7 +31,7 @@ class _Copy(NamedTuple):
 
 
 def used_bytes(folder: str) -> int:
-    """What a history takes on disk: its database, its copies, and what was set aside."""
+    """Return the disk use of a history: its database, its copies of files, and any damaged history kept there."""
     total = 0
     for directory, _, names in os.walk(folder):
         for name in names:
@@ -41,33 +41,35 @@ def used_bytes(folder: str) -> int:
 
 
 def shrink(folders: Sequence[str], now: float | None = None, max_bytes: int = HISTORY_MAX_TOTAL_BYTES) -> None:
-    """If these histories take more than ``max_bytes``, drop the oldest copies, whichever repository they are of.
+    """Delete the oldest copies of files, in any of these histories, if together they exceed ``max_bytes``.
 
-    The copies of uncommitted files, of what was lost or stashed, and of the last hour stay, even above the bound.
+    Some copies are kept even if the limit is still exceeded: those of files with uncommitted changes, those of lost or
+    stashed changes, and those from the last hour.
     """
     now = now or time.time()
     total = sum(map(used_bytes, folders))
     if total <= max_bytes:
         return
-    doomed: dict[str, set[str]] = {}
+    to_delete: dict[str, set[str]] = {}
     for copy in sorted(_expendable(folders, now - _SPARED_S)):
         if total <= max_bytes * (1 - _HEADROOM):
             break
-        doomed.setdefault(copy.folder, set()).add(copy.blob)
+        to_delete.setdefault(copy.folder, set()).add(copy.blob)
         total -= copy.disk_bytes
-    for folder, blobs in doomed.items():
+    for folder, blobs in to_delete.items():
         with suppress(CheckoutError, OSError), closing(Store(folder)) as store:
             upkeep.drop_versions_with(store, blobs, before=now - _SPARED_S)
             upkeep.collect_copies(store, now)
 
 
 def _expendable(folders: Iterable[str], before: float) -> list[_Copy]:
+    """List the copies that may be deleted, and whose newest version is older than the Unix time ``before``."""
     copies = []
     for folder in folders:
         with suppress(CheckoutError, OSError), closing(Store(folder)) as store:
             sizes = store.blobs.sizes()
             for blob, used_at in upkeep.expendable_copies(store).items():
                 if used_at < before and blob in sizes:
-                    blocks = -(-sizes[blob] // _DISK_BLOCK_BYTES)
+                    blocks = -(-sizes[blob] // _DISK_BLOCK_BYTES)  # rounded up
                     copies.append(_Copy(used_at, folder, blob, blocks * _DISK_BLOCK_BYTES))
     return copies

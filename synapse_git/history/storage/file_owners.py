@@ -1,4 +1,15 @@
-"""Whose a file's uncommitted change is: by line where it is text, otherwise as a whole. Pure."""
+"""Track who owns the uncommitted changes of one file. Pure.
+
+A text file has owners for each line, which `line_owners` computes. This module adds the changes that have no lines,
+such as a deletion, a new mode, or an edit of a binary file. Those have owners for the file as a whole.
+
+A write is recorded in two steps. First, `first_write` or `next_write` marks what has changed with the placeholder owner
+`FRESH`. Then `assign_fresh` replaces the placeholder with the real writers.
+
+A "writer" is an agent or the user. An `Undone` is an earlier change that is no longer in the file. It lists the
+"fingerprints" of its lines, which are their texts without formatting. A "touch-up" is a minor change, such as
+reformatting, that leaves a line with its owner.
+"""
 
 from __future__ import annotations
 
@@ -19,16 +30,21 @@ from synapse_git.history.lines.writers import NOBODY, PERSON, Chosen, Writer, Wr
 from synapse_git.history.storage.blobs import blob_id
 from synapse_git.repo import lfs
 
-# Fingerprints of whole files begin with a NUL, which no text has. A deletion removes this one.
+# Two pseudo-lines let an `Undone` describe a change of the whole file: `Content.whole` stands for the content, and
+# `EXISTS` for the file's existence. Both begin with a NUL byte, which no real line has. Deleting a file removes
+# `EXISTS`.
 EXISTS = b"\0exists"
 _DELETION = Undone(FRESH, removed=(EXISTS,))
 _STORED_MARKS = itemgetter(slice(1, line_owners.STORED_FIELDS))
 
 
 class Content(NamedTuple):
-    """What is at a path. ``mode``: as `stat` has it, 0 if nothing is there. ``blob``: its id, '' if it was not read.
+    """The content of a path at one time.
 
-    ``texts``: its lines as Git would store them; None unless it is a text file of moderate size.
+    Attributes:
+        mode: the mode from `stat`, or 0 if nothing is at the path.
+        blob: the content's id, or '' if the file was not read.
+        texts: the lines as Git would store them. None unless the file is a text file of moderate size.
     """
 
     mode: int = 0
@@ -38,11 +54,11 @@ class Content(NamedTuple):
 
     @property
     def whole(self) -> bytes:
-        """The fingerprint of the file as one piece."""
+        """The pseudo-line that stands for the file's whole content."""
         return b"\0" + (self.blob or "unread").encode()
 
     def parts(self) -> Counter[bytes]:
-        """All that a change can add or remove: the file's existence, its content as a whole, and each line."""
+        """Count everything that a change can add or remove: the file's existence, its whole content, and each line."""
         if not self.mode:
             return Counter()
         return Counter([EXISTS, *([self.whole] if self.blob else []), *(self.texts or ())])
@@ -51,8 +67,10 @@ class Content(NamedTuple):
 class Owned(NamedTuple):
     """The owners of a file's uncommitted changes.
 
-    ``lines``: None unless the file and HEAD's version are text. ``whole``: who made any other change.
-    ``removals``: for a deleted file, who deleted it, and who had removed which lines of HEAD before.
+    Attributes:
+        lines: the lines with their owners. None unless both the file and HEAD's version are text.
+        whole: the owners of any change that ``lines`` does not describe.
+        removals: for a deleted file, who deleted it, and who had removed which lines of HEAD before that.
     """
 
     lines: list[Line] | None
@@ -66,13 +84,19 @@ class Owned(NamedTuple):
 
     @property
     def writers(self) -> Writers:
-        """Everybody who has something to undo in the file: its owners, and who has touched up their lines."""
+        """Everybody who has something to undo in the file: the owners, and the authors of uncommitted touch-ups."""
         touch_ups = line_owners.touch_ups(self.lines or ())
         return self.owners.union(*(touch_up.by for _, touch_up in touch_ups if not touch_up.committed))
 
 
 class OwnersUpdate(NamedTuple):
-    """The owners after a write, with its changes still marked fresh, and the earlier changes that it undid."""
+    """The result of one write to a file.
+
+    Attributes:
+        owned: the owners after the write. The write's own changes are still marked `FRESH`.
+        undone: the earlier changes that the write has reverted.
+        returned: for a deleted file that was created again, the removals of lines from before its deletion.
+    """
 
     owned: Owned
     undone: list[Undone]
@@ -80,23 +104,24 @@ class OwnersUpdate(NamedTuple):
 
 
 def content_of(raw: bytes | None, mode: int) -> Content:
-    """Of a file that was read, or is too large to be."""
+    """Build the `Content` for the bytes of a file. ``raw`` is None if the file was too large to read."""
     if raw is None:
         return Content(mode)
-    is_text = mode >> 12 == 0o10 and b"\0" not in raw and not lfs.is_pointer(raw)
+    is_regular_file = mode >> 12 == 0o10
+    is_text = is_regular_file and b"\0" not in raw and not lfs.is_pointer(raw)
     return Content(mode, blob_id(raw), len(raw), line_matching.split(raw) if is_text else None)
 
 
 def first_write(head: Content, new: Content, writer: Writer) -> OwnersUpdate:
-    """A file that was as HEAD has it is ``new`` now."""
+    """Compute the owners after a write that changed a file from HEAD's version, ``head``, to ``new``."""
     base = head.texts if head.mode else []
     if not new.mode:
         return OwnersUpdate(Owned(None, FRESH, (_DELETION,)), [])
     if base is None or new.texts is None:
         return OwnersUpdate(Owned(None, FRESH), [])
     lines = line_owners.write(line_owners.from_head(base), writer, new.texts).lines
-    only_lines = line_owners.owners(lines) and not (head.mode and _mode_differs(head, new))
-    return OwnersUpdate(Owned(lines, NOBODY if only_lines else FRESH), [])
+    only_lines_changed = line_owners.owners(lines) and not (head.mode and _mode_differs(head, new))
+    return OwnersUpdate(Owned(lines, NOBODY if only_lines_changed else FRESH), [])
 
 
 def next_write(
@@ -109,9 +134,9 @@ def next_write(
     judge_swap: JudgeSwap,
     committed: Collection[bytes] = (),
 ) -> OwnersUpdate:
-    """A file that differed from HEAD, as ``old``, is ``new`` now. HEAD is taken to be where it was.
+    """Compute the owners after a write from ``old`` to ``new``, in a file that already differed from HEAD.
 
-    For the options, see `line_owners.write`.
+    This assumes that HEAD has not moved. For the keyword arguments, see `line_owners.write`.
     """
     if not new.mode:
         return _delete(owned, old)
@@ -122,18 +147,23 @@ def next_write(
         return OwnersUpdate(Owned(lines, FRESH if _mode_differs(old, new) else owned.whole), undone)
     if not old.mode:
         return _recreate(owned)
+    # The versions cannot be compared by line. After an edit tool's exact replacement, or if the content is unchanged,
+    # the earlier owners keep their share. Any other write counts as overwriting their changes.
     if exact or (new.blob and new.blob == old.blob):
         return OwnersUpdate(Owned(None, owned.owners | FRESH), [])
     return OwnersUpdate(Owned(None, FRESH), all_added(owned, old))
 
 
 def shared(owned: Owned) -> OwnersUpdate:
-    """A file that cannot be compared has changed. In doubt it is shared by all who touched it."""
+    """Compute the owners after a write whose versions cannot be compared: the new writer joins the earlier owners."""
     return OwnersUpdate(Owned(None, owned.owners | FRESH), [])
 
 
 def rebase(owned: Owned, head: Content, new: Content) -> Owned:
-    """The owners of ``new`` against ``head``, which has moved or could not be compared by lines before."""
+    """Recompute the owners of the content ``new`` relative to HEAD's version, ``head``.
+
+    This is needed when HEAD has moved, or when the two could not be compared by line before.
+    """
     base = head.texts if head.mode else []
     if base is None or new.texts is None:
         return Owned(None, owned.owners or FRESH, owned.removals)
@@ -141,12 +171,15 @@ def rebase(owned: Owned, head: Content, new: Content) -> Owned:
         lines = new_head.rebase(owned.lines, base)
         whole = owned.whole if head.mode and _mode_differs(head, new) else NOBODY
         return Owned(lines, whole if line_owners.owners(lines) else owned.whole or FRESH)
-    fresh = first_write(head, new, Writer()).owned
-    return fresh if owned.whole == FRESH else assign_fresh(fresh, owned.whole)
+    unassigned = first_write(head, new, Writer()).owned
+    return unassigned if owned.whole == FRESH else assign_fresh(unassigned, owned.whole)
 
 
 def fresh_change(owned: Owned, new: Content) -> tuple[Counter[bytes], Counter[bytes]]:
-    """The fingerprints of what the last write added and removed."""
+    """Return the fingerprints of the lines that the last write added, and of HEAD's lines that it removed.
+
+    The pseudo-lines for the whole file are included.
+    """
     if not new.mode:
         return Counter(), Counter([EXISTS])
     added, removed = line_owners.fresh_change(owned.lines or ())
@@ -155,12 +188,18 @@ def fresh_change(owned: Owned, new: Content) -> tuple[Counter[bytes], Counter[by
 
 
 def assign_fresh(owned: Owned, writers: Writers, returned: Sequence[Undone] = ()) -> Owned:
-    """Give the fresh changes to ``writers``, except those that bring back one of ``returned``."""
-    as_whole = [hunk.owners for hunk in returned if any(text[:1] == b"\0" for text in (*hunk.added, *hunk.removed))]
-    writers = NOBODY.union(*as_whole) or writers
+    """Replace the placeholder `FRESH` with ``writers``.
+
+    A change that brings back one of the earlier changes in ``returned`` goes to the owners of that change instead.
+    """
+    # If a change of the whole file has come back, its earlier owners take the place of `writers`.
+    whole_file_owners = [
+        hunk.owners for hunk in returned if any(text[:1] == b"\0" for text in (*hunk.added, *hunk.removed))
+    ]
+    writers = NOBODY.union(*whole_file_owners) or writers
     if _DELETION in owned.removals:
-        earlier = [replace(hunk, added=()) for hunk in returned if hunk.removed and EXISTS not in hunk.removed]
-        removals = (replace(_DELETION, owners=writers), *owned.removals[1:], *earlier)
+        earlier_removals = [replace(hunk, added=()) for hunk in returned if hunk.removed and EXISTS not in hunk.removed]
+        removals = (replace(_DELETION, owners=writers), *owned.removals[1:], *earlier_removals)
         return Owned(None, NOBODY.union(*(hunk.owners for hunk in removals)), removals)
     whole = owned.whole - FRESH | writers if owned.whole >= FRESH else owned.whole
     lines = None if owned.lines is None else line_owners.assign_fresh(owned.lines, writers, returned)
@@ -168,7 +207,7 @@ def assign_fresh(owned: Owned, writers: Writers, returned: Sequence[Undone] = ()
 
 
 def _delete(owned: Owned, old: Content) -> OwnersUpdate:
-    """Who had removed lines of HEAD has a share in the deletion."""
+    """Compute the owners of a deleted file. Writers who had removed some of HEAD's lines share the deletion."""
     if not old.mode:
         return OwnersUpdate(owned, [])
     removals = (_DELETION, *line_owners.removed_hunks(owned.lines or ()))
@@ -176,28 +215,35 @@ def _delete(owned: Owned, old: Content) -> OwnersUpdate:
 
 
 def _recreate(owned: Owned) -> OwnersUpdate:
-    """That undoes the deletion, and the removals before it; see `really_undone`."""
+    """Compute the owners after a deleted file is created again.
+
+    The deletion and all earlier removals of lines are reported as undone. `really_undone` narrows that down later.
+    """
     removals = owned.removals or (replace(_DELETION, owners=owned.whole),)
     return OwnersUpdate(Owned(None, FRESH), list(removals), [hunk for hunk in removals if EXISTS not in hunk.removed])
 
 
 def really_undone(undone: Iterable[Undone], owned: Owned) -> list[Undone]:
-    """``undone`` without the removals that a deleted file, now back as ``owned``, still has."""
+    """Return the removals in ``undone`` that were really reverted when a deleted file was created again.
+
+    ``owned`` describes the new file. If a removed line is still missing from it, that removal was not reverted.
+    """
     _, missing = line_owners.fresh_change(owned.lines or ())
     rest = (replace(hunk, removed=tuple(text for text in hunk.removed if not missing[text])) for hunk in undone)
     return [hunk for hunk in rest if hunk.removed]
 
 
 def all_added(owned: Owned, old: Content) -> list[Undone]:
-    """What is undone when the whole content goes."""
+    """Return the changes that are undone if the file's whole content, ``old``, is deleted or overwritten."""
     hunks = line_owners.added_hunks(owned.lines or ())
     if any(hunk.size for hunk in hunks) or any(not line.added_by for line in owned.lines or ()):
         return hunks
+    # The file has no owners by line, or is new and has no significant line. Report it as one piece.
     return [Undone(owned.owners, added=(old.whole,))]
 
 
 def _mode_differs(one: Content, other: Content) -> bool:
-    """Git knows only whether the file's owner may execute it."""
+    """Return true if the owner's executable bit differs. That is the only permission that Git tracks."""
     return bool((one.mode ^ other.mode) & 0o100)
 
 
@@ -205,7 +251,11 @@ def _mode_differs(one: Content, other: Content) -> bool:
 
 
 class Run(msgspec.Struct, frozen=True, omit_defaults=True):
-    """Consecutive lines with the same owners. Only removed ones carry their text: the others are in the file."""
+    """Consecutive lines with the same owners, in the form in which they are stored.
+
+    Only a run of removed lines stores its ``texts``, since the other lines can be read from the file. The fields other
+    than ``count`` and ``texts`` are those of `Line`.
+    """
 
     count: int
     added_by: Writers = NOBODY
@@ -216,7 +266,8 @@ class Run(msgspec.Struct, frozen=True, omit_defaults=True):
     is_only_deleted: bool = False
 
     def __post_init__(self) -> None:
-        # Decoding gives each run its own copy of its writers, which takes five times the memory of the run.
+        # Decoding gives each run its own sets of writers, which take five times the memory of the run itself. So let
+        # runs share equal sets.
         if self.added_by:
             force_setattr(self, "added_by", _interned(self.added_by))
         if self.removed_by:
@@ -229,7 +280,7 @@ def _interned(writers: Writers) -> Writers:
 
 
 class Ownership(msgspec.Struct, frozen=True, omit_defaults=True):
-    """`Owned` without the file's text."""
+    """The stored form of `Owned`. It omits the text of the lines that are in the file."""
 
     runs: tuple[Run, ...] | None = None
     whole: Writers = NOBODY
@@ -255,36 +306,39 @@ class Ownership(msgspec.Struct, frozen=True, omit_defaults=True):
 
     @property
     def is_provisional(self) -> bool:
-        """Was a line written or touched up during a call that is not settled yet?"""
-        touch_ups = (one for run in self.runs or () if run.touch_up for one in run.touch_up.with_earlier())
-        return any(writer.seen for writer in self.owners.union(*(one.by for one in touch_ups)))
+        """True if a line was written or touched up during a tool call that may still turn out not to have run."""
+        touch_ups = (touch_up for run in self.runs or () if run.touch_up for touch_up in run.touch_up.with_earlier())
+        return any(writer.seen for writer in self.owners.union(*(touch_up.by for touch_up in touch_ups)))
 
     def with_text(self, texts: Sequence[bytes] | None) -> Owned:
-        """Expand the stored form into lines.
+        """Expand the stored form into an `Owned`, using the file's lines, ``texts``.
 
-        ``texts``: the lines of the file. If they are missing or do not fit, all owners share the whole.
+        If ``texts`` is None or has the wrong number of lines, all owners share the file as a whole.
         """
         if self.runs is None or texts is None or len(texts) != sum(run.count for run in self.runs if not run.texts):
             return Owned(None, self.owners, self.removals)
         lines: list[Line] = []
-        at = 0
+        position = 0
         for run in self.runs:
-            run_texts = run.texts or texts[at : at + run.count]
+            run_texts = run.texts or texts[position : position + run.count]
             first = Line(run_texts[0], run.added_by, run.removed_by, run.touch_up, run.corrects, run.is_only_deleted)
-            if run.count == 1:  # most runs are, and `marked_like` pays off only for longer ones
+            # Most runs have one line, and `marked_like` is faster only for longer runs.
+            if run.count == 1:
                 lines.append(first)
             else:
                 lines += line_owners.marked_like(first, run_texts)
-            at += 0 if run.texts else run.count
+            position += 0 if run.texts else run.count
         return Owned(lines, self.whole)
 
     def has_corrections_of(self, chosen: Chosen) -> bool:
-        """Has the person corrected lines of the chosen agents? A doubtful change has the mark too, and is none."""
+        """Return true if the user has corrected lines of the agents for which ``chosen`` is true."""
+        # `corrects` is also set for a change that may be either the user's or an agent's. Such a change is not a
+        # correction, so check that the writer is the user (`PERSON`).
         marked = (run for run in self.runs or () if any(map(chosen, run.corrects)))
         return any(PERSON in run.added_by | run.removed_by for run in marked)
 
     def with_corrections_given_to(self, chosen: Chosen) -> Ownership:
-        """As if the chosen agents had made the person's corrections of their lines."""
+        """Return a copy in which the user's corrections of the chosen agents' lines belong to those agents."""
         if self.runs is None:
             return self
         runs = []
@@ -295,13 +349,14 @@ class Ownership(msgspec.Struct, frozen=True, omit_defaults=True):
                 continue
             added_by = agents if run.added_by == {PERSON} else run.added_by
             removed_by = agents if run.removed_by == {PERSON} else run.removed_by
-            # A writer's edit of its own line leaves no trace of the earlier text.
+            # When a writer edits its own uncommitted line, the earlier text is not kept. So drop a run that now counts
+            # as both added and removed by the chosen agents.
             if not (any(map(chosen, added_by)) and any(map(chosen, removed_by))):
                 runs.append(replace(run, added_by=added_by, removed_by=removed_by))
         return replace(self, runs=tuple(runs))
 
     def relabelled(self, relabel: Callable[[Writer], Writer]) -> Ownership:
-        """A copy with ``relabel`` applied to every writer."""
+        """Return a copy with ``relabel`` applied to every writer."""
 
         def changed(marks: Iterable[Writer]) -> Writers:
             return frozenset(map(relabel, marks))

@@ -1,4 +1,9 @@
-"""Remember the files into which a landing has merged lines, and who has taken those lines out again."""
+"""Remember which edited files a landing has merged lines into, and who has removed those lines again.
+
+A "landing" puts finished commits on a branch. If that branch is checked out and a file has uncommitted edits, the
+landed lines are merged into the file. An editor that still shows the older content can then overwrite those lines on
+its next save. These records let that be noticed and reported.
+"""
 
 from __future__ import annotations
 
@@ -12,15 +17,18 @@ from synapse_git.history.lines.writers import Writer
 from synapse_git.history.storage.blobs import blob_id
 from synapse_git.history.storage.store import Store
 
-# The kinds of facts, with their format's version.
+# The kinds under which the records are stored in the history's table of facts. The number is the format's version.
 _LANDED, _REVERTED = "landed 1", "reverted landing 1"
-# An editor may keep a stale buffer over a weekend.
+# How long to watch a file after a landing. An editor may keep an outdated buffer open over a weekend.
 _WATCHED_S = 3 * 86_400.0
 _SHOWN_S = 86_400.0
 
 
 class LandedFile(msgspec.Struct, frozen=True):
-    """The move of HEAD from ``old`` to ``new`` has brought ``lines`` into an edited file, at that Unix time."""
+    """A file with uncommitted edits into which a landing has merged ``lines``.
+
+    The landing moved HEAD from the commit ``old`` to the commit ``new``, at the Unix time ``at``.
+    """
 
     worktree: int
     name: bytes
@@ -39,10 +47,11 @@ class LandedFile(msgspec.Struct, frozen=True):
 
 
 class Revert(msgspec.Struct, frozen=True):
-    """A write that has taken the landed lines out.
+    """A write that has removed the landed lines from the file.
 
-    ``applies``: the landing's patch fitted the file afterwards; None until that was tried.
-    ``is_mended``: the lines are back.
+    Attributes:
+        applies: true if the landing's patch could be applied to the file after the write. None until that is tried.
+        is_mended: true if the lines are back in the file.
     """
 
     landed: LandedFile
@@ -57,11 +66,11 @@ class Revert(msgspec.Struct, frozen=True):
 
     @property
     def deed(self) -> str:
-        """The rest of a sentence that begins with the writer."""
+        """The text that follows the writer's name in a sentence about this revert."""
         return f"took out {self.what}, perhaps by writing an older copy"
 
     def way_back(self, root: str) -> str:
-        """A sentence that ends with a command, which works in any directory."""
+        """Return advice on how to restore the lines. It ends with a command that works in any directory."""
         git, landed = f"git -C {texts.shell(root)}", self.landed
         path = texts.shell(f":(literal){landed.path}")
         patch = f"{git} diff-tree -p {landed.old[:12]} {landed.new[:12]} -- {path}"
@@ -81,12 +90,15 @@ def of_file(store: Store, worktree: int, path: str) -> list[LandedFile]:
 
 
 def watched(store: Store, worktree: int, path: str) -> list[LandedFile]:
-    """List the landings in one file of which a stale copy may still exist, or whose lines are still to come back."""
-    found = []
+    """List the landings in one file that still need watching.
+
+    A landing needs watching while an editor may have an outdated copy, or while its lines are reverted.
+    """
+    landings = []
     for landed in of_file(store, worktree, path):
         if landed.at > time.time() - _WATCHED_S or store.fact(_REVERTED, landed.key):
-            found.append(landed)
-    return found
+            landings.append(landed)
+    return landings
 
 
 def put_revert(store: Store, revert: Revert) -> None:
@@ -94,19 +106,20 @@ def put_revert(store: Store, revert: Revert) -> None:
 
 
 def mark_mended(store: Store, landed: LandedFile) -> None:
-    """Note that the landed lines are back. The revert moves to a key of its own, where the next cannot replace it."""
+    """Record that the landed lines are back in the file."""
     raw = store.fact(_REVERTED, landed.key)
     if raw is None:
         return
     mended = msgspec.structs.replace(msgspec.json.decode(raw, type=Revert), is_mended=True)
+    # Move the record to a new key, so that a later revert of the same landing does not overwrite it.
     store.put_fact(_REVERTED, f"{landed.key} {mended.at}", msgspec.json.encode(mended))
     store.put_fact(_REVERTED, landed.key, None)
 
 
 def all_reverts(store: Store) -> list[Revert]:
     """List the reverts that the history still keeps, newest first."""
-    found = [msgspec.json.decode(raw, type=Revert) for raw in store.facts(_REVERTED).values()]
-    return sorted(found, key=lambda revert: revert.at, reverse=True)
+    decoded = [msgspec.json.decode(raw, type=Revert) for raw in store.facts(_REVERTED).values()]
+    return sorted(decoded, key=lambda revert: revert.at, reverse=True)
 
 
 def unmended_reverts(store: Store) -> list[Revert]:

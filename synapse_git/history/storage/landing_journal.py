@@ -1,7 +1,14 @@
-"""The journal of a landing beneath uncommitted work, in ``synapse/beneath`` of the checkout's git dir.
+"""Keep a journal while a landing changes files that have uncommitted edits, in case it is killed.
 
-``plan`` names the move before Git's hooks see it. ``journal`` is written before any file changes, and is renamed to
-``finished`` once the branch has moved. Whoever changes files holds a lock on the folder, for which the recorder waits.
+A "landing" puts finished commits on a branch. If the branch is checked out, the landed lines are merged into the edited
+files, and HEAD moves "beneath" the uncommitted edits. The folder ``synapse/beneath`` in the checkout's git dir has a
+file for each stage:
+
+- ``plan`` announces the move of HEAD before Git's hooks see it.
+- ``journal`` is written before any file changes.
+- ``finished`` is the journal, renamed once the branch has moved.
+
+A process that changes the files holds a lock on the folder. The recorder of the edit history waits for that lock.
 """
 
 from __future__ import annotations
@@ -28,7 +35,10 @@ _Record = TypeVar("_Record")
 
 
 class MergedFile(msgspec.Struct, frozen=True):
-    """An edited file's content without and with the landed lines. ``edited_at``: when ``before`` was written."""
+    """The content of an edited file before and after the landed lines are merged into it.
+
+    ``edited_at`` is the time at which the content ``before`` was written.
+    """
 
     name: bytes
     before: bytes
@@ -41,7 +51,10 @@ class MergedFile(msgspec.Struct, frozen=True):
 
 
 class Journal(msgspec.Struct, frozen=True):
-    """HEAD moves from ``old`` to ``new`` at that Unix time, beneath the uncommitted lines of ``merged``."""
+    """The record of one landing, which moves HEAD from ``old`` to ``new`` at the Unix time ``at``.
+
+    ``merged`` lists the files whose uncommitted edits are merged with the landed lines.
+    """
 
     old: CommitId
     new: CommitId
@@ -65,14 +78,17 @@ def folder(git_dir: str) -> str:
 
 
 def write_plan(git_dir: str, new: str, paths: list[str]) -> None:
-    """Announce that HEAD will move to ``new`` beneath the uncommitted lines of ``paths``. Raises: OSError."""
+    """Announce that HEAD will move to ``new``, and that ``paths`` keep their uncommitted edits. Raises: OSError."""
     os.makedirs(folder(git_dir), mode=0o700, exist_ok=True)
     plan = _Plan(new, [*map(repo_paths.to_bytes, paths)])
     files.write(f"{folder(git_dir)}/plan", msgspec.json.encode(plan), 0o600)
 
 
 def planned_paths(git_dir: str, new: str) -> list[str]:
-    """The files whose uncommitted lines stay when HEAD moves to ``new``; none unless a landing makes that move."""
+    """Return the files that keep their uncommitted edits when HEAD moves to ``new``.
+
+    The list is empty unless a landing has announced that move.
+    """
     plan = _read(f"{folder(git_dir)}/plan", _Plan)
     return [*map(repo_paths.from_bytes, plan.names)] if plan and plan.new == new else []
 
@@ -92,29 +108,34 @@ def finish(git_dir: str) -> None:
 
 
 def cancel(git_dir: str) -> None:
-    """Mark that the files are as before the landing. Raises: OSError."""
+    """Delete the plan and the journal, once the files are as they were before the landing. Raises: OSError."""
     files.remove(f"{folder(git_dir)}/plan")
     files.remove(_journal_file(git_dir))
 
 
 def delete_finished(git_dir: str) -> None:
-    """Delete the copies of the files, once the edit history has the landing. Raises: OSError."""
+    """Delete the finished journal, once the edit history has recorded the landing. Raises: OSError."""
     files.remove(f"{folder(git_dir)}/finished")
 
 
 def unfinished(git_dir: str) -> Journal | None:
-    """Read the journal of a landing that runs or was killed. Raises: CheckoutError."""
+    """Read the journal of a landing that is still running or was killed. Raises: CheckoutError."""
     return _read(_journal_file(git_dir), Journal)
 
 
 def finished(git_dir: str) -> Journal | None:
-    """Read the journal of a landing that the edit history may not have yet. Raises: CheckoutError."""
+    """Read the journal of a finished landing that the edit history may still lack. Raises: CheckoutError."""
     return _read(f"{folder(git_dir)}/finished", Journal)
 
 
 @contextmanager
 def changing_files(git_dir: str) -> Iterator[None]:
-    """Make the recorder wait, and repeat a pass that it has already begun. Raises: OSError."""
+    """Lock the folder while the ``with`` block changes files, so that the recorder waits.
+
+    This also changes `stamp`, which makes the recorder repeat a scan that it has already begun.
+
+    Raises: OSError.
+    """
     with files.locked(folder(git_dir)):
         now_ns = time.time_ns()
         os.utime(folder(git_dir), ns=(now_ns, now_ns))
@@ -122,12 +143,12 @@ def changing_files(git_dir: str) -> Iterator[None]:
 
 
 def stamp(git_dir: str) -> files.Stamp:
-    """A value that changes before a landing changes files. It is empty if none ever has."""
+    """Return a value that changes whenever a landing is about to change files. It is empty if none ever has."""
     return files.stamp(folder(git_dir))
 
 
 def wait_for_files(git_dir: str) -> files.Stamp:
-    """Wait until no landing changes files, and return the `stamp`. Raises: CheckoutError, after a timeout."""
+    """Wait until no landing is changing files, and return the `stamp`. Raises: CheckoutError, after a timeout."""
     deadline = time.monotonic() + git.time_left()
     while (current := stamp(git_dir)) and _is_locked(git_dir):
         if time.monotonic() > deadline:
@@ -147,7 +168,11 @@ def _journal_file(git_dir: str) -> str:
 
 
 def _read(path: str, kind: type[_Record]) -> _Record | None:
-    """A damaged file counts as missing. Raises: CheckoutError, for a newer format."""
+    """Read a record of the type ``kind``. Return None if the file is missing or damaged.
+
+    Raises:
+        CheckoutError: if the file has a newer format.
+    """
     try:
         content = files.read(path, _MAX_BYTES)
         if msgspec.json.decode(content, type=_Version).format > _FORMAT:

@@ -1,7 +1,8 @@
-"""Read the copies that releases before 0.3 kept in ``<common git dir>/synapse/copies``, until they expire.
+"""Read the backups that releases before 0.3 kept in ``<common git dir>/synapse/copies``, until they expire.
 
-They are commits of a bare repository, one ref for each worktree. A commit holds every file that differed from HEAD, and
-its message is a JSON object with the time, the reason, and the worktree's root, branch and HEAD.
+That folder is a bare repository with one ref for each worktree. Each commit is one backup, and holds every file that
+differed from HEAD. The commit message is a JSON object with the time, the reason, and the worktree's root, branch and
+HEAD.
 """
 
 from __future__ import annotations
@@ -32,9 +33,10 @@ def folder(common_dir: str) -> str:
 
 
 def versions(common_dir: str) -> Iterator[tuple[Version, str]]:
-    """Each content of each file, newest first for each worktree, with the commit that HEAD had then.
+    """Yield each backed-up version of each file, together with the commit that HEAD was at.
 
-    A content that the last copy has is there until now. A damaged copy ends the list of its worktree.
+    The versions of each worktree come newest first. A version in the newest backup counts as still present. If a backup
+    is damaged, the older backups of that worktree are skipped.
     """
     if not os.path.exists(f"{folder(common_dir)}/HEAD"):
         return
@@ -47,42 +49,50 @@ def versions(common_dir: str) -> Iterator[tuple[Version, str]]:
     except (pygit2.GitError, OSError, ValueError):
         return
     for name in names:
-        found: list[tuple[Version, str]] = []
+        ref_versions: list[tuple[Version, str]] = []
         with suppress(pygit2.GitError, OSError, LookupError, TypeError, ValueError):
-            _read_chain(repository, name, found)
-        yield from found
+            _read_chain(repository, name, ref_versions)
+        yield from ref_versions
 
 
-def _read_chain(repository: pygit2.Repository, name: str, found: list[tuple[Version, str]]) -> None:
+def _read_chain(repository: pygit2.Repository, name: str, ref_versions: list[tuple[Version, str]]) -> None:
+    """Append the versions in the commits of the ref ``name`` to ``ref_versions``, newest first.
+
+    The caller passes the list, so that it keeps the versions read so far if a damaged commit raises an error.
+    """
     from synapse_git.base.libgit2 import pygit2
 
     commit = repository.references[name].peel(pygit2.Commit)
     until = float("inf")
-    # By path and blob: the index in `found` of each content that the next newer copy has.
-    following: dict[tuple[str, str], int] = {}
+    # Maps the path and blob of each file in the next newer backup to the index of its version in `ref_versions`.
+    newer_indexes: dict[tuple[str, str], int] = {}
     for _ in range(_MAX_COPIES):
-        facts = json.loads(commit.message)
-        if facts["at"] < time.time() - HISTORY_RETENTION_SECONDS:
+        metadata = json.loads(commit.message)
+        if metadata["at"] < time.time() - HISTORY_RETENTION_SECONDS:
             return
-        current = {}
+        indexes = {}
         for path, mode, blob in _files(commit.tree, ""):
-            index = current[path, blob] = following.get((path, blob), len(found))
-            if index < len(found):
-                version, head = found[index]
-                copy = Copy(version.copy.mode, version.copy.size, blob, facts["at"])
-                found[index] = version._replace(copy=copy), head
+            index = indexes[path, blob] = newer_indexes.get((path, blob), len(ref_versions))
+            # The newer backup has the same content. Do not list it twice, but move the version's start time back.
+            if index < len(ref_versions):
+                version, head = ref_versions[index]
+                copy = Copy(version.copy.mode, version.copy.size, blob, metadata["at"])
+                ref_versions[index] = version._replace(copy=copy), head
                 continue
             load = partial(_content, repository, blob)
-            copy = Copy(mode, len(load() or b""), blob, facts["at"])
-            root = os.path.realpath(facts["root"])
-            found.append((Version(root, path, copy, until, facts["branch"], facts["reason"], load), facts["head"]))
-        following, until = current, facts["at"]
+            copy = Copy(mode, len(load() or b""), blob, metadata["at"])
+            root = os.path.realpath(metadata["root"])
+            ref_versions.append(
+                (Version(root, path, copy, until, metadata["branch"], metadata["reason"], load), metadata["head"])
+            )
+        newer_indexes, until = indexes, metadata["at"]
         if not commit.parent_ids:
             return
         commit = repository[commit.parent_ids[0]].peel(pygit2.Commit)
 
 
 def _files(tree: pygit2.Tree, prefix: str) -> Iterator[tuple[str, int, str]]:
+    """Yield the path, mode and blob id of each file in ``tree``, recursively."""
     from synapse_git.base.libgit2 import pygit2
 
     for entry in tree:

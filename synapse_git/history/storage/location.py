@@ -1,4 +1,4 @@
-"""Where the history of each repository lies: outside of it, so that it survives ``rm -rf .git``."""
+"""Locate the edit history of a repository. It is kept outside the repository, to survive ``rm -rf .git``."""
 
 from __future__ import annotations
 
@@ -17,19 +17,22 @@ DAMAGED_OBJECTS = "damaged-objects"
 
 
 def base_folder(env: Mapping[str, str]) -> str:
-    """The directory that holds all histories of this user."""
+    """Return the directory that holds all histories of this user."""
     return f"{hub_process.data_dir(env)}/history"
 
 
 def folder(env: Mapping[str, str], common_dir: str) -> str:
-    """It depends on the repository's path alone, so a new clone at the same place finds it."""
+    """Return the folder for the history of the repository whose common git dir is ``common_dir``.
+
+    The folder depends only on the repository's path, so a new clone at the same path finds the same history.
+    """
     real = os.path.realpath(common_dir)
     name = re.sub(r"[^\w-]", "_", os.path.basename(real.removesuffix("/.git")), flags=re.ASCII)[:40]
     return f"{base_folder(env)}/{name}-{digests.of('sha256', os.fsencode(real)).hex()[:16]}"
 
 
 def stamp(path: str) -> list[tuple[int, int]]:
-    """Changes with every write to the history."""
+    """Return a value that changes with every write to the history in the folder ``path``."""
     states = []
     for suffix in ("", "-wal"):
         with suppress(OSError):
@@ -43,14 +46,18 @@ def exists(path: str) -> bool:
 
 
 def all_histories(env: Mapping[str, str]) -> list[str]:
-    """The folders of all histories, without those that the user has moved aside."""
+    """List the folders that contain a history, except those that the user has moved aside."""
     return list(filter(exists, folders(env)))
 
 
 def folders(env: Mapping[str, str]) -> list[str]:
-    """`all_histories`, and the folders in which no new history has followed a damaged one yet."""
+    """List the same folders as `all_histories`, plus those that have no database at present.
+
+    A folder has no database after a damaged one was set aside, until a new history begins there.
+    """
     parent = base_folder(env)
     try:
+        # A name with a dot, such as NAME.damaged or NAME.newer, is a folder that the user has moved aside.
         return [f"{parent}/{name}" for name in sorted(os.listdir(parent)) if "." not in name]
     except OSError:
         return []

@@ -1,4 +1,7 @@
-"""Who made a commit or a stash entry, began a rebase, or pushed."""
+"""Record who made a commit or a stash entry, began a rebase, or pushed.
+
+Git's author field does not distinguish the agents on one machine, so the edit history stores this itself.
+"""
 
 from __future__ import annotations
 
@@ -13,15 +16,20 @@ Kind = Literal["commit", "stash", "rebase", "push"]
 
 
 class Maker(NamedTuple):
-    """``agent``: '' for the person. ``session``: the agent's session id, since names are reused.
+    """The agent or user who made a commit, a stash entry, a rebase or a push.
 
-    ``at``: when it was recorded, in Unix seconds. ``name``: what the maker went by; a person may have chosen one.
-    ``has_persons_work``: an agent's commit includes changes that the person wrote, or that an ended session left.
-    ``passed_to``: the key of the session that has taken over the maker's task, as in `Writer.passed_to`.
-    ``originals``: for a commit that copies others, those in which its changes were first made. It is among them itself,
-    unless it was only rebased.
-    ``is_tentative``: `land` has made the commit in a temporary worktree, so it may never have reached a branch.
-    ``partners``: the keys of the other sessions whose work is in a joint commit.
+    Attributes:
+        agent: the agent's name, or '' for the user.
+        session: the id of the agent's session. It is needed because later sessions reuse names.
+        at: when this was recorded, in Unix seconds.
+        name: the name that the maker was using. A user may have chosen one too.
+        has_persons_work: true if an agent's commit includes changes by the user, or changes that an ended session left.
+        passed_to: the id, or else the name, of the session that has taken over the maker's task. See
+            `Writer.passed_to`.
+        originals: for a commit that copies other commits, the commits in which its changes were first made. The commit
+            itself is included, unless it was only rebased.
+        is_tentative: true if `land` made the commit in a temporary worktree, so it may never have reached a branch.
+        partners: for a joint commit, the id, or else the name, of each other session whose changes it includes.
     """
 
     agent: str
@@ -47,28 +55,32 @@ def of(store: Store, kind: Kind, key: str) -> Maker | None:
 
 
 def pass_on(store: Store, giver: str, giver_key: str, successor_key: str) -> None:
-    """Mark as the successor's what the session ``giver`` has made, and what was passed to it."""
+    """Record that a successor has taken over what the session ``giver`` made, or had itself taken over.
+
+    ``giver`` is the session's name. Each key is a session's id, or else its name.
+    """
     with store.transaction():
         for kind in get_args(Kind):
             for key, raw in store.facts(kind).items():
                 maker = _decode(raw)
-                is_made = maker.agent.partition("/")[0] == giver and giver_key in (maker.session, giver)
-                if maker.passed_to == giver_key or (is_made and not maker.passed_to):
+                is_made_by_giver = maker.agent.partition("/")[0] == giver and giver_key in (maker.session, giver)
+                if maker.passed_to == giver_key or (is_made_by_giver and not maker.passed_to):
                     store.change_fact(kind, key, _encode(maker._replace(passed_to=successor_key)))
 
 
 def commits_since(store: Store, since: float) -> dict[str, Maker]:
-    """The makers of the commits that were recorded from that Unix time on, by commit, oldest first."""
+    """Return the maker of each commit that was recorded at the Unix time ``since`` or later, oldest first."""
     made = []
     for commit, raw in store.facts_since("commit", since).items():
         maker = _decode(raw)
-        if maker.at >= since:  # a fact is written again when its maker is renamed
+        # Check the maker's own time too. Renaming an agent rewrites its records, which gives their rows a newer time.
+        if maker.at >= since:
             made.append((commit, maker))
     return dict(sorted(made, key=lambda pair: pair[1].at))
 
 
 def discarded(git_dir: str, tentative: Sequence[str]) -> set[str]:
-    """Select the ``tentative`` commits that no branch has, and that no reflog remembers. Raises: CheckoutError."""
+    """Return those of the ``tentative`` commits that no branch and no reflog can reach. Raises: CheckoutError."""
     if not tentative:
         return set()
     listed = commit_lists.ids(git_dir, *tentative, "--not", "--branches", "--reflog", missing="skip")
@@ -80,7 +92,7 @@ def _encode(maker: Maker) -> bytes:
 
 
 def _decode(raw: bytes) -> Maker:
-    found = json.loads(raw)
-    found["originals"] = tuple(found.get("originals", ()))
-    found["partners"] = tuple(found.get("partners", ()))
-    return Maker(**{key: found[key] for key in Maker._fields if key in found})
+    fields = json.loads(raw)
+    fields["originals"] = tuple(fields.get("originals", ()))
+    fields["partners"] = tuple(fields.get("partners", ()))
+    return Maker(**{key: fields[key] for key in Maker._fields if key in fields})

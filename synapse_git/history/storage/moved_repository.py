@@ -1,4 +1,8 @@
-"""Let the history follow a repository that was moved or renamed."""
+"""Find the edit history of a repository again after the repository was moved or renamed.
+
+The name of a history's folder depends on the repository's path. So each history also stores the repository's id, by
+which `open_store` finds the old folder and renames it.
+"""
 
 from __future__ import annotations
 
@@ -15,24 +19,26 @@ _KIND = "repository"
 
 
 def open_store(env: Mapping[str, str], common_dir: str, identity: str) -> Store:
-    """The history of the repository at ``common_dir``, whose id is ``identity``. Raises: HistoryError."""
+    """Open the history of the repository at ``common_dir``, whose id is ``identity``. Raises: HistoryError."""
     try:
         return _open(env, common_dir, identity)
     except HistoryDamaged:
+        # The damaged history has been set aside, so a second attempt begins a new one.
         return _open(env, common_dir, identity)
 
 
 def _open(env: Mapping[str, str], common_dir: str, identity: str) -> Store:
     folder = location.folder(env, common_dir)
-    earlier = _take_over(env, folder, identity) if identity and not location.exists(folder) else ""
+    old_common_dir = _take_over(env, folder, identity) if identity and not location.exists(folder) else ""
     store = Store(folder)
     facts = {"path": os.fsencode(common_dir), "id": identity.encode()}
     try:
-        # Opening must not need a write: the disk may be full, or read-only in a sandbox.
+        # Write only if possible and necessary. The history must also open on a full disk, and in a sandbox where it is
+        # read-only.
         if store.writable and store.facts(_KIND) != facts:
             with store.transaction():
-                if earlier:
-                    _move_worktrees(store, os.path.dirname(earlier), os.path.dirname(common_dir))
+                if old_common_dir:
+                    _move_worktrees(store, os.path.dirname(old_common_dir), os.path.dirname(common_dir))
                 for key, value in facts.items():
                     store.put_fact(_KIND, key, value)
     except CheckoutError:
@@ -42,13 +48,16 @@ def _open(env: Mapping[str, str], common_dir: str, identity: str) -> Store:
 
 
 def _move_worktrees(store: Store, old_top: str, new_top: str) -> None:
-    for one in store.worktrees():
-        if repo_paths.covers(old_top, one.root):
-            store.move_worktree(one.id, new_top + one.root.removeprefix(old_top))
+    for worktree in store.worktrees():
+        if repo_paths.covers(old_top, worktree.root):
+            store.move_worktree(worktree.id, new_top + worktree.root.removeprefix(old_top))
 
 
 def _take_over(env: Mapping[str, str], folder: str, identity: str) -> str:
-    """Rename the history of the same repository to ``folder``, if its old place is gone. Returns that place."""
+    """Look for a history of the same repository under a path that no longer exists, and rename it to ``folder``.
+
+    Return the repository's old common git dir, or '' if there is no such history.
+    """
     for other in location.all_histories(env):
         with suppress(CheckoutError, OSError):
             with closing(Store(other)) as store:

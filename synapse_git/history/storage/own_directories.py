@@ -1,7 +1,8 @@
-"""The directories in a checkout that hold a version control tool's own data. They are never recorded.
+"""List the directories in a checkout that hold a version control tool's own data, and are never recorded.
 
-Those of synapse-git lie there if a home directory is a repository: each copy of the history would be a change to copy.
-jj rewrites its files at every command, and none of that is anybody's work.
+If the home directory is a repository, synapse-git's own directories are inside the checkout. Each copy that the history
+stores would then be another change to record. Jujutsu rewrites the files in ``.jj`` at every command, and those changes
+are nobody's work.
 """
 
 from __future__ import annotations
@@ -16,8 +17,8 @@ JJ = ".jj"
 
 
 def beneath(root: str, env: Mapping[str, str]) -> frozenset[str]:
-    """Those of the checkout at ``root``, relative to it. They need not exist."""
+    """Return the tools' directories in the checkout at ``root``, relative to ``root``. They need not exist."""
     top = os.path.realpath(root).rstrip("/") + "/"
-    places = map(os.path.realpath, (hub_process.state_dir(env), hub_process.data_dir(env), location.base_folder(env)))
-    inside = (place.removeprefix(top) for place in places if place.startswith(top))
+    folders = map(os.path.realpath, (hub_process.state_dir(env), hub_process.data_dir(env), location.base_folder(env)))
+    inside = (folder.removeprefix(top) for folder in folders if folder.startswith(top))
     return frozenset(repo_paths.from_bytes(os.fsencode(path)) for path in inside) | {JJ}

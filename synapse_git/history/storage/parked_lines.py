@@ -1,6 +1,9 @@
-"""The person's uncommitted lines that an agent has handed to Git in its current turn, as by a temporary commit.
+"""Remember the user's uncommitted lines that an agent has "parked" in Git, as in a temporary commit.
 
-The records last until a turn ends with no rebase or merge in progress. Functions may raise `HistoryError`.
+When the lines come back into the file, they still belong to the user. A record is made during the agent's turn (its
+work on one prompt), and lasts until a turn ends with no rebase or merge in progress.
+
+Functions may raise `HistoryError`.
 """
 
 from __future__ import annotations
@@ -12,14 +15,19 @@ from synapse_git.history.lines.line_owners import Undone
 from synapse_git.history.storage.records import Copy
 from synapse_git.history.storage.store import Store
 
-# A change of the record's form needs another kind.
+# Increase the number if the format of `Parked` changes.
 _KIND = "parked-lines-1"
 
 
 class Parked(msgspec.Struct, frozen=True):
-    """``copy``: the file that had the person's ``hunks``. ``base``, ``head``: its version in HEAD then, and HEAD.
+    """The user's changes to one file that an agent's session has put into Git.
 
-    ``after_entry``: the id of the history's last entry before they were parked.
+    Attributes:
+        copy: the version of the file that contained the changes.
+        base: HEAD's version of the file at that time.
+        head: the commit that HEAD was at.
+        hunks: the user's changes.
+        after_entry: the id of the history's last entry before the changes were parked.
     """
 
     session: str
@@ -49,7 +57,7 @@ def of_session(store: Store, session: str) -> list[Parked]:
 
 
 def of_file(store: Store, session: str, path: str) -> list[Parked]:
-    """In all worktrees."""
+    """Return what the session has parked from ``path``, in all worktrees."""
     return _with_prefix(store, f"{session} {repo_paths.to_bytes(path).hex()} ")
 
 

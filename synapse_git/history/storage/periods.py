@@ -1,4 +1,4 @@
-"""When a worktree was being recorded. Outside these periods a loss may have gone unseen."""
+"""Describe the periods in which a worktree was being recorded. Changes lost at other times may go unnoticed."""
 
 from __future__ import annotations
 
@@ -8,13 +8,15 @@ from typing import NamedTuple
 
 
 class Period(NamedTuple):
-    """In Unix seconds."""
+    """A span of time, in Unix seconds."""
 
     start: float
     end: float
 
 
 def gaps(periods: list[Period], *, ongoing: bool) -> list[Period]:
-    """The times between ``periods``, and since the last one unless that is ``ongoing``."""
-    between = [Period(one.end, following.start) for one, following in pairwise(periods) if following.start > one.end]
+    """Return the gaps between ``periods``. Unless recording is ``ongoing``, add the gap from the last one until now."""
+    between = [
+        Period(period.end, following.start) for period, following in pairwise(periods) if following.start > period.end
+    ]
     return between if ongoing or not periods else [*between, Period(periods[-1].end, time.time())]
