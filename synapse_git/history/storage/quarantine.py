@@ -1,7 +1,11 @@
-"""The quarantine: file contents that the watcher of earlier releases set aside when it restored a holder's file.
+"""Read and restore the file contents that earlier releases put into quarantine.
 
-Each entry is a directory ``<git dir>/synapse/quarantine/NAME`` with ``entry.json`` and, unless the file had been
-deleted, its content in ``found``. Entries stay until the user deletes them. Only `apply` adds new ones.
+In those releases, a watcher reverted a write to a file that another agent had claimed. It kept the content that it
+replaced as a quarantine entry.
+
+Each entry is a directory ``<git dir>/synapse/quarantine/NAME``. It contains ``entry.json`` and, unless the file had
+been deleted, the content in a file named ``found``. Entries stay until the user deletes them. Only `apply` still adds
+new entries.
 """
 
 from __future__ import annotations
@@ -22,11 +26,18 @@ from synapse_git.history.storage.replacing import ConcurrentWrite, NewFile, Repl
 from synapse_git.repo import checkout, checkout_ids
 
 FORMAT = 1
-"""Of ``entry.json``. An entry without a marker has this format."""
+"""The format version of ``entry.json``. An entry that names no version has this one."""
 
 
 class QuarantinedFile(NamedTuple):
-    """``path``: relative to ``root``, the top of the worktree. ``at``: Unix seconds. ``about``: all of entry.json."""
+    """One entry of the quarantine.
+
+    Attributes:
+        root: the top directory of the worktree.
+        path: the file's path, relative to ``root``.
+        at: when the entry was made, in Unix seconds.
+        about: all the data in ``entry.json``.
+    """
 
     name: str
     git_dir: str
@@ -37,38 +48,38 @@ class QuarantinedFile(NamedTuple):
 
     @property
     def writer(self) -> str:
-        """The agent that wrote the content, '' if unknown."""
+        """The agent that wrote the content, or '' if that is unknown."""
         return str(self.about.get("agent") or "")
 
     @property
     def deleted(self) -> bool:
-        """The writer had deleted the file, so there is no content."""
+        """True if the writer had deleted the file, so that the entry has no content."""
         return self.about.get("sha256") is None
 
     @property
     def file(self) -> str:
-        """Where the content is stored."""
+        """The path of the file in which the content is stored."""
         return f"{_folder(self.git_dir)}/{self.name}/found"
 
     @property
     def mode(self) -> int:
-        """The permissions to restore it with. Entries store none, so they are those of the file in its place."""
+        """The permissions to restore the file with. An entry stores none, so use those of the current file."""
         with suppress(OSError):
-            found = os.lstat(_full(self))
-            if stat.S_ISREG(found.st_mode):
-                return stat.S_IMODE(found.st_mode)
+            status = os.lstat(_full(self))
+            if stat.S_ISREG(status.st_mode):
+                return stat.S_IMODE(status.st_mode)
         return 0o644
 
     @property
     def replaced(self) -> bool:
-        """False if the watcher was killed after it made the entry, but before it restored the holder's file."""
+        """True if the watcher did revert the file. False if it was killed between making the entry and reverting."""
         try:
             return _sha256(_read(os.path.join(os.path.dirname(self.file), "swap"))) != self.about.get("put")
         except OSError:
             return True
 
     def content(self) -> bytes:
-        """Raises: CheckoutError, if there is none or it cannot be read."""
+        """Read the quarantined content. Raises: CheckoutError, if there is none or it cannot be read."""
         try:
             return _read(self.file)
         except OSError as error:
@@ -76,7 +87,7 @@ class QuarantinedFile(NamedTuple):
 
 
 def entries(git_dir: str) -> list[QuarantinedFile]:
-    """The entries of one worktree, oldest first. Incomplete ones are left out.
+    """List the entries of one worktree, oldest first. Incomplete entries are left out.
 
     Raises: CheckoutError, if the directory cannot be listed or an entry has a newer format.
     """
@@ -87,22 +98,25 @@ def entries(git_dir: str) -> list[QuarantinedFile]:
     except OSError as error:
         raise CheckoutError(f"cannot list {_folder(git_dir)}: {error.strerror}") from error
     root = checkout.work_tree(git_dir, os.environ)
-    found = [entry for name in names if (entry := _load(git_dir, root, name))]
-    return sorted(found, key=lambda entry: entry.at)
+    loaded = [entry for name in names if (entry := _load(git_dir, root, name))]
+    return sorted(loaded, key=lambda entry: entry.at)
 
 
 def with_content(common_dir: str) -> list[QuarantinedFile]:
-    """The entries of all worktrees of a repository that have a content to recover. Raises as `entries` does."""
-    found = [entry for git_dir in checkout.all_git_dirs(common_dir) for entry in entries(git_dir)]
-    return [entry for entry in found if not entry.deleted and os.path.isfile(entry.file)]
+    """List the entries that have a content to recover, in all worktrees of a repository.
+
+    Raises: CheckoutError, in the same cases as `entries`.
+    """
+    all_entries = [entry for git_dir in checkout.all_git_dirs(common_dir) for entry in entries(git_dir)]
+    return [entry for entry in all_entries if not entry.deleted and os.path.isfile(entry.file)]
 
 
 def _load(git_dir: str, root: str, name: str) -> QuarantinedFile | None:
     file = f"{_folder(git_dir)}/{name}/entry.json"
     try:
         about = json.loads(_read(file))
-        if (found := about.get("format", FORMAT)) > FORMAT:
-            raise CheckoutError(f"{file} has format {found}, this version reads {FORMAT}. Update synapse-git")
+        if (version := about.get("format", FORMAT)) > FORMAT:
+            raise CheckoutError(f"{file} has format {version}, this version reads {FORMAT}. Update synapse-git")
         path = repo_paths.normalise(repo_paths.from_bytes(bytes.fromhex(about["path"])))
         return QuarantinedFile(name, git_dir, root, path, float(about["at"]), about)
     except (OSError, ValueError, KeyError, TypeError, AttributeError, InvalidScope):
@@ -110,32 +124,39 @@ def _load(git_dir: str, root: str, name: str) -> QuarantinedFile | None:
 
 
 def apply(entry: QuarantinedFile, agent: str) -> QuarantinedFile:
-    """Put the content of ``entry`` at its path. Returns a new entry, by ``agent``, with what was there before.
+    """Write the content of ``entry`` back to its path.
 
-    Raises: CheckoutError. The file is unchanged then.
+    The content that this replaces becomes a new quarantine entry in the name of ``agent``. Return that entry.
+
+    Raises:
+        CheckoutError: if the content cannot be written. The file is then unchanged.
     """
     content, full = entry.content(), _full(entry)
-    left = f"{repo_paths.show(entry.path)} is left as it is"
+    error_prefix = f"{repo_paths.show(entry.path)} is left as it is"
     if obstacle := _obstacle(entry):
-        raise CheckoutError(f"{left}: {obstacle}. Move it away, and try again")
+        raise CheckoutError(f"{error_prefix}: {obstacle}. Move it away, and try again")
     try:
-        standing, before = snapshot(full), _read_if_there(full)
-        if standing.blob != ("" if before is None else blob_id(before)):
+        on_disk, before = snapshot(full), _read_if_there(full)
+        if on_disk.blob != ("" if before is None else blob_id(before)):
             raise ConcurrentWrite
-        kept = _add(entry, before, {"agent": agent, "put": _sha256(content)})
+        backup = _add(entry, before, {"agent": agent, "put": _sha256(content)})
         os.makedirs(os.path.dirname(full), exist_ok=True)
-        # Not in the git dir: a sandbox can write there, and a log says which files to delete.
+        # The replacer's log names files that will be deleted. Keep it out of the git dir, where a sandboxed process
+        # could write to it.
         with tempfile.TemporaryDirectory() as log_folder, Replacer(log_folder) as replacer:
-            replacer.replace(full, standing, NewFile(stat.S_IFREG | entry.mode, content))
+            replacer.replace(full, on_disk, NewFile(stat.S_IFREG | entry.mode, content))
     except ConcurrentWrite as error:
-        raise CheckoutError(f"{left}: {error.strerror}") from error
+        raise CheckoutError(f"{error_prefix}: {error.strerror}") from error
     except OSError as error:
-        raise CheckoutError(f"{left}: {error}") from error
-    return kept
+        raise CheckoutError(f"{error_prefix}: {error}") from error
+    return backup
 
 
 def _obstacle(entry: QuarantinedFile) -> str:
-    """Why no plain file can be written at the entry's path without following or destroying something; '' if it can."""
+    """Return the reason why no plain file can be written at the entry's path, or '' if there is none.
+
+    Writing must not follow a link, or destroy something that is not a plain file.
+    """
     for path in repo_paths.upwards(entry.path):
         try:
             mode = os.lstat(_full(entry._replace(path=path))).st_mode
@@ -149,7 +170,7 @@ def _obstacle(entry: QuarantinedFile) -> str:
 
 
 def _add(beside: QuarantinedFile, content: bytes | None, facts: Mapping[str, str]) -> QuarantinedFile:
-    """Store a new entry for the same path, synced to disk. Raises: OSError."""
+    """Store a new entry for the same path as the entry ``beside``, and flush it to disk. Raises: OSError."""
     name = time.strftime("%Y%m%d-%H%M%S-") + os.urandom(3).hex()
     at = time.time()
     about = {
@@ -174,7 +195,7 @@ def _add(beside: QuarantinedFile, content: bytes | None, facts: Mapping[str, str
 
 
 def current_content(entry: QuarantinedFile) -> bytes | None:
-    """What is at the entry's path now; None if that is no readable file."""
+    """Return the current content of the file at the entry's path, or None if there is no readable file."""
     with suppress(OSError):
         return _read(_full(entry))
     return None

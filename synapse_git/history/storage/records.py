@@ -1,4 +1,11 @@
-"""What the history stores of a file and of a change. Readers ignore fields that they do not know."""
+"""Define the records that the edit history stores: `FileState` for a file, and `Entry` for one change.
+
+Readers ignore fields that they do not know.
+
+A "writer" is the agent or user who made a change. The "owners" of a file are the writers of its uncommitted changes. A
+"loss" is the removal of somebody's uncommitted changes that survive nowhere else. A "call" is one tool call of an
+agent, and a "turn" is all that an agent does for one prompt.
+"""
 
 from __future__ import annotations
 
@@ -12,28 +19,29 @@ from synapse_git.history.lines.line_owners import Undone
 from synapse_git.history.lines.writers import NOBODY, PERSON, Writer, Writers
 from synapse_git.history.storage.file_owners import Ownership
 
-# The reason of an entry for work that was lost from the stash. Whoever dropped it has not changed the file.
+# `Entry.reason` for changes that were lost when a stash entry was dropped. The writer did not change the file itself.
 STASH_DROP = "git stash drop"
-# The same for the person's lines that were lost from a commit, into which an agent had put them in that turn.
+# `Entry.reason` for the user's lines that an agent had put into a commit, and that were lost from that commit in the
+# same turn. Here too, the writer did not change the file itself.
 COMMIT_REWRITE = "a rewrite of commits"
 LOST_IN_GIT = (STASH_DROP, COMMIT_REWRITE)
-# The entries of one undo have this as their call, followed by the id of the undo.
+# In the entries of an undo, `Entry.call` is this prefix and the id of the undo.
 UNDO_CALL = "undo-"
-# Their reason is this, followed by the writer whose changes went.
+# In the entries of an undo, `Entry.reason` is this prefix and the writer whose changes were removed.
 UNDO_REASON = "undo of "
-# The entries of a redo have this as their call, followed by the id of the undo that it reversed.
+# In the entries of a redo, `Entry.call` is this prefix and the id of the undo that it reversed.
 REDO_CALL = "redo-"
-# The kind and key of the fact that lists the stash's entries.
+# The kind and key under which the table of facts stores the list of stash entries.
 STASH_LIST = ("stash list", "")
-# The kind of the facts on what agents have staged. The key is the worktree's id.
+# The kind under which the table of facts stores what agents have staged. The key is the worktree's id.
 STAGED = "staged"
 
 Place = tuple[int, int, int]
-"""A change of a text: the first row and the end of the lines that go, 0-based, and how many take their place."""
+"""A hunk's position: the 0-based start and end of the removed lines, and the number of lines that replace them."""
 
 
 Move = Literal["", "stash", "pop", "head"]
-"""How Git moved lines: it put them aside, brought them back, or changed the file along with HEAD."""
+"""How Git moved lines: into the stash, back into the file, or by changing the file along with HEAD."""
 
 
 class EntryKind(Enum):
@@ -41,7 +49,7 @@ class EntryKind(Enum):
 
     # Somebody wrote, deleted or reset the file.
     EDIT = auto()
-    # The hooks of an agent's commit rewrote it.
+    # The Git hooks of an agent's commit rewrote the file.
     HOOK = auto()
     UNDO = auto()
     # A lost or undone version was brought back.
@@ -57,12 +65,17 @@ class EntryKind(Enum):
 
 
 class Copy(msgspec.Struct, frozen=True, omit_defaults=True):
-    """A file at one time. ``mode``: as `stat` has it, 0 if there was no file. ``at``: since when, in Unix seconds.
+    """The description of one version of a file. The content is stored separately, under the id ``blob``.
 
-    ``blob``: '' if the content was never read. ``outdated``: it is the blob of an earlier content.
-    ``private``: the directories above it that only their owner could enter, by depth; 0 is the worktree's root.
-    ``fingerprint``: of a nested repository, or of a file that is too large to read; see `fingerprints`.
-    ``program``: it is an ignored compiled program. ``database``: it is an ignored SQLite database, or the log of any.
+    Attributes:
+        mode: the mode from `stat`, or 0 if there was no file.
+        blob: the content's id, or '' if the content was never read.
+        at: since when the file had this version, in Unix seconds.
+        outdated: true if ``blob`` is the id of an earlier content.
+        private: the depths of the parent directories that only their owner could enter. 0 is the worktree's root.
+        fingerprint: a summary of a nested repository, or of a file that is too large to read. See `fingerprints`.
+        program: true for a compiled program that Git ignores.
+        database: true for an SQLite database that Git ignores, and for the log file of any SQLite database.
     """
 
     mode: int = 0
@@ -77,12 +90,18 @@ class Copy(msgspec.Struct, frozen=True, omit_defaults=True):
 
     @property
     def is_mount_point(self) -> bool:
-        """While a command runs, bubblewrap makes an empty read-only file for each missing one that it protects."""
+        """True if this looks like a placeholder made by the bubblewrap sandbox.
+
+        While a command runs, bubblewrap creates an empty read-only file for each protected path that does not exist.
+        """
         return not self.size and self.mode == stat.S_IFREG | 0o444
 
 
 class Stamp(msgspec.Struct, frozen=True):
-    """What `stat` said. ``settled``: the file was old enough then that another write must change this."""
+    """The values from `stat` that show whether a file has changed.
+
+    ``settled`` is true if the file was already so old when it was examined that any later write must change them.
+    """
 
     modified_ns: int = 0
     changed_ns: int = 0
@@ -91,11 +110,15 @@ class Stamp(msgspec.Struct, frozen=True):
 
 
 class FileState(msgspec.Struct, frozen=True, omit_defaults=True):
-    """A file that differs from HEAD, since the time ``since``. ``base``: HEAD's mode and id for it, '' for none.
+    """The latest recorded state of a file that differs from HEAD.
 
-    ``stored``: the blob of the content as Git would store it, if that is another one.
-    ``pending``: a copy is ``due``, or ``refused`` because of a limit or a setting.
-    ``streak``: how many copies were made in quick succession.
+    Attributes:
+        since: the time at which the file began to differ from HEAD.
+        base: the mode and blob id of HEAD's version, separated by a space. '' if HEAD has no such file.
+        stored: the id of the content as Git would store it, if that differs from the content on disk.
+        pending: ``due`` if a copy of the content is still to be made, or ``refused`` if a limit or a setting prevents
+            it.
+        streak: how many copies were made in quick succession.
     """
 
     copy: Copy
@@ -110,27 +133,40 @@ class FileState(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class Entry(msgspec.Struct, frozen=True, omit_defaults=True):
-    """One change of one file. ``before`` is None if the file was as HEAD had it; ``clean``: now it is.
+    """One recorded change of one file.
 
-    ``call``, ``reason``: the id of the agent's call and a few words on it. ``owners``: whose the file was before.
-    ``lost``: the undone changes that survive nowhere. ``stashed``: those that survive in the stash entry ``stash``.
-    ``removal``: the file was deleted, reset, overwritten or put back. ``generated``: it is nobody's work.
-    ``rebased``: HEAD's version of the file changed too. ``base``: HEAD's version before, as in `FileState`.
-    ``undone``: for a change made by `undo`, the state before it. It is deliberate, and so no loss.
-    ``at_head``: HEAD's version at the time, as `FileState.base`; None in entries of 0.3.0.
-    ``late``: it only adds the copy of an earlier change, so ``before`` says nothing.
-    ``ownership``: whose each line of ``before`` was. It may be missing if all were the writer's own.
-    ``restored``: it brought a lost version back.
-    ``deliberate``: the removal is that of the person's lines, by an edit that quoted them. It is kept, but is no loss.
-    ``places``: for an undo that divided a text, where it changed it. Among equal lines a diff could only guess that.
-    ``undone_turns``: for the undo of turns, the agent and the number of each.
-    ``partly_undone_turns``: their numbers instead, if it took only some of their changes out of this file.
-    ``moved``: Git only moved lines, so the change is in no turn.
-    ``discarded_by_move``: HEAD moved to other commits, and the writer's part is only that all of ``before`` is gone.
-    ``unnamed``: work was lost when an agent's command reset or deleted the file without naming it.
-    ``correction``: the person has edited an agent's lines away on purpose. Only `recover` of that file finds them.
-    ``by_hooks``: only a commit ran in the agent's call, so its hooks have made the change.
-    ``unstaged``: an undo has also taken the change out of the index.
+    Attributes:
+        call: the id of the agent's tool call.
+        reason: a few words that describe the call.
+        before: the file before the change, or None if it matched HEAD. It has no meaning if ``late`` is true.
+        clean: true if the file matches HEAD after the change.
+        generated: true if the earlier content was generated, and so is nobody's work.
+        owners: the owners of the file before the change.
+        removal: true if the file was deleted, reset, overwritten, or put back to an earlier content.
+        lost: the earlier changes that this change reverted, and that survive nowhere.
+        stashed: the earlier changes that this change reverted, and that survive in the stash entry ``stash``.
+        rebased: true if HEAD's version of the file changed too.
+        base: HEAD's version before the change, in the form of `FileState.base`.
+        undone: for a change made by `undo`, the file's state before it. An undo is deliberate, so it is not a loss.
+        at_head: HEAD's version at the time of the change, in the form of `FileState.base`. None in entries that release
+            0.3.0 wrote.
+        late: true if the file did not change, and the entry only adds the delayed copy of an earlier change.
+        ownership: the owner of each line of ``before``. It may be None if all changes belonged to ``writer``.
+        restored: true if the change brought a lost version back.
+        deliberate: true if an edit quoted the user's lines and removed them. They are kept, but this is not a loss.
+        places: for an undo of only some changes in a text file, the positions of its hunks. Where lines repeat, a diff
+            could only guess them.
+        undone_turns: for an undo of turns, the agent and the number of each turn.
+        moved: set if Git only moved lines. Such a change belongs to no turn.
+        discarded_by_move: true if HEAD moved to other commits, and the writer is responsible only for discarding all of
+            ``before``.
+        unnamed: true if changes were lost because an agent's command reset or deleted the file without naming it.
+        correction: true if the user removed an agent's lines on purpose, by editing. `recover` finds those lines only
+            when it is asked for this file.
+        by_hooks: true if the agent's call ran only a commit, so the commit's hooks must have made the change.
+        partly_undone_turns: used instead of ``undone_turns`` if the undo removed only some of the turns' changes from
+            this file. It has the numbers of the turns.
+        unstaged: true if an undo has also removed the change from the index.
     """
 
     at: float
@@ -192,68 +228,75 @@ class Entry(msgspec.Struct, frozen=True, omit_defaults=True):
 
     @property
     def undone_writer(self) -> str:
-        """Whose changes an `undo` took out; '' for any other entry. Every release has stored that in ``reason``."""
+        """The writer whose changes an `undo` removed, or '' for other entries. All releases store it in ``reason``."""
         if self.undone and self.reason.startswith(UNDO_REASON):
             return self.reason.removeprefix(UNDO_REASON)
         return ""
 
     @property
     def is_by_key(self) -> bool:
-        """Did `undo` or `redo` write it? Such a change is in no turn."""
+        """True if `undo` or `redo` made this change. Such a change belongs to no turn."""
         return bool(self.undone) or self.call.startswith(REDO_CALL)
 
     @property
     def is_disposable(self) -> bool:
-        """Does nobody miss what was there before?"""
+        """True if nobody needs the earlier content, because it was generated or was a sandbox's placeholder."""
         return self.generated or (self.before is not None and self.before.is_mount_point)
 
     @property
     def is_from_head(self) -> bool:
-        """Was the file as HEAD had it?"""
+        """True if the file matched HEAD before this change."""
         return self.before is None and not self.late
 
     @property
     def was_by_git(self) -> bool:
-        """Had only a merge, pick or rebase written the file before?"""
+        """True if all earlier uncommitted changes in the file came from a merge, cherry-pick or rebase."""
         return bool(self.owners) and all(owner.how == "git" for owner in self.owners)
 
     @property
     def victims(self) -> Writers:
-        """Those whose work this change lost. If there are none, it is no loss."""
+        """The writers who lost uncommitted changes through this change. If there are none, it is not a loss."""
         if self.is_disposable or self.undone:
             return NOBODY
         owners = NOBODY.union(*(hunk.owners for hunk in self.lost if hunk.size))
-        return frozenset(self._who_misses(owner) for owner in owners if self._hurts(owner))
+        return frozenset(self._victim_for(owner) for owner in owners if self._is_loss_for(owner))
 
-    def _who_misses(self, owner: Writer) -> Writer:
-        """If an agent discards what may be its own change, only the person can miss that."""
+    def _victim_for(self, owner: Writer) -> Writer:
+        """Return the writer to name as the victim when a change by ``owner`` is lost."""
+        # The lost change was either this agent's or the user's. The agent discarded it, so only the user can miss it.
         if owner.is_doubtful and owner.has_same_actor(self.writer):
             return PERSON
         return owner
 
-    def _hurts(self, owner: Writer) -> bool:
+    def _is_loss_for(self, owner: Writer) -> bool:
+        # Ignore what a merge or rebase wrote, and an ignored file whose owner was only guessed from the timing.
+        """Return true if discarding a change by ``owner`` counts as a loss."""
         if owner.how == "git" or (self.ignored and owner.is_guess):
             return False
+        # A "doubtful" change is either an agent's or the user's. In the next two cases, the writer may have discarded
+        # its own change.
         if owner.is_doubtful and not self.writer.agents:
             return False
         if self.writer.is_doubtful and owner.agents == self.writer.agents:
             return False
         if not owner.overlaps(self.writer):
             return True
+        # A subagent has discarded the change of another subagent that has finished. That is a loss, unless it deleted
+        # the file with a command that names it.
         if any(map(owner.is_by_a_sibling_of, self.writer.agents)):
             is_removed_by_name = not self.after.mode and self.writer.how == "sure"
             return not is_removed_by_name
-        # Of two agents whose commands overlapped, the other one may have reset the file.
+        # The commands of several agents overlapped, and the owner is one of them. Another may have reset the file.
         return self.removal and len(self.writer.agents) > 1 and owner.agents != self.writer.agents
 
     @property
     def displaced(self) -> Writers:
-        """The agents whose work another writer has put into the stash."""
+        """The agents whose uncommitted changes another writer has put into the stash with this change."""
         owners = (owner for hunk in self.stashed for owner in hunk.owners if hunk.size)
         agents = (owner for owner in owners if owner.agents and not owner.is_doubtful)
         return frozenset(owner for owner in agents if not owner.has_same_actor(self.writer))
 
     @property
     def is_open(self) -> bool:
-        """Did it take something out of the file that may come back?"""
+        """True if the change removed something from the file that may come back later."""
         return self.removal or bool(self.lost or self.stashed)

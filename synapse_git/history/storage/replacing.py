@@ -1,7 +1,13 @@
-"""Replace or delete a user's file without losing a save that arrives meanwhile. Nothing else may do that.
+"""Replace or delete a user's file without losing a save that arrives at the same time.
 
-The old file is not overwritten. It is moved aside, and deleted only if it is still what the caller has seen. Each step
-is first written to a log, from which `clean_up` removes the drafts of a process that was killed.
+No other code may replace or delete a user's file. Start reading at `Replacer.replace`.
+
+An editor may save the file just after the caller has checked it. So the old file is never overwritten. It is renamed to
+a temporary "aside" name, and deleted only if it still has the content that the caller saw. The new content is first
+written to a temporary "draft" file.
+
+Each replacement is written to a log before it begins. If the process is killed, `clean_up` uses the log to remove the
+temporary files.
 """
 
 from __future__ import annotations
@@ -22,7 +28,7 @@ from synapse_git.history.storage.blobs import blob_id, stream_id
 
 _FORMAT = 1
 _LOG = "synapse-replacing-"
-# The history skips files with this prefix and a number.
+# The edit history does not record files whose name is this prefix and a number.
 _DRAFT = ".synapse.recovered-"
 _RESCUED = ".synapse-saved-"
 _WRITER_PATIENCE_S = 0.5
@@ -32,18 +38,24 @@ _DEATH_PATIENCE_S = 2.0
 
 
 class ConcurrentWrite(OSError):
-    """Somebody else has written the file, or is about to. Their version stays."""
+    """The error for a file that somebody else has written, or is about to write. Their version is kept."""
 
     def __init__(self, why: str = "somebody is writing to it") -> None:
         super().__init__(errno.EBUSY, why)
 
 
 class Rescued(ConcurrentWrite):
-    """Two saves have crossed, and one of them is kept under the name that the message gives."""
+    """The error for two competing saves. One of the versions is kept under the name that the message gives."""
 
 
 class PathSnapshot(NamedTuple):
-    """What stands at a path. ``mode``: as `stat` has it, 0 for nothing or a directory. ``blob``: its content's id."""
+    """The state of a path at one moment.
+
+    Attributes:
+        mode: the mode from `stat`, or 0 if the path is missing or is a directory.
+        blob: the content's id.
+        stamp: the values from `stat` that show whether the file has changed since.
+    """
 
     mode: int = 0
     size: int = 0
@@ -52,16 +64,21 @@ class PathSnapshot(NamedTuple):
 
 
 class NewFile(NamedTuple):
-    """``mode``: as `stat` has it. The content of a link is its target."""
+    """A file to write. ``mode`` is in the form that `stat` uses. For a symlink, ``content`` is the target."""
 
     mode: int
     content: bytes
 
 
 class _Step(msgspec.Struct, frozen=True):
-    """``draft`` only ever holds our new content. ``aside`` holds that, or what stood at ``full``.
+    """The log record of one replacement.
 
-    ``old``, ``new``: the ids of the two contents, '' for no file.
+    Attributes:
+        full: the path of the file to replace.
+        draft: a temporary path that only ever holds the new content, and so can always be deleted.
+        aside: a temporary path that holds either the new content or the file that was at ``full``.
+        old: the id of the old content, or '' if there was no file.
+        new: the id of the new content, or '' for a deletion.
     """
 
     format: int
@@ -73,7 +90,7 @@ class _Step(msgspec.Struct, frozen=True):
 
 
 def snapshot(full: str) -> PathSnapshot:
-    """Raises: OSError."""
+    """Read the current state of the path ``full``. Raises: OSError."""
     try:
         status = os.lstat(full)
     except (FileNotFoundError, NotADirectoryError):
@@ -91,7 +108,7 @@ def snapshot(full: str) -> PathSnapshot:
 
 
 class Replacer(ExitStack):
-    """A context in which files are replaced. ``folder``: where the log is kept meanwhile."""
+    """A context manager that replaces files. It keeps its log in ``folder`` until the context ends."""
 
     def __init__(self, folder: str) -> None:
         super().__init__()
@@ -99,9 +116,13 @@ class Replacer(ExitStack):
         self._log: BinaryIO | None = None
 
     def replace(self, full: str, old: PathSnapshot, new: NewFile | None) -> None:
-        """Put ``new`` in the place of ``old``; None deletes it. The directory must exist.
+        """Replace the file at ``full`` with ``new``, or delete it if ``new`` is None. The directory must exist.
 
-        Raises: ConcurrentWrite, if the file is no longer ``old``; OSError. The file stays as it is in both cases.
+        If either of the following errors is raised, the file stays as it is.
+
+        Raises:
+            ConcurrentWrite: if the file no longer matches ``old``.
+            OSError: if the file cannot be replaced.
         """
         draft, aside = (f"{os.path.dirname(full)}/{_DRAFT}{int.from_bytes(os.urandom(6))}" for _ in range(2))
         new_blob = blob_id(new.content) if new else ""
@@ -119,6 +140,7 @@ class Replacer(ExitStack):
                 raise Rescued(f"somebody saved it meanwhile, and one of the versions is now in {rescued}")
 
     def _record(self, step: _Step) -> None:
+        """Append ``step`` to the log. The first call opens the log, and starts a watchdog to clean up after a kill."""
         if self._log is None:
             clean_up(self._folder)
             self.enter_context(watchdog.if_killed(__name__, self._folder))
@@ -127,18 +149,24 @@ class Replacer(ExitStack):
         self._log.flush()
 
     def _open_log(self) -> BinaryIO:
+        """Create a log file and lock it. The lock tells `clean_up` that this process is still alive."""
         while True:
             path = f"{self._folder}/{_LOG}{os.urandom(6).hex()}"
             log = self.enter_context(open(path, "xb", opener=files.private))  # noqa: SIM115 - we are the context
             self.callback(files.remove, path)
-            with suppress(OSError):  # without `flock` here, nobody can take the log for abandoned either
+            # If the file system has no `flock`, `clean_up` cannot lock the log either, and so leaves it alone.
+            with suppress(OSError):
                 files.lock(log.fileno(), _DEATH_PATIENCE_S)
-            if os.path.lexists(path):  # another process may have cleaned it up before it was locked
+            # Another process's `clean_up` may have deleted the log before it was locked. In that case, create another.
+            if os.path.lexists(path):
                 return log
 
 
 def clean_up(folder: str, patience_s: float = 0.0) -> None:
-    """Remove the drafts of killed processes whose logs are in ``folder``. What fails is tried again the next time."""
+    """Remove the temporary files of killed processes whose logs are in ``folder``.
+
+    Wait up to ``patience_s`` seconds for the lock of each log. A cleanup that fails is retried by the next call.
+    """
     with suppress(OSError):
         for path in [f"{folder}/{name}" for name in os.listdir(folder) if name.startswith(_LOG)]:
             with suppress(OSError, msgspec.DecodeError), open_file(path) as log:
@@ -167,19 +195,24 @@ def _write(draft: str, new: NewFile, *, sync: bool) -> None:
 
 
 def _displace(full: str, old: PathSnapshot, draft: str, aside: str) -> None:
-    """Move the file to ``aside``, and ``draft``, if there is one, into its place. Raises: ConcurrentWrite, OSError."""
+    """Move the file to ``aside``, and move ``draft`` into its place unless ``draft`` is ''.
+
+    Raises: ConcurrentWrite, OSError.
+    """
     _wait_for_writers(full)
     if _stamp(os.lstat(full)) != old.stamp:
         raise ConcurrentWrite
     if draft and _exchange(draft, aside, full):
         if not os.path.lexists(aside):
-            return  # some FUSE file systems rename when asked to swap, so there is no old file left to check
+            # Some FUSE file systems do a plain rename when asked to swap, so no old file is left to check.
+            return
         try:
             _check_unchanged(aside, old)
         except OSError:
             file_system.exchange(aside, full)
             raise
         return
+    # This is a deletion, or the atomic swap did not work. Use plain renames.
     os.rename(full, aside)
     try:
         _check_unchanged(aside, old)
@@ -191,7 +224,12 @@ def _displace(full: str, old: PathSnapshot, draft: str, aside: str) -> None:
 
 
 def _exchange(draft: str, aside: str, full: str) -> bool:
-    """The draft is renamed first, so that a user's file never has the name that is deleted unseen."""
+    """Swap the draft with the file at ``full`` atomically, leaving the old file at ``aside``.
+
+    Return false if the swap fails or is not supported.
+    """
+    # Rename the draft first. Otherwise the swap would give the user's file the draft's name, which cleanup deletes
+    # without checking the content.
     os.rename(draft, aside)
     if file_system.exchange(aside, full):
         return True
@@ -200,17 +238,18 @@ def _exchange(draft: str, aside: str, full: str) -> bool:
 
 
 def _check_unchanged(aside: str, old: PathSnapshot) -> None:
-    """A program that opened the file before it was moved still writes to it. Raises: ConcurrentWrite, OSError."""
+    """Check that the file moved to ``aside`` still matches ``old``. Raises: ConcurrentWrite, OSError."""
     moved = snapshot(aside)
     if (moved.mode, moved.blob) != (old.mode, old.blob):
         raise ConcurrentWrite
+    # A program that opened the file before it was moved can still write to it.
     _wait_for_writers(aside)
     if _stamp(os.lstat(aside)) != moved.stamp:
         raise ConcurrentWrite
 
 
 def _wait_for_writers(path: str) -> None:
-    """Raises: ConcurrentWrite, if a program keeps the file open for writing."""
+    """Wait briefly until no program has the file open for writing. Raises: ConcurrentWrite, after a timeout."""
     deadline = time.monotonic() + _WRITER_PATIENCE_S
     while file_system.is_open_for_writing(path):
         if time.monotonic() > deadline:
@@ -219,17 +258,22 @@ def _wait_for_writers(path: str) -> None:
 
 
 def _remove_drafts(step: _Step) -> str:
-    """Whatever point the step has reached. Returns the new name of a save that has no other place, else ''."""
+    """Clean up the temporary files of ``step``, whichever stage it has reached.
+
+    If somebody's save can be neither put back nor deleted, it is kept under a new name. Return that name, or ''.
+    """
     full, draft, aside = map(os.fsdecode, (step.full, step.draft, step.aside))
     rescued = ""
     if os.path.lexists(aside):
         blob = snapshot(aside).blob
         is_known = bool(blob) and blob in (step.old, step.new)
         is_half_replaced = blob == step.old and os.path.lexists(draft)
-        is_back = (is_half_replaced or not is_known) and file_system.rename_if_free(aside, full)
-        if not is_back and (is_known or blob == snapshot(full).blob != ""):
+        # Move the file back, provided its path is free, if the replacement stopped halfway or if the content is
+        # unknown. Unknown content is a save that arrived during the replacement.
+        was_put_back = (is_half_replaced or not is_known) and file_system.rename_if_free(aside, full)
+        if not was_put_back and (is_known or blob == snapshot(full).blob != ""):
             os.unlink(aside)
-        elif not is_back:
+        elif not was_put_back:
             rescued = f"{full}{_RESCUED}{os.urandom(3).hex()}"
             os.rename(aside, rescued)
     with suppress(FileNotFoundError, NotADirectoryError):
@@ -241,5 +285,6 @@ def _stamp(status: os.stat_result) -> tuple[int, ...]:
     return status.st_ino, status.st_size, status.st_mtime_ns, status.st_ctime_ns
 
 
+# The watchdog runs this module when a process is killed during a replacement.
 if __name__ == "__main__":
     clean_up(sys.argv[1], _DEATH_PATIENCE_S)

@@ -1,4 +1,4 @@
-"""Notice that a sandbox hides the edit history."""
+"""Detect that an agent's sandbox hides the edit history."""
 
 from __future__ import annotations
 
@@ -10,7 +10,10 @@ from synapse_git.history.storage import location
 
 
 def check_not_hidden(env: Mapping[str, str], common_dir: str) -> None:
-    """A Linux sandbox shows a denied history as an empty, writable directory. Raises: CheckoutError."""
+    """Raise CheckoutError if this process runs in a sandbox and cannot see the repository's history.
+
+    A Linux sandbox shows a denied directory as empty and writable. Without this check, the history would seem empty.
+    """
     folder = location.folder(env, common_dir)
     if not location.exists(folder) and read_access.ReadAccess(env, common_dir).in_sandbox:
         raise CheckoutError(f"the edit history in {folder} is missing or hidden here. {texts.outside_sandbox()}")

@@ -1,4 +1,4 @@
-"""The history of one repository on disk: an SQLite database, and the contents as Git objects beside it."""
+"""Open the edit history of one repository: an SQLite database, with file contents as Git objects beside it."""
 
 from __future__ import annotations
 
@@ -17,12 +17,13 @@ __all__ = ["FileSet", "HistoryDamaged", "HistoryError", "Status", "Store", "Stor
 
 
 class Store(WorktreeQueries, FileQueries, EntryQueries, FactQueries, PeriodQueries, ExpiryQueries):
-    """The named queries of all tables, on one connection. ``blobs``: the contents that the rows refer to.
+    """The edit history of one repository. It offers the queries for all tables on one connection.
 
-    Safe for several threads and processes. Every method may raise `HistoryError`.
+    ``blobs`` holds the file contents that the rows refer to. A store is safe to use from several threads and processes.
+    Every method may raise `HistoryError`.
     """
 
     def __init__(self, folder: str) -> None:
-        """Open the history in ``folder``, or make it. One that is too damaged to open is set aside."""
+        """Open or create the history in ``folder``. A history that is too damaged to open is moved aside."""
         self.blobs = Blobs(f"{folder}/{location.OBJECTS}")
         super().__init__(folder)

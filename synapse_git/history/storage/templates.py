@@ -9,7 +9,7 @@ from synapse_git.base import files
 
 
 def siblings(root: str, path: str) -> list[str]:
-    """The paths of the other entries in the directory of ``path``. Empty if it cannot be read."""
+    """List the other paths in the directory of ``path``. The list is empty if the directory cannot be read."""
     directory, own_name = os.path.split(path)
     try:
         names = os.listdir(os.path.join(root, directory))
@@ -19,7 +19,7 @@ def siblings(root: str, path: str) -> list[str]:
 
 
 def identical_siblings(root: str, path: str, content: bytes) -> set[str]:
-    """The paths of the files beside ``path`` that have this content now."""
+    """Return the other files in the directory of ``path`` that currently have this content."""
     identical = set()
     for sibling in siblings(root, path):
         full = os.path.join(root, sibling)

@@ -1,7 +1,10 @@
-"""How the turns ended that the person has not answered yet. Functions may raise `HistoryError`.
+"""Record how an agent's turn ended, until the user answers it with the next prompt.
 
-A turn gets such a fact when it begins, and loses it at the next prompt, or once its worktree is removed and
-nothing of it is left to review. Turns of earlier releases have none.
+A "turn" is all that an agent does for one prompt. Its `TurnEnd` is created when it begins, and filled in when it ends.
+The record is deleted at the next prompt, or once the turn's worktree is removed and nothing of the turn is left to
+review. Turns recorded by earlier releases have no such record.
+
+Functions may raise `HistoryError`.
 """
 
 from __future__ import annotations
@@ -22,10 +25,15 @@ _KIND = "turn end"
 
 
 class TurnEnd(msgspec.Struct, frozen=True):
-    """``at``: in Unix seconds, 0 until the turn has ended. ``session``, ``root``: as in `turns.Turn`.
+    """The outcome of one turn.
 
-    ``answer``: the start of the agent's last message; '' if unknown or turned off. ``error``: what cut the turn short.
-    ``interrupted``: the agent was stopped or closed before it had answered.
+    Attributes:
+        session: the id of the agent's session.
+        root: the checkout in which the turn began.
+        at: when the turn ended, in Unix seconds, or 0 while it is running.
+        answer: the beginning of the agent's last message. '' if it is unknown, or if storing it is turned off.
+        error: the error that cut the turn short, if any.
+        interrupted: true if the agent was stopped or closed before it had answered.
     """
 
     format: int
@@ -43,21 +51,25 @@ _TURN_END = msgspec.msgpack.Decoder(TurnEnd)
 
 
 def read(store: Store) -> list[TurnEnd]:
-    """By agent and number. Those of a newer format are left out."""
+    """Return all records, sorted by agent and turn number. Records in a newer format are left out."""
     return _decoded(store.facts_with_prefix(_KIND, ""))
 
 
 def begin(store: Store, agent: str) -> None:
-    """The agent's last recorded turn has just begun."""
+    """Create the record for the agent's latest turn, which has just begun."""
     with store.transaction():
         if turn := turns.newest(store, agent):
             _put(store, TurnEnd(FORMAT, agent, turn.number, turn.session, turn.root))
 
 
 def answer(store: Store, agent: str, session: str, root: bytes | None = None) -> None:
-    """Drop the ended turns that a prompt to ``session`` answers. ``root``: where it stands, if in this repository."""
-    for earlier in _of(store, agent):
-        # A later session may have the same name. A prompt to it says nothing about work in another checkout.
+    """Delete the records of the ended turns that a new prompt to ``session`` answers.
+
+    ``root`` is the checkout that the session is in, if that belongs to this repository.
+    """
+    for earlier in _ends_of_agent(store, agent):
+        # A later session may reuse the agent's name. A prompt to that session does not answer what the earlier session
+        # did in another checkout.
         if earlier.at and (earlier.session == session or earlier.root == root):
             store.put_fact(_KIND, _key(earlier), None)
 
@@ -65,11 +77,12 @@ def answer(store: Store, agent: str, session: str, root: bytes | None = None) ->
 def finish(
     store: Store, agent: str, at: float, *, answer: str = "", error: str = "", interrupted: bool = False
 ) -> None:
-    """The agent has stopped. That ends its last turn, and any other into which the person typed a further prompt."""
+    """Record that the agent has stopped at the Unix time ``at``, which ends its latest turn."""
     with store.transaction():
-        if not (known := _of(store, agent)):
+        if not (ends := _ends_of_agent(store, agent)):
             return
-        *earlier, last = known
+        *earlier, last = ends
+        # If the user sent another prompt while the agent was still working, the earlier turn has no end yet.
         for end in earlier:
             if not end.at and end.session == last.session:
                 _put(store, replace(end, at=at))
@@ -77,8 +90,8 @@ def finish(
 
 
 def resume(store: Store, agent: str) -> None:
-    """The agent goes on without a prompt, so an error no longer stops it."""
-    for end in _of(store, agent)[-1:]:
+    """Clear the error of the agent's latest turn, because the work continues without a new prompt."""
+    for end in _ends_of_agent(store, agent)[-1:]:
         if end.error:
             _put(store, replace(end, error=""))
 
@@ -90,12 +103,13 @@ def delete(store: Store, ends: Iterable[TurnEnd]) -> None:
 
 
 def forget_answers(store: Store, agent: str) -> None:
-    for end in _of(store, agent):
+    """Erase the stored text of the agent's messages."""
+    for end in _ends_of_agent(store, agent):
         if end.answer:
             _put(store, replace(end, answer=""))
 
 
-def _of(store: Store, agent: str) -> list[TurnEnd]:
+def _ends_of_agent(store: Store, agent: str) -> list[TurnEnd]:
     return _decoded(store.facts_with_prefix(_KIND, f"{agent}{SUBAGENT}"))
 
 

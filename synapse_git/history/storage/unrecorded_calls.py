@@ -1,4 +1,4 @@
-"""Tool calls whose changes are missing from the history: their recording is still running, or it has failed.
+"""Find tool calls whose changes are missing from the history, because recording is unfinished or has failed.
 
 Times are in Unix seconds. Functions may raise `HistoryError`.
 """
@@ -16,13 +16,13 @@ _FAILED_CALL = "unrecorded call"
 
 
 class _CallEnd(msgspec.Struct):
-    """The one field of a stored `file_writers.Call` that is needed here. Commands do not load that module."""
+    """The one field of a stored `file_writers.Call` that is needed here, so that commands need not load that module."""
 
     ended: float = 0.0
 
 
 def pending_since(store: Store) -> float | None:
-    """When the oldest call ended that is still being recorded. None if there is no such call."""
+    """Return the earliest end time among the calls that have ended but are still being recorded, or None."""
     decoder = msgspec.msgpack.Decoder(_CallEnd)
     ends = []
     for raw in store.facts(OPEN_CALL).values():
@@ -32,13 +32,13 @@ def pending_since(store: Store) -> float | None:
 
 
 def note_failure(store: Store, agent: str, at: float) -> None:
-    """Remember that a call which ``agent`` was running at that time could not be recorded."""
+    """Remember that the call that ``agent`` was running at the time ``at`` could not be recorded."""
     session = session_of(agent)
     store.put_fact(_FAILED_CALL, f"{session}{SUBAGENT}{at}", msgspec.msgpack.encode(at))
 
 
 def has_failed(store: Store, turn: Turn) -> bool:
-    """Has the recording of a call in this turn failed? Its changes may then count as the person's."""
+    """Return true if a call in this turn could not be recorded. Its changes may then be attributed to the user."""
     decoder = msgspec.msgpack.Decoder(float)
     for raw in store.facts_with_prefix(_FAILED_CALL, f"{turn.agent}{SUBAGENT}"):
         if turn.start <= store.decode(decoder.decode, raw) < turn.end:

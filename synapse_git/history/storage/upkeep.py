@@ -1,4 +1,9 @@
-"""Keep the history within its bounds of age and size, and erase from it what the user names."""
+"""Keep the edit history within its limits of age and size, and erase files from it on request.
+
+`thin` does the regular cleanup, and `forget` erases a path that the user names. An "entry" records one change of a
+file. A "blob" or "copy" is a stored file content. A "plain version" is an entry that removed nothing that somebody may
+want back.
+"""
 
 from __future__ import annotations
 
@@ -18,26 +23,32 @@ from synapse_git.history.storage.records import STAGED, STASH_LIST, Entry, FileS
 from synapse_git.history.storage.store import FileSet, HistoryError, Store, Stored
 from synapse_git.history.storage.thinning import Dropped, is_plain_version
 
-# Entries deleted in one transaction. Hooks wait for it.
+# How many entries one transaction deletes. Hooks have to wait while it runs.
 _DELETE_BATCH = 500
-# Longer than a waiting writer sleeps between its tries.
+# The pause between two such transactions. It is longer than a waiting process sleeps between attempts to take the lock.
 _BATCH_PAUSE_S = 0.015
-# Thinning leaves a quarter of the limit free for what comes until the next time.
+# `thin` leaves a quarter of the limit free for the copies that arrive before its next run.
 _THINNED_BYTES = HISTORY_MAX_BYTES * 3 // 4
-# An object that no entry names yet is spared for this long; by `forget`, for the shorter time.
+# A blob is written before the entry that refers to it, so a new blob is not deleted for this long. `forget` uses the
+# shorter time.
 _GRACE_S = 600.0
 _FORGET_GRACE_S = 0.3
 
 
 class Forgotten(NamedTuple):
-    """``files``: how many were erased. ``twins``: other paths under which one of their contents is still kept."""
+    """The result of `forget`.
+
+    Attributes:
+        files: how many files were erased from the history.
+        twins: other paths under which the history still keeps one of the erased contents.
+    """
 
     files: int
     twins: list[str]
 
 
 def writers_with_work(store: Store) -> Writers:
-    """Everybody who has uncommitted work that Git does not ignore, or lines in the stash."""
+    """Return everybody who has uncommitted changes in files that Git does not ignore, or lines in the stash."""
     changed = store.worktrees_with_files()
     states = (state for one in changed for state in store.files(one.id, FileSet.NOT_IGNORED).values())
     entries = (stored for worktree in store.stashes_with_work() for stored in store.stashed_removals(worktree))
@@ -46,19 +57,23 @@ def writers_with_work(store: Store) -> Writers:
 
 
 def is_too_large(path: str, state: FileState) -> bool:
-    """Is this somebody's work, of which no copy is kept because of its size?"""
+    """Return true if the history keeps no copy of the file because of its size, and the file is not generated."""
     return state.pending == "refused" and state.copy.size > HISTORY_MAX_FILE_BYTES and not selection.is_generated(path)
 
 
 def expire_unwatched(store: Store, now: float) -> None:
-    """Drop the old files, periods and facts of a repository that nobody records. A later scan finds the files again."""
+    """Delete the expired rows, other than entries, of a repository that is not being recorded.
+
+    If recording resumes, its scan finds the changed files again.
+    """
     store.expire_all_but_entries(now - HISTORY_RETENTION_SECONDS)
 
 
 def expire_watched(store: Store, now: float) -> None:
-    """Drop old files, periods and facts, except those that describe the repository as it is now.
+    """Delete the expired rows, other than entries, of a repository that is being recorded.
 
-    Their age proves nothing, since the machine may have slept. No scan would follow to find them again.
+    Rows that describe the repository's current state are kept. They may be old only because the machine was asleep, and
+    no scan would follow to create them again.
     """
     present = [worktree.id for worktree in store.worktrees() if os.path.lexists(worktree.root)]
     worktree_tips.renew(store, now)
@@ -69,23 +84,29 @@ def expire_watched(store: Store, now: float) -> None:
 
 
 def thin(store: Store, now: float | None = None, max_bytes: int = _THINNED_BYTES) -> None:
-    """Drop expired entries, and thin out old versions. The content before a loss stays for the whole time."""
+    """Delete expired entries, and thin out old versions of files.
+
+    The content from before a loss of uncommitted changes is kept for the whole retention period.
+    """
     now = now or time.time()
     oldest = now - HISTORY_RETENTION_SECONDS
     _delete_in_batches(store, [*map(Dropped, store.ids_of_entries_before(oldest))])
     _drop_removed_worktrees(store)
     _delete_in_batches(store, list(thinning.superfluous(store.all_entries(), turns.by_agent(store), now)))
     sizes = store.blobs.sizes()
-    needed = _needed(store)
+    needed = _needed_blobs(store)
     while sum(sizes.get(blob, 0) for blob in needed) > max_bytes and _drop_oldest_versions(store):
-        needed = _needed(store)
+        needed = _needed_blobs(store)
     store.blobs.collect(needed, now - _GRACE_S)
     if 0 < damage.set_aside_at(store.folder) < oldest:
         damage.erase(store.folder)
 
 
 def expendable_copies(store: Store) -> dict[str, float]:
-    """The blobs that protect no uncommitted, lost or stashed work, each with the time of its newest version."""
+    """Return the blobs that may be deleted, each with the time of the newest entry that uses it.
+
+    A blob may be deleted unless it preserves uncommitted, lost or stashed changes.
+    """
     protecting = _copies_of_files(store)
     used_at: dict[str, float] = {}
     for stored in store.all_entries():
@@ -98,18 +119,18 @@ def expendable_copies(store: Store) -> dict[str, float]:
 
 
 def drop_versions_with(store: Store, blobs: Collection[str], *, before: float) -> None:
-    """Drop the versions that have one of these contents, are older than that Unix time, and precede no loss."""
+    """Delete the plain versions that use one of ``blobs`` and are older than the Unix time ``before``."""
     old = (stored for stored in store.all_entries() if is_plain_version(stored) and stored.entry.at < before)
     _drop_for_room(store, [stored for stored in old if not _blobs(stored.entry).isdisjoint(blobs)])
 
 
 def collect_copies(store: Store, now: float) -> None:
     """Delete the copies that nothing needs any more."""
-    store.blobs.collect(_needed(store), now - _GRACE_S)
+    store.blobs.collect(_needed_blobs(store), now - _GRACE_S)
 
 
 def is_empty(store: Store) -> bool:
-    """Has everything expired?"""
+    """Return true if everything in the history has expired, including any damaged history kept in its folder."""
     return not store.has_records() and not damage.set_aside_at(store.folder)
 
 
@@ -123,28 +144,30 @@ def forget(store: Store, within: str) -> Forgotten:
     began = time.time()
     paths, blobs = set[str](), set[str]()
     with store.transaction():
-        entries = [one for one in store.all_entries() if repo_paths.covers(within, one.path)]
-        store.delete_entries([one.id for one in entries])
+        entries = [stored for stored in store.all_entries() if repo_paths.covers(within, stored.path)]
+        store.delete_entries([stored.id for stored in entries])
         parked_lines.forget(store, within)
         clipboard.forget(store, within)
-        for one in entries:
-            paths.add(one.path)
-            blobs.update(_blobs(one.entry))
+        for stored in entries:
+            paths.add(stored.path)
+            blobs.update(_blobs(stored.entry))
         for worktree, path, state in list(_states(store)):
             if repo_paths.covers(within, path):
                 paths.add(path)
                 blobs.add(state.copy.blob)
                 store.put_file(worktree, path, _without_content(state))
-    # Objects of entries that were thinned out cannot be traced to their paths, so all unused ones go.
+    # Blobs of entries that were thinned out earlier cannot be traced to a path, so delete all unused blobs. First give
+    # a concurrent writer time to store the entry for a blob that it has just written.
     time.sleep(_FORGET_GRACE_S)
-    store.blobs.collect(_needed(store), began)
+    store.blobs.collect(_needed_blobs(store), began)
     _erase_remnants(store)
     blobs.discard("")
-    twins = {one.path for one in store.all_entries() if not blobs.isdisjoint(_blobs(one.entry))}
+    twins = {stored.path for stored in store.all_entries() if not blobs.isdisjoint(_blobs(stored.entry))}
     return Forgotten(len(paths), sorted(twins))
 
 
 def _without_content(state: FileState) -> FileState:
+    """Return ``state`` without its blobs and line texts. Its owners remain, for the file as a whole."""
     return replace(
         state,
         copy=replace(state.copy, blob=""),
@@ -156,16 +179,19 @@ def _without_content(state: FileState) -> FileState:
 
 
 def _erase_remnants(store: Store) -> None:
-    """Entries quote lines. Free pages, the write-ahead log and a database that was set aside may still hold them."""
+    """Erase what is left of deleted entries, since entries contain lines of the files.
+
+    Those lines may survive in SQLite's free pages, in its write-ahead log, and in a damaged database that was kept.
+    """
     damage.erase(store.folder)
     if not store.erase_deleted_rows():
         raise HistoryError(f"the edit history in {store.folder} is in use, so not all is erased yet. Try again")
 
 
 def _drop_oldest_versions(store: Store) -> bool:
-    """Drop half of the versions that precede no loss, those of ignored files first. False if there are none."""
+    """Delete half of the plain versions: those of ignored files first, then the oldest. Return false if none exist."""
     plain = list(filter(is_plain_version, store.all_entries()))
-    plain.sort(key=lambda one: (not one.entry.ignored, one.id))
+    plain.sort(key=lambda stored: (not stored.entry.ignored, stored.id))
     _drop_for_room(store, plain[: (len(plain) + 1) // 2])
     return bool(plain)
 
@@ -177,7 +203,7 @@ def _states(store: Store) -> Iterator[tuple[int, str, FileState]]:
 
 
 def _drop_removed_worktrees(store: Store) -> None:
-    """Those of which everything has expired."""
+    """Delete the rows of worktrees that no longer exist, once all their records have expired."""
     for worktree in store.worktrees():
         if not os.path.lexists(worktree.root):
             store.delete_worktree_if_unused(worktree.id)
@@ -199,8 +225,9 @@ def _delete_in_batches(store: Store, entries: Sequence[Dropped]) -> None:
             store.delete_entries([dropped.id for dropped in batch])
 
 
-def _needed(store: Store) -> set[str]:
-    return _copies_of_files(store).union(*(_blobs(one.entry) for one in store.all_entries()))
+def _needed_blobs(store: Store) -> set[str]:
+    """Return the ids of all blobs that a file's state or an entry refers to."""
+    return _copies_of_files(store).union(*(_blobs(stored.entry) for stored in store.all_entries()))
 
 
 def _copies_of_files(store: Store) -> set[str]:

@@ -1,4 +1,8 @@
-"""The earlier contents of files, from the history and from what earlier releases kept, in one form."""
+"""Present earlier contents of files as `Version` objects, from the edit history or from earlier releases.
+
+A "loss" is a change that removed somebody's uncommitted changes, which survive nowhere else. A "removal" is a change
+that deleted, reset or overwrote a file, whether or not that was a loss.
+"""
 
 from __future__ import annotations
 
@@ -19,11 +23,14 @@ from synapse_git.history.storage.store import Store, Stored
 
 
 class Version(NamedTuple):
-    """What stood at ``path`` in the worktree at ``root`` until the time ``until``. ``load`` gives the content, or None.
+    """The content that ``path`` had in the worktree at ``root``, until the Unix time ``until``.
 
-    ``stored``: the entry that took it away, if it comes from the history.
-    ``steps``: all entries of that loss, oldest first. ``base``: HEAD's version before it, as in `FileState`.
-    ``replaces``: if it may be written only over one content, the id of that; '' for no file.
+    Attributes:
+        load: returns the content, or None if it is not available.
+        stored: the history entry that replaced this version, if the version comes from the history.
+        steps: all entries that belong to that loss, oldest first.
+        base: HEAD's version before the loss, in the form of `FileState.base`.
+        replaces: if not None, this version may be written only over the content with this id. '' means no file.
     """
 
     root: str
@@ -40,7 +47,7 @@ class Version(NamedTuple):
 
     @property
     def left(self) -> Copy | None:
-        """What the loss left in its place."""
+        """The file as it was right after the loss, or None if that is not recorded."""
         return self.steps[-1].entry.after if self.steps else None
 
     @property
@@ -49,17 +56,17 @@ class Version(NamedTuple):
 
     @property
     def is_kept(self) -> bool:
-        """Can it be brought back? A deletion needs no copy."""
+        """True if this version can be restored: the history has its content, or it is a deletion, which needs none."""
         return not self.copy.mode or bool(self.copy.blob)
 
     @property
     def writer(self) -> str:
-        """Who took it away, '' if that is not known."""
+        """The name of the writer who replaced this version, or '' if that is unknown."""
         return self.stored.entry.writer.name if self.stored else ""
 
     @property
     def was_undone(self) -> bool:
-        """Did `undo` take it away? That may have changed only the executable bit."""
+        """True if `undo` replaced this version. The undo may have changed only the executable bit."""
         return bool(self.stored and self.stored.entry.undone)
 
     @property
@@ -67,26 +74,30 @@ class Version(NamedTuple):
         return [name or YOU for name in names(self.stored.entry.owners)] if self.stored else []
 
     def is_as_left(self) -> bool:
-        """Has nobody written the file after the loss?"""
+        """Return true if the file is still as it was right after the loss."""
         return self.left is not None and matches(self.left, self.full)
 
     def stands_at(self, full: str) -> bool:
-        """Is this what the file has now?"""
+        """Return true if the file at the path ``full`` currently has this version."""
         if not (self.is_kept and matches(self.copy, full)):
             return False
-        return not (self.was_undone and self.copy.mode) or not (os.lstat(full).st_mode ^ self.copy.mode) & stat.S_IXUSR
+        # An undo may have changed only the executable bit, so after an undo that bit has to match too.
+        if not (self.was_undone and self.copy.mode):
+            return True
+        return not (os.lstat(full).st_mode ^ self.copy.mode) & stat.S_IXUSR
 
 
 def matches(copy: Copy, full: str) -> bool:
-    """Is the file as ``copy`` says? Of one that was never read, only the size is known."""
+    """Return true if the file at ``full`` matches ``copy``. If the content was never read, compare only the size."""
     try:
-        found = os.lstat(full)
-        if not copy.mode or found.st_size != copy.size or stat.S_ISDIR(found.st_mode):
-            return not copy.mode and stat.S_ISDIR(found.st_mode)
-        if stat.S_ISLNK(found.st_mode):
+        status = os.lstat(full)
+        if not copy.mode or status.st_size != copy.size or stat.S_ISDIR(status.st_mode):
+            # A directory counts as no file.
+            return not copy.mode and stat.S_ISDIR(status.st_mode)
+        if stat.S_ISLNK(status.st_mode):
             return blob_id(os.readlink(os.fsencode(full))) == copy.blob
         with open_file(full) as file:
-            return not copy.blob or copy.outdated or stream_id(file, found.st_size) == copy.blob
+            return not copy.blob or copy.outdated or stream_id(file, status.st_size) == copy.blob
     except (FileNotFoundError, NotADirectoryError):
         return not copy.mode
     except OSError:
@@ -94,27 +105,31 @@ def matches(copy: Copy, full: str) -> bool:
 
 
 def removed(store: Store, *, generated: bool = False) -> Iterator[Version]:
-    """What each loss or removal took, unless that is back; newest first. ``generated``: also what is not listed."""
-    roots = {one.id: one.root for one in store.worktrees()}
-    for one in store.removals():
-        if one.entry.correction and not generated:
+    """Yield the version that each loss or removal replaced, newest first, unless it has been restored.
+
+    If ``generated`` is true, also yield versions that are normally not listed, such as generated files and lines that
+    were removed on purpose.
+    """
+    roots = {worktree.id: worktree.root for worktree in store.worktrees()}
+    for stored in store.removals():
+        if stored.entry.correction and not generated:
             continue
-        is_wanted = generated or not (_is_generated(one.entry) or one.entry.deliberate)
-        if one.entry.before and (one.entry.victims or (is_wanted and _is_listed_removal(one.entry))):
-            version = before(store, roots[one.worktree], one)
+        is_wanted = generated or not (_is_generated(stored.entry) or stored.entry.deliberate)
+        if stored.entry.before and (stored.entry.victims or (is_wanted and _is_listed_removal(stored.entry))):
+            version = before(store, roots[stored.worktree], stored)
             if not version.branch and not os.path.lexists(f"{version.root}/.git"):
-                version = version._replace(branch=_last_branch(store, one))
+                version = version._replace(branch=_last_branch(store, stored))
             yield version
 
 
-def _last_branch(store: Store, one: Stored) -> str:
-    """Once a worktree is removed, only earlier entries know its branch."""
-    earlier = store.entry_before(one)
+def _last_branch(store: Store, stored: Stored) -> str:
+    """Return the branch in the file's previous entry. Only earlier entries name a removed worktree's branch."""
+    earlier = store.entry_before(stored)
     return earlier.entry.branch if earlier else ""
 
 
 def before(store: Store, root: str, one: Stored) -> Version:
-    """What ``one`` replaced."""
+    """Return the version of the file that the entry ``one`` replaced."""
     entry, copy = one.entry, one.entry.before or Copy()
     reason = "put into the stash" if entry.stashed and not entry.lost else _reason(entry)
     load = partial(store.blobs.get, copy.blob)
@@ -123,19 +138,25 @@ def before(store: Store, root: str, one: Stored) -> Version:
 
 
 def recorded(store: Store, entries: Iterable[Stored], now: float) -> Iterator[Version]:
-    """Every content that ``entries`` kept. They must be all entries of their files, newest first."""
-    roots = {one.id: one.root for one in store.worktrees()}
+    """Yield each version whose content ``entries`` have stored.
+
+    ``entries`` must be ordered newest first, and must include all entries of each file that they mention.
+    """
+    roots = {worktree.id: worktree.root for worktree in store.worktrees()}
     following: dict[tuple[int, str], Entry] = {}
     seen: set[tuple[int, str, float]] = set()
-    for one in entries:
-        entry, later = one.entry, following.get((one.worktree, one.path))
-        following[one.worktree, one.path] = entry
+    for stored in entries:
+        entry, later = stored.entry, following.get((stored.worktree, stored.path))
+        following[stored.worktree, stored.path] = entry
+        # An entry has up to two versions: its result, which the file's next entry replaced, and the version before it.
         for copy, ended_by in ((None if entry.clean else entry.after, later), (entry.before, entry)):
-            if copy and copy.mode and copy.blob and not copy.outdated and (one.worktree, one.path, copy.at) not in seen:
-                seen.add((one.worktree, one.path, copy.at))
+            if not (copy and copy.mode and copy.blob) or copy.outdated:
+                continue
+            if (stored.worktree, stored.path, copy.at) not in seen:
+                seen.add((stored.worktree, stored.path, copy.at))
                 until, reason = (ended_by.at, _reason(ended_by)) if ended_by else (now, "")
                 load = partial(store.blobs.get, copy.blob)
-                yield Version(roots[one.worktree], one.path, copy, until, entry.branch, reason, load)
+                yield Version(roots[stored.worktree], stored.path, copy, until, entry.branch, reason, load)
 
 
 def quarantined(common_dir: str) -> Iterator[Version]:
@@ -148,13 +169,15 @@ def quarantined(common_dir: str) -> Iterator[Version]:
 
 
 def _is_generated(entry: Entry) -> bool:
-    """An ignored file that appeared during a command may be the person's save, so its deletion is listed."""
+    """Return true if the content that ``entry`` replaced seems to be a program's output."""
+    # An ignored file that appeared while a command ran is probably output, but the user may have saved it. So only a
+    # rewrite of such a file counts as generated, and its deletion is still listed.
     rewritten = entry.ignored and bool(entry.after.mode) and all(owner.is_guess for owner in entry.owners)
     return entry.is_disposable or rewritten
 
 
 def _is_listed_removal(entry: Entry) -> bool:
-    # Who restores a file that they had deleted does not want `recover` to delete it again.
+    # A writer who deletes a file and then restores it does not want `recover` to delete it again.
     is_restored = entry.before is not None and not entry.before.mode and not entry.undone and not entry.stashed
     return entry.removal and not entry.was_by_git and not is_restored
 

@@ -1,6 +1,6 @@
-"""The last commit of each linked worktree. Git deletes the reflogs along with a worktree and its branch.
+"""Remember the last commit of each linked worktree, so that it can be found after the worktree is removed.
 
-Functions may raise `CheckoutError`.
+When a worktree and its branch are deleted, Git deletes their reflogs too. Functions may raise `CheckoutError`.
 """
 
 from __future__ import annotations
@@ -18,15 +18,19 @@ from synapse_git.history.storage.store import Store
 from synapse_git.repo import checkout, refs, temporary_worktrees
 
 _KIND = "worktree-tip-1"
-# Facts expire, so that of an idle worktree is written again this often.
+# Stored records expire, so the record of an idle worktree is written again this often.
 _REFRESH_S = 3600.0
 
 
 class WorktreeTip(msgspec.Struct, frozen=True):
-    """Times are in Unix seconds. Names are stored as bytes, since they need not be valid text.
+    """The commit that HEAD of a linked worktree was last seen at.
 
-    ``made_at`` tells a worktree from a later one of the same name. ``seen_at``: when it had ``commit``.
-    ``committing_at``: when Git began another commit there, which has not been seen yet; else 0.
+    Times are in Unix seconds. Names are stored as bytes, since they need not be valid text.
+
+    Attributes:
+        made_at: when the worktree was created. This distinguishes it from a later worktree of the same name.
+        seen_at: when HEAD was seen at ``commit``.
+        committing_at: when Git began another commit in the worktree, if that commit has not been seen yet. Otherwise 0.
     """
 
     raw_root: bytes
@@ -46,12 +50,16 @@ class WorktreeTip(msgspec.Struct, frozen=True):
 
 
 def note(store: Store, root: str, git_dir: str, *, is_committing: bool = False) -> None:
-    """Store where HEAD is now, if this is a linked worktree. ``is_committing``: Git is about to make a commit."""
+    """Record the commit that HEAD is at, if ``git_dir`` belongs to a linked worktree.
+
+    Set ``is_committing`` if Git is about to make a commit there.
+    """
     made_at = _made_at(git_dir)
-    # What `land` commits in its temporary worktree only combines commits that branches have.
+    # Skip the temporary worktree of `land`. Its commits only combine commits that are on branches anyway.
     if not made_at or temporary_worktrees.is_marked(git_dir):
         return
-    with store.transaction():  # HEAD is read inside, so that a slower thread cannot store an older one
+    # Read HEAD inside the transaction, so that a slower thread cannot overwrite the record with an older commit.
+    with store.transaction():
         branch, commit, now = refs.branch(git_dir), refs.head(git_dir), time.time()
         if not commit:
             return
@@ -67,7 +75,7 @@ def note(store: Store, root: str, git_dir: str, *, is_committing: bool = False) 
 
 
 def recorded(store: Store) -> list[WorktreeTip]:
-    """Those of present and of removed worktrees, newest first."""
+    """List the tips of both existing and removed worktrees, newest first."""
     tips = filter(None, map(_decode, store.facts(_KIND).values()))
     return sorted(tips, key=lambda tip: tip.seen_at, reverse=True)
 
@@ -77,7 +85,7 @@ def present(store: Store) -> list[WorktreeTip]:
 
 
 def record_moves(store: Store) -> None:
-    """Give each worktree that Git has moved its new root in the history, so that its files do not count as lost."""
+    """Update the history's root for each worktree that Git has moved, so that its files do not count as lost."""
     for tip in present(store):
         old_root, git_dir = os.fsdecode(tip.raw_root), os.fsdecode(tip.raw_git_dir)
         if os.path.lexists(f"{old_root}/.git"):
@@ -90,7 +98,7 @@ def record_moves(store: Store) -> None:
 
 
 def renew(store: Store, now: float) -> None:
-    """Put off the expiry of the tips of the worktrees that still exist."""
+    """Postpone the expiry of the tips of the worktrees that still exist."""
     for tip in present(store):
         store.renew_fact(_KIND, tip.key, now)
 
@@ -102,7 +110,8 @@ def forget_removed(store: Store, tips: Iterable[WorktreeTip]) -> None:
 
 
 def _made_at(git_dir: str) -> float:
-    """0 unless it is the git dir of a linked worktree. Git writes this file only once."""
+    """Return the Unix time at which a linked worktree was created, or 0 if ``git_dir`` is not that of one."""
+    # Git writes this file only once, when it creates the worktree.
     return files.written_at(f"{git_dir}/commondir")
 
 

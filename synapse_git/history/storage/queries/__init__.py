@@ -1,1 +1,1 @@
-"""The SQL of the edit history, by table. `Store` offers these queries, and only it imports them."""
+"""The SQL queries of the edit history, by table. Only `store` imports them, and `Store` offers them all."""

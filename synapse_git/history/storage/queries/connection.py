@@ -1,4 +1,7 @@
-"""The open database on which the queries run: transactions, locks, and what happens on damage."""
+"""Manage the connection to the edit history's database: transactions, locks, and the handling of damage.
+
+A damaged database is "set aside": it is renamed, so that a new, empty history can begin.
+"""
 
 from __future__ import annotations
 
@@ -20,13 +23,15 @@ _Value = TypeVar("_Value")
 
 
 class HistoryDamaged(HistoryError):
-    """The history was damaged, and is set aside now. A new `Store` begins an empty one."""
+    """The error for a history that was damaged and has been set aside. A new `Store` begins an empty history."""
 
 
 class Connection:
-    """``writable``: false in an agent's sandbox, where the history can only be read.
+    """An open connection to the history in ``folder``. The query classes inherit from it.
 
-    ``is_damaged``: this object has met damage.
+    Attributes:
+        writable: false in an agent's sandbox, where the history can only be read.
+        is_damaged: true once this connection has found the database to be damaged.
     """
 
     def __init__(self, folder: str) -> None:
@@ -38,6 +43,7 @@ class Connection:
         try:
             self._open()
         except HistoryDamaged:
+            # The damaged database has been set aside, so a second attempt creates a new one.
             self.is_damaged = False
             self._open()
 
@@ -56,7 +62,7 @@ class Connection:
             self._db.close()
 
     def is_detached(self) -> bool:
-        """Was its database erased or set aside, by any process? Then only a new `Store` can go on."""
+        """Return true if any process has deleted or set aside this database. The caller then needs a new `Store`."""
         try:
             return not os.path.samestat(self._file, os.stat(f"{self.folder}/{location.DATABASE}"))
         except OSError:
@@ -64,7 +70,10 @@ class Connection:
 
     @contextmanager
     def transaction(self) -> Iterator[None]:
-        """All or nothing. Once it has ended, the changes survive ``kill -9``."""
+        """Run the ``with`` block as one transaction, or as part of the transaction that is already open.
+
+        Once the transaction has ended, its changes survive ``kill -9``.
+        """
         with self._lock, self._errors():
             if self._db.in_transaction:
                 yield
@@ -77,29 +86,36 @@ class Connection:
     def _execute(self, statement: str, *values: object) -> list[Any]:
         """Run one statement, and return its rows."""
         with self._lock:
-            try:  # not `_errors`: a context manager costs as much as a small query
+            # This avoids `_errors`, because a context manager costs as much time as a small query.
+            try:
                 if self._db.in_transaction or statement.startswith("SELECT"):
                     return self._db.execute(statement, values).fetchall()
                 with self._writing():
                     return self._db.execute(statement, values).fetchall()
             except (sqlite3.Error, OSError) as error:
-                raise self._explained(error) from error
+                raise self._as_history_error(error) from error
 
     def decode(self, decoder: Callable[[_Raw], _Value], raw: _Raw) -> _Value:
-        """A stored value. SQLite has no checksums, so damage may show only here."""
+        """Decode a stored value with ``decoder``, and treat a failure as damage to the database.
+
+        SQLite has no checksums, so damage may become apparent only at this point.
+        """
         try:
             return decoder(raw)
         except (msgspec.DecodeError, ValueError, TypeError) as error:
-            raise self._damaged(str(error)) from error
+            raise self._handle_damage(str(error)) from error
 
     def verify(self) -> None:
         """Read the whole database to find damage."""
         ((verdict,),) = self._execute("SELECT * FROM pragma_quick_check LIMIT 1")
         if verdict != "ok":
-            raise self._damaged("it fails SQLite's quick_check")
+            raise self._handle_damage("it fails SQLite's quick_check")
 
     def erase_deleted_rows(self) -> bool:
-        """Remove their remnants from free pages and the write-ahead log. False if a reader keeps the log in use."""
+        """Erase the remains of deleted rows from SQLite's free pages and write-ahead log.
+
+        Return false if the log could not be emptied, because a reader is still using it.
+        """
         self._execute("VACUUM")
         ((busy, _, _),) = self._execute("PRAGMA wal_checkpoint(TRUNCATE)")
         return not busy
@@ -112,14 +128,15 @@ class Connection:
         try:
             yield
         except (sqlite3.Error, OSError) as error:
-            raise self._explained(error) from error
+            raise self._as_history_error(error) from error
 
-    def _explained(self, error: sqlite3.Error | OSError) -> HistoryError:
+    def _as_history_error(self, error: sqlite3.Error | OSError) -> HistoryError:
+        """Convert an error into the `HistoryError` to raise. If it shows damage, also set the history aside."""
         if damage.is_damage(error):
-            return self._damaged(str(error))
+            return self._handle_damage(str(error))
         return HistoryError(f"the edit history in {self.folder} cannot be used: {error}")
 
-    def _damaged(self, symptom: str) -> HistoryError:
+    def _handle_damage(self, symptom: str) -> HistoryError:
         """Set the history aside, unless another connection has done so. Returns the error to raise."""
         self.is_damaged = True
         problem = f"the edit history in {self.folder} is damaged ({symptom})"

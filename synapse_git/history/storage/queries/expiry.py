@@ -1,4 +1,4 @@
-"""Queries across tables that find and delete what has expired. Times are in Unix seconds."""
+"""Find and delete expired rows in the tables of the edit history. Times are in Unix seconds."""
 
 from __future__ import annotations
 
@@ -12,20 +12,22 @@ class ExpiryQueries(Connection):
         return [number for (number,) in self._execute("SELECT id FROM entries WHERE at < ?", at)]
 
     def expire_all_but_entries(self, before: float, watched: Collection[int] = ()) -> None:
-        """Delete older periods and facts, and the files of worktrees that have not been recorded since.
+        """Delete the rows of ``periods``, ``facts`` and ``files`` that have expired at the time ``before``.
 
-        The ``watched`` worktrees keep their files, and their latest period, which may still be extended.
+        A worktree's rows in ``files`` expire if the worktree has not been recorded since that time. The ``watched``
+        worktrees are still being recorded. They keep their files, and their latest recording period, which may still be
+        extended.
         """
         spared = ", ".join(map(str, watched))
         latest = f"SELECT MAX(id) FROM periods WHERE worktree IN ({spared}) GROUP BY worktree"  # noqa: S608
         with self.transaction():
             self._execute(f"DELETE FROM periods WHERE end < ? AND id NOT IN ({latest})", before)  # noqa: S608
             self._execute("DELETE FROM facts WHERE at < ? AND kind != 'repository'", before)
-            resting = "SELECT id FROM worktrees WHERE synced_at < ? AND id NOT IN (SELECT worktree FROM periods)"
-            self._execute(f"DELETE FROM files WHERE worktree IN ({resting}) AND worktree NOT IN ({spared})", before)  # noqa: S608
+            inactive = "SELECT id FROM worktrees WHERE synced_at < ? AND id NOT IN (SELECT worktree FROM periods)"
+            self._execute(f"DELETE FROM files WHERE worktree IN ({inactive}) AND worktree NOT IN ({spared})", before)  # noqa: S608
 
     def renew_fact(self, kind: str, key: str, at: float) -> None:
-        """Put off the expiry of a fact, if there is one."""
+        """Postpone the expiry of a row in ``facts``, if the row exists."""
         self._execute("UPDATE facts SET at = ? WHERE kind = ? AND key = ?", at, kind, key)
 
     def delete_worktree_if_unused(self, worktree: int) -> None:
@@ -36,6 +38,6 @@ class ExpiryQueries(Connection):
         self._execute(f"DELETE FROM worktrees WHERE id = ? AND {unused}", worktree)  # noqa: S608
 
     def has_records(self) -> bool:
-        """Is anything left but the worktrees and the facts that identify the repository?"""
+        """Return true if any row is left, apart from the worktrees and the facts that identify the repository."""
         tables = ("entries", "files", "periods", "facts WHERE kind != 'repository'")
         return any(self._execute(f"SELECT 1 FROM {table} LIMIT 1") for table in tables)  # noqa: S608

@@ -1,4 +1,4 @@
-"""Queries on the files that differ from HEAD."""
+"""Query the edit history's table of files, which has the latest state of each file that differs from HEAD."""
 
 from __future__ import annotations
 
@@ -11,7 +11,8 @@ from synapse_git.base import repo_paths
 from synapse_git.history.storage.queries.connection import Connection
 from synapse_git.history.storage.records import FileState
 
-_decode_state = partial(msgspec.msgpack.decode, type=FileState)  # a Decoder would be built by every command
+# A msgspec `Decoder` here would be built on import, which would slow down every command.
+_decode_state = partial(msgspec.msgpack.decode, type=FileState)
 
 
 class FileSet(Enum):
@@ -20,11 +21,12 @@ class FileSet(Enum):
     ALL = auto()
     IGNORED = auto()
     NOT_IGNORED = auto()
-    # A copy of the present content is due, or was refused.
+    # The history has no copy of the current content. The copy is either still due, or refused because of a limit or a
+    # setting.
     PENDING = auto()
     PENDING_NOT_IGNORED = auto()
     DUE = auto()
-    # The copy was refused, or the first one is still due.
+    # The copy was refused, or the file's first copy is still due.
     UNCOPIED = auto()
     # No content is stored: the file is deleted, or was never read.
     WITHOUT_BLOB = auto()
@@ -57,20 +59,24 @@ class FileQueries(Connection):
 
     def paths_beneath(self, worktree: int, directory: str) -> list[str]:
         prefix = repo_paths.to_bytes(directory)
+        # "0" is the character after "/", so this range has exactly the paths that begin with the directory and a slash.
         return self._paths_where(worktree, "path > ? AND path < ?", prefix + b"/", prefix + b"0")
 
     def files_with_content(self, blob: str, limit: int = -1) -> list[tuple[int, str]]:
-        """The worktree and path of each. A negative ``limit`` means all."""
+        """Return the worktree and path of each file whose content is ``blob``. A negative ``limit`` means no limit."""
         rows = self._execute("SELECT worktree, path FROM files WHERE blob = ? LIMIT ?", blob, limit)
         return [(worktree, repo_paths.from_bytes(path)) for worktree, path in rows]
 
     def provisional_files(self) -> list[tuple[int, str]]:
-        """The worktree and path of each file that was written during a call that is not settled yet."""
+        """Return the worktree and path of each file whose owners may still change.
+
+        Such a file was written during a tool call that may still turn out not to have run.
+        """
         rows = self._execute("SELECT worktree, path FROM files WHERE provisional")
         return [(worktree, repo_paths.from_bytes(path)) for worktree, path in rows]
 
     def put_file(self, worktree: int, path: str, state: FileState | None) -> None:
-        """None: the file is as HEAD has it."""
+        """Store the state of a file. Pass None to delete the row, when the file matches HEAD again."""
         name = repo_paths.to_bytes(path)
         if state is None:
             self._execute("DELETE FROM files WHERE worktree = ? AND path = ?", worktree, name)
