@@ -12,7 +12,7 @@ class ExpiryQueries(Connection):
         return [number for (number,) in self._execute("SELECT id FROM entries WHERE at < ?", at)]
 
     def expire_all_but_entries(self, before: float, watched: Collection[int] = ()) -> None:
-        """Delete the rows of ``periods``, ``facts`` and ``files`` that have expired at the time ``before``.
+        """Delete the rows of ``periods``, ``facts`` and ``files`` that are older than the time ``before``.
 
         A worktree's rows in ``files`` expire if the worktree has not been recorded since that time. The ``watched``
         worktrees are still being recorded. They keep their files, and their latest recording period, which may still be
