@@ -1,1 +1,1 @@
-"""Each writer's uncommitted changes: show, undo and commit them apart from the others'."""
+"""Show, undo and commit the uncommitted changes of one agent or of the user, apart from everybody else's."""

@@ -1,4 +1,8 @@
-"""What the watchdog of a killed `commit` or `undo` runs: ``python -m … ROOT GIT_DIR TOKEN``."""
+"""Clean up after a `commit` or `undo` that was killed while it held Git's ``index.lock``.
+
+The command's watchdog process runs this module as ``python -m … ROOT GIT_DIR TOKEN``. TOKEN is the random string in the
+names of the killed command's temporary files.
+"""
 
 from __future__ import annotations
 
@@ -17,6 +21,7 @@ _DEATH_PATIENCE_S = 2.0
 
 
 def main(root: str, git_dir: str, token: str) -> None:
+    # A `git commit` that the killed command has started may still be running.
     while index_lock.is_committing(token):
         time.sleep(_COMMIT_POLL_S)
     with closing(GitObjects(checkout.shared(git_dir))) as objects:

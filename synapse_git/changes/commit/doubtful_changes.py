@@ -1,4 +1,9 @@
-"""Add to an agent's commit the doubtful changes of its hooks, and those it needs, such as an inline snapshot."""
+"""Decide which "doubtful" changes belong in an agent's commit.
+
+A change is doubtful if either the agent or the user may have made it, because the file changed while one of the agent's
+commands or hooks ran. Normally it is left out. `plan` includes it if the agent's hook ran at the time, or if the
+agent's changes need it. An example is an inline snapshot that a test run has written.
+"""
 
 from __future__ import annotations
 
@@ -10,9 +15,13 @@ from synapse_git.history.lines.writers import BY_AGENTS_HOOK, YOU
 
 
 def plan(work: Work, request: CommitSpec) -> Plan:
-    """As `planning.plan`. It leaves what it has added in `Work.taken_doubts`. Raises: CheckoutError."""
+    """Plan a commit like `planning.plan`, and add doubtful changes and changes that exist only in the index.
+
+    The doubtful changes that were added are recorded in `Work.taken_doubts`. Raises: CheckoutError.
+    """
     planned = _with_doubts(work, request)
-    if isinstance(work, TurnWork):  # what only the index has is in no turn
+    # A `TurnWork` commits only the changes for certain prompts ("turns"). Index-only changes belong to no turn.
+    if isinstance(work, TurnWork):
         return planned
     return planned._replace(
         parts=index_parts.added_to(planned.parts, work, written_by(*request.writers), request.pathspecs)
@@ -24,24 +33,29 @@ def _with_doubts(work: Work, request: CommitSpec) -> Plan:
     if not request.without_corrections:
         _take_changes_of_hooks(work, request)
     planned = planning.plan(work, request)
-    if planned.ties and work.taken_doubts:  # what a hook wrote must not hold the agent's own work back
+    # The hook's changes may depend on changes that are left out. That must not block the agent's own commit, so try
+    # again without the hook's changes.
+    if planned.ties and work.taken_doubts:
         work.taken_doubts.clear()
         planned = planning.plan(work, request)
-    if request.without_corrections:  # a doubtful change may be one
+    # The request excludes the user's corrections, and a doubtful change may be such a correction.
+    if request.without_corrections:
         return planned
-    agents = {f"{name} or {YOU}": name for name in request.writers}
-    # The same file may have an unrelated save of the person, so the adjacent lines are tried first.
+    agent_by_doubtful_name = {f"{name} or {YOU}": name for name in request.writers}
+    # The user may also have saved an unrelated edit in the same file. So first try only the doubtful lines that are
+    # adjacent to the agent's own changes.
     for only_adjacent in (True, False):
         if not any(writer.is_doubtful for writer in planned.others):
             break
         for writer, path in prerequisites.find(work, request, planned):
-            if writer in agents and matches(path, request.pathspecs):
-                work.taken_doubts[path] = TakenDoubt(agents[writer], only_adjacent)
+            if writer in agent_by_doubtful_name and matches(path, request.pathspecs):
+                work.taken_doubts[path] = TakenDoubt(agent_by_doubtful_name[writer], only_adjacent)
         planned = planning.plan(work, request)
     return planned
 
 
 def _take_changes_of_hooks(work: Work, request: CommitSpec) -> None:
+    """Give an agent the doubtful changes of each requested file, if all of them were made while its hooks ran."""
     for file in work.files():
         doubtful = [writer for writer in file.owners if writer.is_doubtful]
         for name in request.writers if doubtful and matches(file.path, request.pathspecs) else ():

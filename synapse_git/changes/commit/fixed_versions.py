@@ -1,7 +1,9 @@
-"""Tell the guard whose work is in the versions that a hook has fixed in the private copy.
+"""Record whose changes are in the file versions that a pre-commit hook has fixed, such as by formatting them.
 
-The guard takes a staged line that the history does not know for anybody's. But the copy had only the committed writers'
-lines. The note lies beside the private index for as long as Git runs.
+The guard, which checks Git commands for harm to others' changes, assumes that a staged line unknown to the edit history
+could be anybody's. A line that a hook has fixed is unknown. But the hook ran in a private copy of the checkout, which
+had only the lines of the writers being committed. A note tells the guard so. The note is a file beside the commit's
+private index, and exists while Git runs.
 """
 
 from __future__ import annotations
@@ -20,7 +22,12 @@ _MAX_BYTES = 1 << 26
 
 
 class FixedVersion(msgspec.Struct, frozen=True):
-    """``blob``: the id of the staged version. ``writers``: as `names_of` gives them."""
+    """A staged version of a file that a hook has fixed.
+
+    Attributes:
+        blob: the object id of the staged version.
+        writers: whose changes it contains, as `checkout_work.names_of` names them.
+    """
 
     path: bytes
     blob: str
@@ -29,7 +36,7 @@ class FixedVersion(msgspec.Struct, frozen=True):
 
 @contextmanager
 def noted(index_file: str, versions: Sequence[FixedVersion]) -> Iterator[None]:
-    """Keep the note during the block. Raises: OSError."""
+    """Write the note for ``index_file``, and remove it when the ``with`` block ends. Raises: OSError."""
     try:
         if versions:
             files.write(index_file + _SUFFIX, msgspec.msgpack.encode(versions), 0o600)
@@ -39,7 +46,7 @@ def noted(index_file: str, versions: Sequence[FixedVersion]) -> Iterator[None]:
 
 
 def read(index_file: str) -> list[FixedVersion]:
-    """Read the note for an index. Without one, the guard judges each version by its lines."""
+    """Return the versions in the note for ``index_file``. Without a note, the guard judges versions by their lines."""
     if not os.path.basename(index_file).startswith(PRIVATE_INDEX):
         return []
     try:

@@ -1,4 +1,7 @@
-"""Add the changes that only the index has to the commit of the agent that has staged them."""
+"""Include in an agent's commit the changes that the agent has made only in the index.
+
+Commands such as `git rm --cached` and `git add --chmod` change no file, so the edit history does not see them.
+"""
 
 from __future__ import annotations
 
@@ -17,13 +20,17 @@ from synapse_git.history.storage.records import Copy, FileState, Stamp
 
 
 def added_to(parts: Sequence[Part], work: Work, chosen: Chosen, pathspecs: Collection[str] = ()) -> list[Part]:
-    """Return ``parts`` with those changes. An edit of a file that leaves Git stays out. Raises: CheckoutError."""
+    """Return ``parts`` plus the index-only changes of the ``chosen`` agents. Raises: CheckoutError.
+
+    If a file is being removed from Git, that removal replaces any edit of the file.
+    """
     by_path = {part.file.path: part for part in parts}
     for path, (agent, change) in sorted(index_only.by_agents(work).items()):
         writer = Writer((agent,))
         if not chosen(writer) or not matches(path, pathspecs):
             continue
-        # A file with uncommitted lines goes in by their owners, and gets its staged mode then.
+        # If the file stays tracked and has uncommitted edits, those are committed in the usual way, by who wrote each
+        # line. `committing` then applies the staged mode.
         if not change.mode or not work.file(path):
             with suppress(FileNotFoundError):
                 by_path[path] = _part(work, path, change, writer)
@@ -31,7 +38,10 @@ def added_to(parts: Sequence[Part], work: Work, chosen: Chosen, pathspecs: Colle
 
 
 def _part(work: Work, path: str, change: IndexChange, writer: Writer) -> Part:
-    """Describe the change as one to the whole file. Like any other, the file goes in as it is now."""
+    """Return a `Part` for an index-only change, as a change to the whole file.
+
+    As with other parts, the commit takes the file's current content.
+    """
     full = work.tree.full(path)
     status = os.lstat(full)
     copy = Copy(status.st_mode, status.st_size) if change.mode else Copy()

@@ -1,4 +1,8 @@
-"""One commit for agents who have built on each other: whose request still holds, its message, and its options."""
+"""Prepare one joint commit for agents whose changes depend on each other, so that neither can commit first.
+
+Each agent has left a `CommitRequest` with a message and flags. These functions check that a request is still up to
+date, and combine the requests into one message and one set of options.
+"""
 
 from __future__ import annotations
 
@@ -14,27 +18,30 @@ from synapse_git.history.lines import extensions, line_matching
 from synapse_git.history.storage.store import FileSet
 
 _TRAILER = re.compile(r"[\w-]+: \S.*")
-# The search for a file's first writer goes no further back.
+# How many history entries of a file to search for the agent that wrote it first.
 _MAX_ENTRIES = 200
 
 
 def sources(work: Work, agent: str) -> frozenset[str]:
-    """Name those who have given ``agent`` their changes. A handoff and `adopt` bring lines without any write."""
+    """Return the names of the writers from whom ``agent`` has received uncommitted changes.
+
+    A handoff or the command `adopt` gives an agent lines without writing to any file.
+    """
     recorded = work.store.files(work.worktree, FileSet.NOT_IGNORED)
-    found: set[str] = set()
+    source_names: set[str] = set()
     for file in work.files():
         if file.path not in recorded or not any(map(written_by(agent), file.owners)):
             continue
         for writer in recorded[file.path].ownership.owners:
             if writer.passed_to:
-                found.add(writer.name)
+                source_names.add(writer.name)
             elif written_by(agent)(writer):
-                found.update(filter(None, (writer.inherited, *writer.adopted_from)))
-    return frozenset(found)
+                source_names.update(filter(None, (writer.inherited, *writer.adopted_from)))
+    return frozenset(source_names)
 
 
 def has_new_lines(work: Work, request: CommitRequest) -> bool:
-    """Has the agent written or received changes since it asked? Its message may not describe those."""
+    """Return true if the agent has written or received changes since its request, which its message may not cover."""
     is_own = written_by(request.agent)
     for stored in work.store.entries_naming(request.agent, request.terms.at, math.inf):
         entry = stored.entry
@@ -45,7 +52,11 @@ def has_new_lines(work: Work, request: CommitRequest) -> bool:
 
 
 def in_writing_order(env: Mapping[str, str], work: Work, requests: Sequence[CommitRequest]) -> list[CommitRequest]:
-    """Sort by each agent's first write to a file that they share, in its present task if it has made one in that."""
+    """Sort ``requests`` by when each agent began to write the files that several of the agents have changed.
+
+    Use the agent's first such write in its current task. Without one, use its last such write, or else the time of its
+    request.
+    """
     entries = []
     for file in work.files():
         writers = [request for request in requests if any(map(written_by(request.agent), file.owners))]
@@ -62,7 +73,7 @@ def in_writing_order(env: Mapping[str, str], work: Work, requests: Sequence[Comm
 
 
 def git_options(terms: Sequence[RequestedCommit]) -> list[str]:
-    """The options of `git commit` that satisfy all. The first message gives the subject."""
+    """Return the `git commit` options that satisfy all of the requests. The first message supplies the subject."""
     options = [f"--message={message([asked.message for asked in terms])}"]
     if all("--no-verify" in asked.flags for asked in terms):
         options.append("--no-verify")
@@ -73,7 +84,7 @@ def git_options(terms: Sequence[RequestedCommit]) -> list[str]:
 
 
 def message(messages: Sequence[str]) -> str:
-    """Put the messages below each other. Trailers move to the end, since Git reads only the last paragraph."""
+    """Join commit messages into one. Trailers move to the end, since Git reads them only in the last paragraph."""
     texts, trailers = [], list[str]()
     for whole in map(str.strip, messages):
         text, _, last_paragraph = whole.replace("\r\n", "\n").rpartition("\n\n")
@@ -86,7 +97,7 @@ def message(messages: Sequence[str]) -> str:
 
 
 def replaced_lines(parts: Sequence[Part], agent: str) -> Iterator[tuple[str, bytes]]:
-    """Find the path and text of each line of ``agent`` that another writer has corrected or removed."""
+    """Yield the path and text of each line that ``agent`` has added and another writer has corrected or removed."""
     is_own = written_by(agent)
     for part in parts:
         lines = part.file.owned.lines or ()

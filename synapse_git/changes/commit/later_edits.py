@@ -1,4 +1,7 @@
-"""Find which lines of an earlier version were deleted or rewritten since. Pure."""
+"""Find the lines of an earlier version of a file that have since been deleted or rewritten. Pure.
+
+A commit of an earlier version must not bring back such lines unnoticed: they may have been a secret or a bug.
+"""
 
 from __future__ import annotations
 
@@ -12,38 +15,48 @@ Texts = Sequence[bytes]
 
 
 def deleted(versions: Sequence[Texts]) -> Iterator[list[int]]:
-    """For each deletion, the indexes of its lines in the first of ``versions``.
+    """Yield, for each deletion, the indexes that the deleted lines had in ``versions[0]``.
 
-    Each write is judged by itself. In one diff of them all, a deletion beside a later addition looks like a rewrite.
+    ``versions`` are the successive contents of a file, oldest first. Each step is diffed separately. In a single diff
+    from first to last, a deletion next to a later addition would look like a rewrite.
     """
+    # For each line of the version being examined, its index in the first version. None for a line that was added later.
     origins: list[int | None] = list(range(len(versions[0])))
     added_since = set(map(_without_layout, _added(line_matching.hunks(versions[0], versions[-1]))))
     for before, after in pairwise(versions):
         hunks = line_matching.hunks(before, after)
         for hunk in reversed(hunks):
             old, old_origins = before[hunk.start : hunk.end], origins[hunk.start : hunk.end]
-            sources = {at_new: at_old for at_old, at_new in line_matching.edited_pairs(old, hunk.new)}
+            old_row_by_new_row = {at_new: at_old for at_old, at_new in line_matching.edited_pairs(old, hunk.new)}
             new_origins: list[int | None] = [None] * len(hunk.new)
-            for at_new, at_old in sources.items():
+            for at_new, at_old in old_row_by_new_row.items():
                 new_origins[at_new] = old_origins[at_old]
             origins[hunk.start : hunk.end] = new_origins
-            if any(is_significant(text) for at, text in enumerate(hunk.new) if at not in sources):
-                continue  # a new line that is no edit may stand for any of the old ones
-            unpaired = sorted(set(range(len(old))).difference(sources.values()))
+            # A new line that is not an edit of a particular old line may replace any of them. That is not a deletion.
+            if any(is_significant(text) for at, text in enumerate(hunk.new) if at not in old_row_by_new_row):
+                continue
+            unpaired = sorted(set(range(len(old))).difference(old_row_by_new_row.values()))
             gone = [old[at] for at in unpaired if is_significant(old[at])]
             pasted = {at for at in unpaired if _without_layout(old[at]) in added_since}
-            is_back = len(pasted) >= len(gone)
-            known = [origin for at in unpaired if (origin := old_origins[at]) is not None]
-            if known and not is_back and not _is_refactored(gone, hunks, after):
+            is_all_pasted = len(pasted) >= len(gone)
+            deleted_origins = [origin for at in unpaired if (origin := old_origins[at]) is not None]
+            if deleted_origins and not is_all_pasted and not _is_refactored(gone, hunks, after):
                 staying = set(origins)
-                if 2 * len(pasted) > len(gone):  # the block was moved, and has lost some lines on the way
+                # If most lines were pasted elsewhere, the block was moved. Only the lines that it lost count as
+                # deleted.
+                if 2 * len(pasted) > len(gone):
                     staying.update(old_origins[at] for at in unpaired if at in pasted or not is_significant(old[at]))
-                # Lines between them that an earlier write has replaced go too, such as a function's first body.
-                yield sorted(set(range(known[0], known[-1] + 1)).difference(staying))
+                # Also include the lines in this range that an earlier write had already replaced, such as the original
+                # body of a function that is deleted now.
+                yield sorted(set(range(deleted_origins[0], deleted_origins[-1] + 1)).difference(staying))
 
 
 def rewritten(earlier: Texts, now: Texts) -> Iterator[tuple[int, list[int]]]:
-    """For each hunk its present line number, and the indexes of the earlier lines whose text is nowhere now."""
+    """Yield a pair for each hunk from ``earlier`` to ``now`` that changes more than layout.
+
+    The pair has the hunk's line number in ``now``, and the indexes of its lines in ``earlier`` whose text is nowhere in
+    ``now``.
+    """
     present = set(map(_without_layout, now))
     shift = 0
     for hunk in line_matching.hunks(earlier, now):
@@ -58,7 +71,10 @@ def rewritten(earlier: Texts, now: Texts) -> Iterator[tuple[int, list[int]]]:
 
 
 def _is_refactored(gone: Texts, hunks: Sequence[Hunk], after: Texts) -> bool:
-    """Do most of these lines live on after a write that also added code, as when it extracts a function?"""
+    """Return true if the write also added code, and most lines in ``gone`` still exist somewhere in ``after``.
+
+    That happens when a function is extracted.
+    """
     if not _added(hunks):
         return False
     remaining = set(map(_without_layout, after))

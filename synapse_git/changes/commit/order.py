@@ -1,7 +1,7 @@
-"""Find the agents whose work a commit needs, and those of them who can commit before it.
+"""Find the other agents whose changes a commit depends on, and which of them can commit first.
 
-Nothing records who has built on whom. Commits of groups of agents are planned instead, so every kind of dependency
-counts.
+Nothing records who has built on whose changes. So `Trials` plans commits for various groups of agents, and checks which
+plans have no unmet dependencies (`Plan.ties`). This covers every kind of dependency.
 """
 
 from __future__ import annotations
@@ -16,14 +16,17 @@ from synapse_git.changes.commit.planning import CommitSpec, Plan
 from synapse_git.changes.uncommitted.checkout_work import Work, written_by
 from synapse_git.history.lines.writers import NOBODY, PERSON, Writers, sessions_of
 
-# Among more agents, the number of groups is too large, and only single agents are tried.
+# Try every subset of up to this many agents. With more, try only each agent alone and all of them together.
 _MAX_COMBINED = 4
 
 
 class Order(NamedTuple):
-    """``needed``: the fewest other agents with whose work the commit is possible.
+    """The agents that a commit has to wait for.
 
-    ``first``: those of them who can commit without it. Empty if they have built on its work too, which is a circle.
+    Attributes:
+        needed: the smallest group of other agents whose changes make the commit possible.
+        first: the agents in ``needed`` who can commit before it. Empty if the dependency is circular, because they have
+            built on this commit's changes too.
     """
 
     needed: list[str]
@@ -31,10 +34,9 @@ class Order(NamedTuple):
 
 
 class Trials:
-    """Plans the commits around one request, each once. Make a new one when the work has changed.
+    """A cache of trial plans for one commit request. Make a new instance when the uncommitted changes are different.
 
-    ``known``: the plan of ``request``, if the caller has it.
-    Methods may raise `CheckoutError`.
+    ``known`` is the plan of ``request``, if the caller already has it. Methods may raise `CheckoutError`.
     """
 
     def __init__(self, work: Work, request: CommitSpec, known: Plan | None = None) -> None:
@@ -43,35 +45,37 @@ class Trials:
         self._plans: dict[frozenset[str], Plan] = {frozenset(request.writers): known} if known else {}
 
     def order(self) -> Order | None:
-        """None if the commit also needs changes that are no agent's."""
+        """Return the agents to wait for, or None if the commit also needs changes that no agent has made."""
         needed = self.needed()
         if needed is None:
             return None
-        for group in _groups(needed[::-1]):  # whoever was found last has probably written first
+        # The agent that was found last has probably written first, so start with that agent.
+        for group in _groups(needed[::-1]):
             plan = self.plan(group)
             if plan.parts and not plan.ties:
                 return Order(needed, sessions_of(group))
         return Order(needed, [])
 
     def needed(self) -> list[str] | None:
-        """Find only `Order.needed`. Empty if the commit is possible as it is."""
+        """Return only `Order.needed`, or None as `order` does. The list is empty if the commit is already possible."""
         own, others = list(self._request.writers), list[str]()
         is_exact = True
         while (plan := self.plan([*own, *others])).ties:
-            tied_to = _agents(plan.others | self._corrected_agents(plan))
-            more = [name for name in tied_to if name not in own and name not in others]
-            if not more:
+            required_agents = _agents(plan.others | self._corrected_agents(plan))
+            new_agents = [name for name in required_agents if name not in own and name not in others]
+            if not new_agents:
                 return None
-            others += more
-            is_exact &= len(more) == 1
-        # A dependency names all who have changed its place. If those are several, some may be later writers.
+            others += new_agents
+            is_exact &= len(new_agents) == 1
+        # A dependency names everybody who has changed the lines in question. If that is several agents, some may have
+        # written later and are not needed. So look for a smaller group.
         for group in () if is_exact else _groups(others):
             if not self.plan([*own, *group]).ties:
                 return group
         return others
 
     def plan(self, writers: Sequence[str]) -> Plan:
-        """Plan the request if these are its writers, and else a commit of all their work."""
+        """Return the plan for ``writers``: the request itself if they are its writers, or else all of their changes."""
         key = frozenset(writers)
         if key not in self._plans:
             request = self._request if key == set(self._request.writers) else CommitSpec(writers)
@@ -79,13 +83,20 @@ class Trials:
         return self._plans[key]
 
     def _corrected_agents(self, plan: Plan) -> Writers:
-        """A dependency on the person may be on a correction, which goes in with the corrected agent's commit."""
+        """Return the agents whose lines the user has corrected, if ``plan`` depends on a change by the user.
+
+        That change may be a correction, and a correction is committed together with the corrected agent's changes.
+        """
         if not self._work.corrected_agents or PERSON not in plan.others:
             return NOBODY
         return NOBODY.union(*(line.corrects for cut in plan.cuts for line in cut.lines))
 
     def _as_seen_by(self, writers: Sequence[str]) -> Work:
-        """Each agent's commit takes the person's corrections of its lines. A trial must leave no trace of that."""
+        """Return a copy of the `Work` for a trial commit by ``writers``.
+
+        An agent's commit includes the user's corrections of that agent's lines. Planning records those in the `Work`,
+        and a trial must not change the original.
+        """
         work = copy.copy(self._work)
         work.taken_doubts, work.corrected_paths = {}, set()
         if work.corrected_agents:
@@ -94,12 +105,12 @@ class Trials:
 
 
 def _agents(writers: Writers) -> list[str]:
-    """The sessions among ``writers``. An uncertain line needs all who may have written it."""
+    """Return the names of the agent sessions among ``writers``. For an uncertain writer, include every candidate."""
     return sessions_of(agent for writer in writers if writer.how != "git" for agent in writer.agents)
 
 
 def _groups(agents: Sequence[str]) -> Iterator[list[str]]:
-    """The groups to try, from single agents to all of them."""
+    """Yield the groups to try, from single agents up to all agents together."""
     largest_part = len(agents) - 1 if len(agents) <= _MAX_COMBINED else 1
     for size in range(1, largest_part + 1):
         yield from map(list, combinations(agents, size))

@@ -1,4 +1,4 @@
-"""Tell whether a writer with nothing left to commit has just committed, and so may go on to push."""
+"""Decide whether an agent or user with nothing left to commit has committed recently, and so may go on to push."""
 
 from __future__ import annotations
 
@@ -16,9 +16,9 @@ _PERSON = Maker("", "")
 
 
 def has_recent(work: Work, head: str, agent: str, actors: KnownActors) -> bool:
-    """Does ``head`` contain a commit by ``agent`` that is unpushed, or from its current turn? Raises: CheckoutError.
+    """Return true if ``head`` contains a commit by ``agent`` that is unpushed, or was made for its current prompt.
 
-    An empty ``agent`` is the person.
+    An empty ``agent`` means the user. Raises: CheckoutError.
     """
     name = session_of(agent)
     session = actors.get(name)
@@ -27,7 +27,8 @@ def has_recent(work: Work, head: str, agent: str, actors: KnownActors) -> bool:
     def is_own(maker: Maker) -> bool:
         if actors.key_of(session_of(agent)) in maker.partners:
             return True
-        is_of_earlier_session = session and maker.session not in ("", session.key)  # names are reused
+        # Agent names are reused, so an earlier session of the same name may have made the commit.
+        is_of_earlier_session = session and maker.session not in ("", session.key)
         return is_called(maker.agent, agent) and not is_of_earlier_session
 
     if turn and any(is_own(maker) and maker.at >= turn.start for maker in _makers(work, head)):
@@ -37,7 +38,10 @@ def has_recent(work: Work, head: str, agent: str, actors: KnownActors) -> bool:
 
 
 def _makers(work: Work, *revisions: str) -> Iterator[Maker]:
-    """Who first made each commit. A pull merges or rebases others' commits, which does not make them the puller's."""
+    """Yield the original maker of each non-merge commit in ``revisions``.
+
+    A pull merges or rebases other people's commits. Those must not count as commits of whoever pulled.
+    """
     for commit in commit_lists.ids(work.tree.root, *revisions, merges="none", limit=_MAX_COMMITS):
         maker = makers.of(work.store, "commit", commit) or _PERSON
         for original in maker.originals or [commit]:

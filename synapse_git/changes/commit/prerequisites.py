@@ -1,4 +1,8 @@
-"""Find the changes of other writers that a refused commit needs, so that its advice takes no more than those."""
+"""Find a minimal set of other writers' changes that would make a refused commit possible.
+
+A commit is refused if it depends on uncommitted changes of another agent or of the user. Those dependencies are
+`Plan.ties`. The advice in the refusal should include no more of the others' changes than necessary.
+"""
 
 from __future__ import annotations
 
@@ -10,29 +14,36 @@ from synapse_git.changes.uncommitted.checkout_work import Work, names_of, writte
 
 
 def find(work: Work, request: CommitSpec, tied: Plan) -> list[WriterInFile]:
-    """``tied``: the plan of ``request``. Raises: CheckoutError."""
+    """Return the other writers' changes that the commit needs. ``tied`` is the plan of ``request``.
+
+    Raises: CheckoutError.
+    """
 
     def suffices(changes: Sequence[WriterInFile]) -> bool:
         return not planning.plan(work, request._replace(included=changes)).ties
 
-    at_ties = []
+    in_dependent_files = []
     for dependency in tied.ties:
-        at_ties += [WriterInFile(name, dependency.path) for name in names_of(dependency.left_out)]
-    if suffices(at_ties):
-        return at_ties
-    # A dependency tells where a name is used, but not which file defines it, nor what that file needs in turn.
+        in_dependent_files += [WriterInFile(name, dependency.path) for name in names_of(dependency.left_out)]
+    if suffices(in_dependent_files):
+        return in_dependent_files
+    # A dependency says where a name is used. It does not say which file defines the name, or what that file needs in
+    # turn. So start with all changes of the other writers, and drop the unnecessary ones.
     needed = []
     for file in work.files():
         needed += [WriterInFile(name, file.path) for name in names_of(file.others(written_by(*request.writers)))]
     if not suffices(needed):
-        return at_ties
+        return in_dependent_files
     while (fewer := _minimized(needed, suffices)) != needed:
         needed = fewer
     return needed
 
 
 def _minimized(changes: list[WriterInFile], suffices: Callable[[Sequence[WriterInFile]], bool]) -> list[WriterInFile]:
-    """Drop what is not needed. Each trial plans a commit, so halves are tried before single files."""
+    """Return ``changes`` without those that ``suffices`` shows to be unnecessary.
+
+    Each trial plans a whole commit, so try to drop half of the list at once before trying single entries.
+    """
     batches = [changes]
     while batches:
         batch = batches.pop()

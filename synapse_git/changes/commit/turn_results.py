@@ -1,4 +1,11 @@
-"""Commit a file as the chosen turns left it. That version has really existed, so it needs no dividing."""
+"""Commit a file as it was at the end of some of an agent's turns. A "turn" is the work on one prompt.
+
+That version has really existed, so it need not be assembled from individual lines. But lines that were deleted since
+are left out, and lines that were rewritten since block the commit unless it is forced. Start at `of`.
+
+In a `TurnSpan`, ``found`` is the file before the chosen turns, ``left`` is the file after them, and ``later`` has the
+writes since.
+"""
 
 from __future__ import annotations
 
@@ -26,9 +33,12 @@ _REWRITTEN = "the line was rewritten, and its earlier text is not in the file an
 
 
 class TurnResult(NamedTuple):
-    """``cut``: for the check of names, None for a binary file.
+    """The version of one file that the chosen turns left, ready to commit.
 
-    ``rewritten``: the dependencies that ``--force`` overrides.
+    Attributes:
+        cut: the input for the check for undefined names. None for a binary file.
+        rewritten: a dependency for each place that was rewritten since. ``--force`` overrides these.
+        lacks_lines: lines that were deleted since have been left out.
     """
 
     part: Part
@@ -38,7 +48,7 @@ class TurnResult(NamedTuple):
 
 
 def of(work: TurnWork, file: FileWork) -> TurnResult | None:
-    """Find the version that the turns left. None if the file has to be divided by its line owners.
+    """Return the version that the chosen turns left, or None if the file must be divided by who wrote each line.
 
     Raises: CheckoutError.
     """
@@ -59,16 +69,19 @@ def _of_binary(work: TurnWork, file: FileWork, span: TurnSpan) -> TurnResult:
 
 
 def _of_text(work: TurnWork, file: FileWork, span: TurnSpan) -> TurnResult | None:
-    """Leave out the lines that were deleted since. None if that breaks the syntax, or if no change remains."""
+    """Return the turns' version of a text file, without the lines that were deleted since.
+
+    Return None if leaving those out breaks the syntax, or if no change remains.
+    """
     content = span.left.content or b""
-    left = [line for line in _against_head(work, file, content) if not line.removed_by]
-    deleted = _deleted(left, span.later)
-    kept = b"".join(line.text for index, line in enumerate(left) if index not in deleted)
+    turn_lines = [line for line in _against_head(work, file, content) if not line.removed_by]
+    deleted = _deleted(turn_lines, span.later)
+    kept = b"".join(line.text for index, line in enumerate(turn_lines) if index not in deleted)
     lines = _against_head(work, file, kept)
     has_broken_syntax = bool(deleted) and _count_errors(file, kept) > _count_errors(file, content)
     if has_broken_syntax or not line_owners.owners(lines):
         return None
-    added = {index: line.text for index, line in enumerate(left) if line.added_by and index not in deleted}
+    added = {index: line.text for index, line in enumerate(turn_lines) if line.added_by and index not in deleted}
     dependencies = _rewritten_lines(work, file, span, added)
     selection = KeptLines(lines, [not line.removed_by for line in lines])
     cut = Cut(file_cuts.paths_of(file), selection, kept, lambda _: True, is_earlier=True)
@@ -76,9 +89,9 @@ def _of_text(work: TurnWork, file: FileWork, span: TurnSpan) -> TurnResult | Non
 
 
 def _rewritten_lines(work: TurnWork, file: FileWork, span: TurnSpan, added: Mapping[int, bytes]) -> list[Dependency]:
-    """Make a dependency for each place where the turns' lines were rewritten since.
+    """Return a dependency for each place where the turns' lines were rewritten since.
 
-    ``added``: those lines, by index.
+    ``added`` has the texts of the lines that the turns added, by index.
     """
     own = frozenset({Writer((work.agent,))})
     later = frozenset(write.writer for write in span.later)
@@ -96,31 +109,42 @@ def _rewritten_lines(work: TurnWork, file: FileWork, span: TurnSpan, added: Mapp
 
 
 def _renamed_or_extended(work: TurnWork, file: FileWork) -> set[bytes]:
-    """The earlier texts of the lines that have only got a new name, an import, or another agent's extension."""
+    """Return the earlier texts of the lines whose later change is harmless.
+
+    A change is harmless if it only renames something, changes imported names, or is another agent's addition that keeps
+    all words of the line.
+    """
     replayed = file.owned.lines or ()
     texts = {replayed[index].text for index in import_owners.built_on(replayed)}
-    # A replay sees one file at a time, so only the recorded owners know all renames.
-    plain = Work(work.store, work.worktree, work.tree)
-    if (recorded := plain.file(file.path)) and (lines := recorded.owned.lines):
-        separated = pending_renames.left_out(lines, written_by(work.agent), plain.other_files)
+    # The lines of ``file`` come from replaying the turns, which looks at one file at a time. Only the line owners in
+    # the ordinary `Work` know about all renames.
+    ordinary_work = Work(work.store, work.worktree, work.tree)
+    if (recorded := ordinary_work.file(file.path)) and (lines := recorded.owned.lines):
+        separated = pending_renames.left_out(lines, written_by(work.agent), ordinary_work.other_files)
         texts.update(line.text for line in set(separated).difference(lines))
         texts.update(lines[index].text for index in extensions.committable(lines))
     return texts
 
 
 def _head_is_as_found(work: TurnWork, file: FileWork, span: TurnSpan) -> bool:
-    """HEAD may lack lines that were deleted since, because the commit of an earlier turn has left those out."""
+    """Return true if HEAD has the file as it was before the chosen turns.
+
+    HEAD may also lack lines that were deleted since, because the commit of an earlier turn has left those out.
+    """
     if file.base is None:
         return not span.found.mode
     if has_content(file.base, span.found.content):
         return True
     head = work.lines_in_head(file)
-    found, left = line_matching.split(span.found.content or b""), line_matching.split(span.left.content or b"")
+    before_turns, after_turns = (
+        line_matching.split(span.found.content or b""),
+        line_matching.split(span.left.content or b""),
+    )
     deleted: set[int] = set()
-    for indexes in later_edits.deleted([found, left, *_versions(span.later)]):
+    for indexes in later_edits.deleted([before_turns, after_turns, *_versions(span.later)]):
         deleted.update(indexes)
-    for hunk in line_matching.hunks(found, head):
-        missing = {index for index in range(hunk.start, hunk.end) if is_significant(found[index])}
+    for hunk in line_matching.hunks(before_turns, head):
+        missing = {index for index in range(hunk.start, hunk.end) if is_significant(before_turns[index])}
         if hunk.new or not missing or not missing <= deleted:
             return False
     return bool(head)
@@ -135,19 +159,24 @@ def _part(file: FileWork, blob: Blob) -> Part:
 
 
 def _against_head(work: TurnWork, file: FileWork, content: bytes) -> list[Line]:
+    """Return ``content`` as changes to HEAD's lines, all attributed to the agent."""
     head = line_owners.from_head(work.lines_in_head(file))
     return file_versions.written(head, Writer((work.agent,)), line_matching.split(content), ())
 
 
-def _deleted(left: Sequence[Line], writes: Sequence[Write]) -> set[int]:
-    """The indexes of the turns' lines that were deleted since. They may be secrets, so not even force takes them."""
-    versions = [[line.text for line in left], *_versions(writes)]
+def _deleted(turn_lines: Sequence[Line], writes: Sequence[Write]) -> set[int]:
+    """Return the indexes of the turns' lines that ``writes`` have deleted since.
+
+    Those lines may be secrets, so not even ``--force`` commits them.
+    """
+    versions = [[line.text for line in turn_lines], *_versions(writes)]
     deleted: set[int] = set()
     for indexes in later_edits.deleted(versions):
-        with_words = [index for index in indexes if is_significant(left[index].text)]
-        # A diff may take a bracket or a blank line of the turns' block for one of HEAD.
-        is_own_block = bool(with_words) and all(left[index].added_by for index in with_words)
-        deleted.update(index for index in indexes if is_own_block or left[index].added_by)
+        with_words = [index for index in indexes if is_significant(turn_lines[index].text)]
+        # A diff may match a bracket or blank line of the turns' block with an equal line of HEAD. If the turns added
+        # all lines with words, treat the whole block as theirs.
+        is_own_block = bool(with_words) and all(turn_lines[index].added_by for index in with_words)
+        deleted.update(index for index in indexes if is_own_block or turn_lines[index].added_by)
     return deleted
 
 

@@ -1,4 +1,8 @@
-"""Find the deletions in code that another writer has moved, which a commit without that move would silently lack."""
+"""Find deletions that cannot be committed because they are in code that somebody else has moved.
+
+Say Ben moves a function, and Ana then deletes one of its lines at the new location. HEAD does not have the line there.
+So a commit of Ana's changes without Ben's move would silently lack her deletion.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +18,10 @@ from synapse_git.history.lines.writers import Chosen
 
 
 def find_dependencies(skipped: Iterable[FileWork], files: Sequence[FileWork], chosen: Chosen) -> Iterator[Dependency]:
-    """Tie such deletions to the move. ``skipped``: those of ``files`` that were asked for, and add nothing to HEAD."""
+    """Yield a dependency on the move for the first such deletion by a ``chosen`` writer in each skipped file.
+
+    ``skipped`` has those of ``files`` that were requested, but contribute nothing to the commit.
+    """
     for file in skipped:
         if not any(map(chosen, file.owners)):
             continue

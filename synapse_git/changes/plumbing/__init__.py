@@ -1,1 +1,1 @@
-"""Git's index, packs and filters. Nothing here knows about writers."""
+"""Low-level access to Git's index, packs and filters. Nothing here knows who made a change."""

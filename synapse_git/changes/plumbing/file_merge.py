@@ -8,21 +8,24 @@ from synapse_git.changes.plumbing.scratch import scratch_directory
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.repo import git
 
-# Up to this, the exit status is the number of conflicts.
+# Up to this value, the exit status of `git merge-file` is the number of conflicts.
 _MAX_CONFLICTS = 127
-# Git takes a file for binary if it has a NUL this early.
+# Git treats a file as binary if it has a NUL within this many bytes of its start.
 _SNIFFED_BYTES = 8000
 
 
 def merge(tree: WorkingTree, *, base: bytes, ours: bytes, theirs: bytes) -> bytes | None:
-    """The content with both sides' changes. None for a conflict or a binary version. Raises: CheckoutError."""
+    """Return the content with both sides' changes, or None for a conflict or binary content. Raises: CheckoutError."""
     if any(b"\0" in content[:_SNIFFED_BYTES] for content in (base, ours, theirs)):
         return None
     return _run(tree, base, ours, theirs)
 
 
 def merge_preferring_ours(tree: WorkingTree, *, base: bytes, ours: bytes, theirs: bytes) -> bytes | None:
-    """As `merge`, but our lines win each conflict. None if a version has a NUL anywhere. Raises: CheckoutError."""
+    """Merge like `merge`, but resolve each conflict in favour of ``ours``.
+
+    Return None if a version has a NUL anywhere. Raises: CheckoutError.
+    """
     if any(b"\0" in content for content in (base, ours, theirs)):
         return None
     return _run(tree, base, ours, theirs, "--ours")

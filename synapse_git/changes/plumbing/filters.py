@@ -1,4 +1,4 @@
-"""Which files Git passes through a clean filter, such as LFS, nbstripout or git-crypt."""
+"""Find the files that Git passes through a clean filter, such as LFS, nbstripout or git-crypt."""
 
 from __future__ import annotations
 
@@ -10,21 +10,21 @@ from synapse_git.repo import clean_filters, git_confinement
 
 
 def with_clean_filter(root: str, paths: Collection[str]) -> set[str]:
-    """Those of ``paths`` whose ``filter`` attribute names a driver that is configured. Raises: CheckoutError."""
+    """Return the ``paths`` whose ``filter`` attribute names a configured driver. Raises: CheckoutError."""
     return set().union(*_by_configured_filter(root, paths).values())
 
 
 def unconverted(root: str, paths: Collection[str]) -> set[str]:
-    """Those of ``paths`` that have a filter which the hub does not run, or cannot.
+    """Return the ``paths`` with a clean filter that the hub (our background process) does not run, or cannot run.
 
-    Their recorded lines cannot be compared with HEAD's. Raises: CheckoutError.
+    The edit history has these files unfiltered, so their lines cannot be compared with HEAD's. Raises: CheckoutError.
     """
     runs_filters = git_confinement.runs_filters(root)
-    found: set[str] = set()
+    unconverted_paths: set[str] = set()
     for driver, filtered in _by_configured_filter(root, paths).items():
         if not runs_filters or clean_filters.error_of(root, driver, [*map(index.argument, filtered)], os.environ):
-            found.update(filtered)
-    return found
+            unconverted_paths.update(filtered)
+    return unconverted_paths
 
 
 def _by_configured_filter(root: str, paths: Collection[str]) -> dict[str, list[str]]:

@@ -1,6 +1,9 @@
 """Merge a formatter's fixes into a file that has more changes than the formatter saw.
 
-Git's merge reports a conflict wherever two changes touch. Here they conflict only if they overlap.
+Say a pre-commit hook formats Ana's version of a file, while the file in the worktree also has Ben's changes. `merge`
+applies the formatting to the worktree's file. Ben's changes are called "kept", because they always stay.
+
+Git's merge reports a conflict wherever two changes are adjacent. Here they conflict only if they overlap.
 """
 
 from __future__ import annotations
@@ -17,14 +20,14 @@ _BRACKETS = (b"()", b"[]", b"{}")
 
 
 class FixedText(NamedTuple):
-    """``is_complete``: False if fixes were left out."""
+    """The result of `merge`. ``is_complete`` is False if some fixes could not be applied."""
 
     content: bytes
     is_complete: bool
 
 
 class _Edit(NamedTuple):
-    """``lines`` replace the rows from ``start`` up to ``end`` of the base."""
+    """A change that replaces ``base[start:end]`` with ``lines``."""
 
     start: int
     end: int
@@ -35,14 +38,14 @@ class _Edit(NamedTuple):
 
 
 class _MergedLine(NamedTuple):
-    """``is_kept``: the formatter has not seen it."""
+    """A line of the result. ``is_kept`` is true if it comes from a change that the formatter did not see."""
 
     text: bytes
     is_kept: bool
 
 
 def merge(*, base: bytes, current: bytes, fixed: bytes) -> FixedText:
-    """Apply the changes from ``base`` to ``fixed`` to ``current``, whose own changes all stay."""
+    """Apply the changes between ``base`` and ``fixed`` to ``current``, and keep all changes that ``current`` has."""
     if current in (base, fixed):
         return FixedText(fixed, is_complete=True)
     if any(b"\0" in content for content in (base, current, fixed)):
@@ -52,11 +55,14 @@ def merge(*, base: bytes, current: bytes, fixed: bytes) -> FixedText:
     wanted = [piece for edit in _edits(lines, line_matching.split(fixed)) for piece in _pieces(lines, edit, kept)]
     fixes = [fix for fix in wanted if not _conflicts(fix, kept)]
     is_complete = len(fixes) == len(wanted)
-    if not is_complete:  # a fix may be half of a move, as when imports are sorted
+    # A fix may be one half of a move, as when imports are sorted. Applying it without the other half would lose or
+    # duplicate a line. So if any fix conflicts, apply only the fixes that change nothing but layout.
+    if not is_complete:
         fixes = [fix for fix in fixes if _is_layout(b"".join(lines[fix.start : fix.end]), b"".join(fix.lines))]
     merged = _applied(lines, fixes, kept)
     joins_lines = not all(line.text.endswith(b"\n") for line in merged[:-1])
-    # A fix may move or indent a block, and leave behind the line that somebody has added at its end.
+    # A fix may move or indent a block, and leave behind a line that somebody has added at the block's end. That line
+    # would then be in a different block, so apply no fixes.
     if joins_lines or _blocks_of_kept(merged) != _blocks_of_kept(_applied(lines, [], kept)):
         return FixedText(current, is_complete=False)
     return FixedText(b"".join(line.text for line in merged), is_complete)
@@ -64,30 +70,35 @@ def merge(*, base: bytes, current: bytes, fixed: bytes) -> FixedText:
 
 def _applied(base: Sequence[bytes], fixes: Sequence[_Edit], kept: set[_Edit]) -> list[_MergedLine]:
     lines = [_MergedLine(text, is_kept=False) for text in base]
-    # Of two insertions at one place, the fix comes first: it mostly completes the line above.
-    for edit in reversed(sorted([*fixes, *kept], key=lambda edit: (edit.start, edit.end))):  # noqa: C413 - ties too
+    # If a fix and a kept edit insert at the same position, the fix comes first. It usually completes the line above.
+    for edit in reversed(sorted([*fixes, *kept], key=lambda edit: (edit.start, edit.end))):  # noqa: C413 - equal keys
         is_kept = edit in kept
         lines[edit.start : edit.end] = [_MergedLine(text, is_kept) for text in edit.lines]
     return lines
 
 
 def _blocks_of_kept(lines: Sequence[_MergedLine]) -> list[list[bytes]]:
-    """For each kept line, name the blocks around it. Those are found by indentation."""
-    found = []
+    """Return, for each kept line, the names of the blocks that contain it. Nesting is judged by indentation."""
+    enclosing_names = []
     blocks: dict[int, bytes] = {}
     for text, is_kept in lines:
-        if not _WORD.search(text) or text.lstrip().startswith((b")", b"]")):  # the end of a wrapped heading
+        # Skip lines without words, and the last line of a wrapped block heading, such as `) -> int:`.
+        if not _WORD.search(text) or text.lstrip().startswith((b")", b"]")):
             continue
         indentation = len(text) - len(text.lstrip())
         blocks = {outer: name for outer, name in blocks.items() if outer < indentation}
         if is_kept:
-            found.append(list(blocks.values()))
+            enclosing_names.append(list(blocks.values()))
         blocks[indentation] = _block_name(text)
-    return found
+    return enclosing_names
 
 
 def _block_name(heading: bytes) -> bytes:
-    """Choose a word that stays on the first line if a formatter wraps the heading."""
+    """Return a word that identifies a block, and that stays on the first line if a formatter wraps the heading.
+
+    >>> _block_name(b"def total(items):"), _block_name(b"for item in items:")
+    (b'total', b'for')
+    """
     if keyword := _BLOCK_KEYWORD.match(heading):
         return keyword[1]
     words = _WORD.findall(re.split(rb"[(\[{<=:.]", heading)[0])
@@ -107,7 +118,11 @@ def _conflicts(fix: _Edit, kept: set[_Edit]) -> bool:
 
 
 def _pieces(base: Sequence[bytes], fix: _Edit, kept: set[_Edit]) -> Iterator[_Edit]:
-    """Split a fix wherever both versions begin a line with the same word, so that another's line fits in between."""
+    """Split ``fix`` into smaller edits, so that a kept line can be inserted between them.
+
+    Split where the old and the new text both begin a line at the same word. Yield nothing if the file already has the
+    fix.
+    """
     if fix in kept:
         return
     new_rows = _rows_by_position(fix.lines)
@@ -122,7 +137,7 @@ def _pieces(base: Sequence[bytes], fix: _Edit, kept: set[_Edit]) -> Iterator[_Ed
 
 
 def _rows_by_position(lines: Sequence[bytes]) -> dict[tuple[int, int], int]:
-    """Index the lines with words by their indentation and the number of words before them."""
+    """Map (indentation, number of words in the earlier lines) to the row, for each line that has words."""
     rows, words_before = {}, 0
     for row, line in enumerate(lines):
         if words := _WORD.findall(line):
@@ -132,7 +147,7 @@ def _rows_by_position(lines: Sequence[bytes]) -> dict[tuple[int, int], int]:
 
 
 def _is_layout(old: bytes, new: bytes) -> bool:
-    """Have both texts the same words, and do they leave the same brackets open?"""
+    """Return true if both texts have the same words, and leave the same brackets open."""
     return _WORD.findall(old) == _WORD.findall(new) and _open_brackets(old) == _open_brackets(new)
 
 

@@ -1,6 +1,7 @@
-"""Git's ``index.lock``, taken so that one which a killed process of ours has left can be told from all others.
+"""Take Git's ``index.lock`` in such a way that we can recognize a lock that a killed synapse-git process has left.
 
-Our lock file names its holder, who keeps an `flock` on it. Git's own lock files hold an index, or nothing.
+Our lock file contains a `LockHolder` as JSON, and the holding process keeps an `flock` on it. If the `flock` is free,
+the holder has died. Git's own lock files contain an index or nothing, so we never mistake them for ours.
 """
 
 from __future__ import annotations
@@ -21,7 +22,12 @@ _MAX_BYTES = 4096
 
 
 class LockHolder(msgspec.Struct, frozen=True):
-    """``token``: in the names of the holder's temporary files. ``head``: the commit when it took the lock."""
+    """The content of our lock file, which identifies the process that holds the lock.
+
+    Attributes:
+        token: the random string in the names of the holder's temporary files.
+        head: the commit id of HEAD when the lock was taken.
+    """
 
     synapse_git_lock: Literal[1]
     host: str
@@ -34,13 +40,14 @@ def path(git_dir: str) -> str:
 
 
 def take(git_dir: str, token: str) -> int | None:
-    """A descriptor for `release`, or None if somebody has the lock. Raises: OSError."""
+    """Take the lock, and return a descriptor for `release`. Return None if it is already held. Raises: OSError."""
     lock, draft = path(git_dir), f"{git_dir}/{PRIVATE_INDEX}{token}-lock{os.urandom(4).hex()}"
     if os.path.lexists(lock):
         return None
     holder = msgspec.json.encode(LockHolder(1, os.uname().nodename, token, refs.head(git_dir)))
     try:
-        # Through a hard link the lock appears with its content, so a kill cannot leave it anonymous.
+        # Write a draft and hard-link it, so that the lock appears together with its content. A kill then cannot leave
+        # an empty lock whose holder is unknown.
         descriptor = _create(draft, holder)
         try:
             os.link(draft, lock)
@@ -55,7 +62,7 @@ def take(git_dir: str, token: str) -> int | None:
 
 
 def release(git_dir: str, descriptor: int) -> None:
-    """If somebody has deleted our lock, the present one is another's, and stays."""
+    """Remove our lock file, and close its descriptor."""
     try:
         remove(git_dir, descriptor)
     finally:
@@ -63,34 +70,42 @@ def release(git_dir: str, descriptor: int) -> None:
 
 
 def remove(git_dir: str, descriptor: int) -> None:
+    """Delete the lock file if it is still the file that ``descriptor`` refers to.
+
+    Somebody may have deleted our lock. The current lock file then belongs to another process, and must stay.
+    """
     if _is_in_place(git_dir, descriptor):
         os.unlink(path(git_dir))
 
 
 @contextmanager
 def abandoned(git_dir: str, patience_s: float) -> Iterator[tuple[LockHolder, int] | None]:
-    """If the lock is ours and its holder has died: that holder, and a descriptor for `remove`."""
+    """Yield the holder and a descriptor for `remove`, if a dead synapse-git process has left the lock. Else None."""
     with ExitStack() as stack:
-        dead = None
+        dead_holder = None
         with suppress(OSError, ValueError):
             file = stack.enter_context(open_file(path(git_dir)))
             holder = msgspec.json.decode(file.read(_MAX_BYTES), type=LockHolder)
-            # Not every shared file system passes on the `flock` of another machine.
+            # On some shared file systems we cannot see another machine's `flock`, so its holder would wrongly seem
+            # dead.
             is_local = holder.host == os.uname().nodename
             if is_local and files.lock(file.fileno(), patience_s) and _is_in_place(git_dir, file.fileno()):
-                dead = holder, file.fileno()
-        yield dead
+                dead_holder = holder, file.fileno()
+        yield dead_holder
 
 
 def is_ours(git_dir: str) -> bool:
-    """Has one of our commands on this machine taken the lock?"""
+    """Return true if a synapse-git command on this machine has taken the lock."""
     with suppress(OSError, ValueError):
         return msgspec.json.decode(files.read(path(git_dir), _MAX_BYTES), type=LockHolder).host == os.uname().nodename
     return False
 
 
 def is_committing(token: str) -> bool:
-    """Does a `git commit` still run on one of that holder's private indexes? It outlives the command."""
+    """Return true if `git commit` is still running on a private index of the process with this token.
+
+    Git keeps running when the command that started it is killed.
+    """
     import psutil  # slow to load, and needed only after a kill
 
     for process in psutil.process_iter():
@@ -104,7 +119,9 @@ def is_committing(token: str) -> bool:
 def _create(name: str, holder: bytes) -> int:
     descriptor = os.open(name, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o666)
     try:
-        with suppress(OSError):  # without `flock` here, nobody can take the lock for abandoned either
+        # Ignore a file system without `flock`. There, `abandoned` cannot lock the file either, so it leaves our lock
+        # alone.
+        with suppress(OSError):
             files.lock(descriptor)
         os.write(descriptor, holder)
     except OSError:

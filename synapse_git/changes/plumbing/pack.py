@@ -1,6 +1,7 @@
-"""Git objects written as one pack with its index, both in version 2. See gitformat-pack(5).
+"""Write Git objects as one pack file with its index, both in version 2. See gitformat-pack(5).
 
-A hundred loose objects take as many files and directories, which costs more than Git's diff of them.
+A hundred loose objects would need as many files and directories. Creating those takes longer than Git needs to diff the
+objects.
 """
 
 from __future__ import annotations
@@ -17,28 +18,29 @@ Kind = Literal["tree", "blob"]
 
 _TYPES = {"tree": 2, "blob": 3}
 _LARGE_OFFSET = 1 << 31
-# The smallest. Nothing is compressed, and setting up a larger window takes longer than the copying.
+# The smallest window that zlib allows. We store the data uncompressed, and setting up a larger window would take longer
+# than copying the data.
 _WINDOW_BITS = 9
 
 
 class Pack:
-    """``algorithm``: the repository's object format, ``sha1`` or ``sha256``."""
+    """Objects collected in memory for one pack. ``algorithm`` is the repository's hash, ``sha1`` or ``sha256``."""
 
     def __init__(self, algorithm: str) -> None:
         self._algorithm = algorithm
         self._entries: dict[bytes, bytes] = {}
 
     def add(self, kind: Kind, content: bytes) -> str:
-        """Returns the object's id."""
+        """Add an object, and return its id."""
         object_id = self._digest(b"%s %d\0%s" % (kind.encode(), len(content), content))
         if object_id not in self._entries:
             self._entries[object_id] = _entry_header(kind, len(content)) + zlib.compress(content, 0, _WINDOW_BITS)
         return object_id.hex()
 
     def write(self, objects: str) -> None:
-        """Into the new object directory ``objects``. Raises: OSError."""
+        """Write the pack and its index into ``objects``, which must be a new object directory. Raises: OSError."""
         ids = sorted(self._entries)
-        entries = [self._entries[one] for one in ids]
+        entries = [self._entries[object_id] for object_id in ids]
         header = struct.pack(">4sII", b"PACK", 2, len(ids))
         pack = b"".join([header, *entries])
         checksum = self._digest(pack)
@@ -54,7 +56,11 @@ class Pack:
 
 
 def _entry_header(kind: Kind, size: int) -> bytes:
-    """The type and the size's lowest 4 bits, then 7 bits a byte. The top bit says that another byte follows."""
+    """Encode an object's type and size.
+
+    The first byte has the type and the lowest 4 bits of the size. Each further byte has 7 more bits. A set top bit
+    means that another byte follows.
+    """
     header = bytearray([_TYPES[kind] << 4 | size & 0xF])
     size >>= 4
     while size:
@@ -65,10 +71,10 @@ def _entry_header(kind: Kind, size: int) -> bytes:
 
 
 def _index(ids: list[bytes], crcs: list[int], offsets: list[int]) -> bytes:
-    """Without its two checksums. ``ids`` and ``offsets`` are both ascending."""
+    """Return the pack index without its two trailing checksums. ``ids`` and ``offsets`` must both be ascending."""
     by_first_byte = [0] * 256
-    for one in ids:
-        by_first_byte[one[0]] += 1
+    for object_id in ids:
+        by_first_byte[object_id[0]] += 1
     small = [offset for offset in offsets if offset < _LARGE_OFFSET]
     large = offsets[len(small) :]
     references = range(_LARGE_OFFSET, _LARGE_OFFSET + len(large))

@@ -1,4 +1,7 @@
-"""A private temporary directory outside the checkout. `tempfile` and `shutil` would add 5 % to the time of `diff`."""
+"""Create private temporary directories outside the checkout.
+
+This avoids `tempfile` and `shutil`, because importing them would make `synapse-git diff` 5 % slower.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +18,10 @@ _PREFIX = "synapse-git-"
 
 
 def process_token() -> str:
-    """It is in the names of this process's temporary files. A PID would not do: each sandbox counts from 1."""
+    """Return the random string that identifies this process in the names of its temporary files.
+
+    A PID would not be unique, because each sandbox numbers its processes from 1.
+    """
     return _token(os.getpid())
 
 
@@ -26,7 +32,7 @@ def _token(_pid: int) -> str:
 
 @contextmanager
 def scratch_directory(tree: WorkingTree) -> Iterator[str]:
-    """Its absolute path. It is deleted afterwards. Raises: CheckoutError."""
+    """Yield the absolute path of a new temporary directory, and delete it afterwards. Raises: CheckoutError."""
     folder = _create(tree)
     try:
         yield folder
@@ -36,7 +42,7 @@ def scratch_directory(tree: WorkingTree) -> Iterator[str]:
 
 
 def remove_all(tree: WorkingTree, token: str) -> None:
-    """Delete the directories that a killed process has left."""
+    """Delete the directories left by the killed process whose `process_token` was ``token``."""
     for place in _places(tree):
         with suppress(OSError):
             for entry in list(os.scandir(place)):
@@ -45,7 +51,11 @@ def remove_all(tree: WorkingTree, token: str) -> None:
 
 
 def _places(tree: WorkingTree) -> list[str]:
-    """In the checkout, its files would count as somebody's work. A sandbox may leave only the git dir writable."""
+    """Return the directories in which to try creating a temporary directory, best first.
+
+    Skip a directory inside the checkout, where our files would count as somebody's uncommitted changes. The git dir
+    comes last, for a sandbox in which nothing else is writable.
+    """
     usual = (os.path.realpath(place) for place in (os.environ.get("TMPDIR"), "/tmp") if place)  # noqa: S108 - a new name
     return [*(place for place in usual if not repo_paths.covers(tree.root, place)), tree.git_dir]
 

@@ -1,4 +1,15 @@
-"""What is asked of `divide`, and what it answers. Pure."""
+"""The input (`Cut`) and output (`Dependency`) of `divide`, which checks whether changes can be separated. Pure.
+
+A partial commit or an undo keeps some changes of a file and leaves out the others. A `Cut` compares three versions of
+that file:
+
+- ``base``: before all of the changes.
+- ``whole``: with all of the changes, as the file is now.
+- ``result``: with only the changes that stay.
+
+`Cut.lines` lists the lines of all versions together, including removed lines. An "index" is a position in that list. A
+"row" is a 0-based position in one version. A "writer" is an agent or the user.
+"""
 
 from __future__ import annotations
 
@@ -30,14 +41,16 @@ Reason = Literal[
     "unverified",
     "unparsed",
 ]
-# These dependencies are only a doubt, so `commit --force` and `split --force` override them.
+# Dependencies with these reasons are only suspected, so `commit --force` and `split --force` override them.
 DOUBTS: tuple[Reason, ...] = ("name", "needs", "unparsed")
 
 
 class Dependency(NamedTuple):
-    """Why the changes of ``kept`` cannot be in the result without those of ``left_out``.
+    """A reason why the changes of the writers ``kept`` cannot stay without those of the writers ``left_out``.
 
-    ``line``: 1-based in the file as it is, 0 for the whole file. ``detail``: the reason in words, without the writers.
+    Attributes:
+        line: the 1-based line number in the current file, or 0 for the file as a whole.
+        detail: the reason in words, without naming the writers.
     """
 
     path: str
@@ -49,13 +62,18 @@ class Dependency(NamedTuple):
 
     @property
     def place(self) -> str:
-        """As shown to the user."""
+        """The location as shown to the user, such as ``a.py:12``."""
         return repo_paths.show(self.path) + (f":{self.line}" if self.line else "")
 
 
 @dataclass(frozen=True)
 class CutVersion:
-    """One version of a file. ``path``: '' if there is no file. ``indexes``: of its lines among those of the `Cut`."""
+    """One version of a file: the base, the result or the whole file.
+
+    Attributes:
+        path: '' if the file does not exist in this version.
+        indexes: for each line of this version, its index in `Cut.lines`.
+    """
 
     path: str
     indexes: Sequence[int]
@@ -67,19 +85,19 @@ class CutVersion:
 
     @cached_property
     def rows(self) -> dict[int, int]:
-        """The 0-based row of each of its lines, by index."""
+        """A map from an index in `Cut.lines` to the 0-based row in this version, for the lines that it has."""
         return {index: row for row, index in enumerate(self.indexes)}
 
     @cached_property
     def errors(self) -> list[set[int]]:
-        """The indexes of the lines of each syntax error. One at the end of the file has the last line."""
+        """For each syntax error, the indexes of its lines. An error at the end of the file gets the last line."""
         if not self.path:
             return []
         return [set(self.indexes[rows.start : rows.stop] or self.indexes[-1:]) for rows in self.source.errors]
 
 
 class Paths(NamedTuple):
-    """Where a file is before all of its changes, in the result, and now; '' where it does not exist."""
+    """A file's path before all of its changes, in the result, and now. A path is '' if the file does not exist then."""
 
     base: str
     result: str
@@ -88,11 +106,15 @@ class Paths(NamedTuple):
 
 @dataclass(frozen=True)
 class Cut:
-    """A text file, of which the result has the selected lines. ``content``: those, with the commas that JSON needs.
+    """A text file, with a choice of which of its changes stay in the result.
 
-    ``stays``: are changes with these owners in the result?
-    ``is_earlier``: the result is a version that the file has really had, and that an undo goes back to.
-    ``may_depend``: False if its added lines are older than all that is left out, and so need none of its names.
+    Attributes:
+        selection: all lines, and which of them the result has.
+        content: the result's text: the selected lines, with commas adjusted as JSON requires.
+        stays: returns true if the changes of the given writers are in the result.
+        is_earlier: the result is a version that the file has really had, such as one that an undo goes back to.
+        may_depend: False if the result's added lines are older than all left-out changes, and so cannot use names that
+            those define.
     """
 
     paths: Paths
@@ -121,23 +143,24 @@ class Cut:
     @cached_property
     def result(self) -> CutVersion:
         indexes = [index for index, is_kept in enumerate(self.selection.kept) if is_kept]
-        for version in (self.whole, self.base):  # then it is parsed only once
+        # Reuse an equal version, so that the text is parsed only once.
+        for version in (self.whole, self.base):
             if (version.path, version.indexes, version.content) == (self.paths.result, indexes, self.content):
                 return version
         return CutVersion(self.paths.result, indexes, self.content)
 
     @cached_property
     def is_divided(self) -> bool:
-        """Has the file changes that stay, and others that are left out?"""
+        """True if the file has both changes that stay and changes that are left out."""
         return all(self.sides(index for index, line in enumerate(self.lines) if is_changed(line)))
 
     @cached_property
     def lacks_parser(self) -> bool:
-        """Is the file code that we do not parse?"""
+        """True if the file is code that we do not parse."""
         return parsers.lacks_parser(self.path, self.whole.content or self.base.content)
 
     def sides(self, indexes: Iterable[int]) -> tuple[Writers, Writers]:
-        """Who has changed these lines: those whose changes are in the result, and the others."""
+        """Return the writers of these lines as two sets: those whose changes stay, and those left out."""
         kept = left_out = NOBODY
         for index in indexes:
             for owners in filter(None, (self.lines[index].added_by, self.lines[index].removed_by)):
@@ -148,7 +171,7 @@ class Cut:
         return kept, left_out
 
     def line_number(self, index: int) -> int:
-        """1-based in the file as it is. A removed line has that of the line below it."""
+        """Return the 1-based number of a line in the current file. A removed line gets the number of the next line."""
         return 1 + sum(not line.removed_by for line in self.lines[:index])
 
     def _version(self, path: str, has_line: Sequence[bool]) -> CutVersion:
