@@ -1,4 +1,9 @@
-"""Separate a rename or a new layout from the uncommitted lines of another writer that it has touched up. Pure."""
+"""Turn an agent's rename or reformatting of another writer's uncommitted lines into a change of its own. Pure.
+
+Say Ana adds a line, and Ben renames a variable in it. The line stays Ana's, and Ben's change is only noted on it as a
+`TouchUp`. To commit Ana's work without Ben's rename, the two changes must be told apart. `separated` rewrites the
+file's list of `Line` as if Ben had removed Ana's line and added his own.
+"""
 
 from __future__ import annotations
 
@@ -12,33 +17,55 @@ from synapse_git.history.lines.line_touch_ups import TouchUp
 from synapse_git.history.lines.writers import NOBODY, Writers
 
 IsSeparate = Callable[[Line, TouchUp], bool]
-"""Is this touch-up of this line to be a change of its own?"""
+"""Returns true if this touch-up of this line is to become a separate change."""
 
 
 def separated(lines: Sequence[Line], is_separate: IsSeparate) -> list[Line]:
-    """The same file, in which each such rename has replaced the earlier text by lines of the renamer."""
+    """Return ``lines`` with each touch-up that ``is_separate`` selects recorded as an ordinary replacement.
+
+    The file's text stays the same. Here Ben has renamed ``a`` to ``b`` in Ana's line:
+
+    >>> from synapse_git.history.lines.writers import Writer, names
+    >>> ana, ben = frozenset({Writer(("ana",))}), frozenset({Writer(("ben",))})
+    >>> rename = TouchUp(ben, before=(b"f(a)",), after=(b"f(b)",), earlier=(None,))
+    >>> for line in separated([Line(b"f(b)", ana, touch_up=rename)], lambda line, touch_up: True):
+    ...     print(line.text, "added by", names(line.added_by), "removed by", names(line.removed_by))
+    b'f(a)' added by ['ana'] removed by ['ben']
+    b'f(b)' added by ['ben'] removed by []
+    """
     result: list[Line] = []
-    done = 0
+    next_index = 0
     for index, line in enumerate(lines):
-        if index < done or line.touch_up is None or line.removed_by:
+        if index < next_index or line.touch_up is None or line.removed_by:
             continue
         group = lines[index : index + len(line.touch_up.after)]
         if reads_as(group, line.touch_up.after):
-            result += [*lines[done:index], *_separated_group(group, line.touch_up, is_separate)]
-            done = index + len(group)
-    crossed = {(line.removed_by, line.added_by) for line in set(result).difference(lines) if line.removed_by}
-    return _without_crossings([*result, *lines[done:]], crossed)
+            result += [*lines[next_index:index], *_separated_group(group, line.touch_up, is_separate)]
+            next_index = index + len(group)
+    renamers_and_editors = {
+        (line.removed_by, line.added_by) for line in set(result).difference(lines) if line.removed_by
+    }
+    return _without_crossings([*result, *lines[next_index:]], renamers_and_editors)
 
 
 def reads_as(group: Sequence[Line], texts: Sequence[bytes]) -> bool:
-    """Are these one writer's live lines with that text, but for a comma or line end that was added for the next one?"""
+    """Return true if the lines of ``group`` are in the file, have the same adders, and have these ``texts``.
+
+    Trailing commas and line endings are ignored, since a line may gain them when another line is added below it.
+    """
     is_whole = all(line.added_by == group[0].added_by and not line.removed_by for line in group)
     return is_whole and [line.text.rstrip(b",\r\n") for line in group] == [text.rstrip(b",\r\n") for text in texts]
 
 
 def _separated_group(group: Sequence[Line], touch_up: TouchUp, is_separate: IsSeparate) -> Sequence[Line]:
+    """Return the lines that replace ``group``, which is the result of ``touch_up``.
+
+    Earlier touch-ups are separated too.
+    """
     if touch_up.renames() and not is_separate(group[0], touch_up):
-        return group  # each earlier text would lack this rename
+        # This rename is to stay part of the lines. Then no earlier touch-up can be separated either, because every
+        # earlier text has the old name.
+        return group
     texts = _with_ending_of(group[-1].text, touch_up)
     earlier = [group[0]._replace(text=text, touch_up=old) for text, old in zip(texts, touch_up.earlier, strict=True)]
     earlier = separated(earlier, is_separate)
@@ -46,15 +73,23 @@ def _separated_group(group: Sequence[Line], touch_up: TouchUp, is_separate: IsSe
     if renamers is None and not is_separate(group[0], touch_up):
         return group
     renamers = renamers or touch_up.by
-    written = [line._replace(removed_by=renamers) for line in earlier if line.added_by == group[0].added_by]
-    present = [Line(line.text, renamers) for line in group]
+    original_lines = [line._replace(removed_by=renamers) for line in earlier if line.added_by == group[0].added_by]
+    renamed_lines = [Line(line.text, renamers) for line in group]
     if not overlap(touch_up.by, renamers):  # a third writer has touched up the renamed lines
-        present[0] = present[0]._replace(touch_up=replace(touch_up, earlier=(None,) * len(touch_up.before)))
-    return [*written, *present]
+        # A third writer has touched up the renamed lines. Keep that touch-up on the renamer's lines.
+        renamed_lines[0] = renamed_lines[0]._replace(touch_up=replace(touch_up, earlier=(None,) * len(touch_up.before)))
+    return [*original_lines, *renamed_lines]
 
 
 def _without_crossings(lines: Sequence[Line], crossed: set[tuple[Writers, Writers]]) -> list[Line]:
-    """Where a rename now comes after an edit, it no longer changes HEAD's line. ``crossed``: renamers and editors."""
+    """Drop the crossings of the renames that were just separated.
+
+    Say Ana changes HEAD's ``f(a)`` to ``f(a, 1)``, and Ben renames ``a`` to ``b``. The list then also has a "crossing",
+    ``f(b)``: HEAD's line with only Ben's rename. Once the rename is recorded as a replacement of Ana's line, it no
+    longer changes HEAD's line. So the crossing goes, and HEAD's line counts as removed by Ana.
+
+    ``crossed`` has a pair for each separated line: who renamed something in it (Ben), and who had added it (Ana).
+    """
     result: list[Line] = []
     for line in lines:
         repeats_head = line.is_crossing and bool(result) and not result[-1].added_by
@@ -67,7 +102,7 @@ def _without_crossings(lines: Sequence[Line], crossed: set[tuple[Writers, Writer
 
 
 def _with_ending_of(last: bytes, touch_up: TouchUp) -> Sequence[bytes]:
-    """The texts before ``touch_up``, with the comma or line end that the last line has got since."""
+    """Return ``touch_up.before``, with any comma or line ending that the last line (now ``last``) has gained."""
     if last == touch_up.after[-1]:
         return touch_up.before
     ending = last[len(last.rstrip(b",\r\n")) :]

@@ -1,7 +1,11 @@
-"""Tell a touch-up of a line from a rewrite. Pure.
+"""Decide whether a change of a line is only a touch-up, or a rewrite. Pure.
 
-A touch-up changes only layout outside of strings, the keyword of a declaration, or a name that is being renamed.
-A rename replaces one name in several places. In one place alone, as `min` by `max`, that is a rewrite.
+An uncommitted line keeps its owner when another agent only touches it up. A "touch-up" changes only the layout outside
+of strings, the keyword of a declaration (`var` to `const`), or a name that is being renamed.
+
+A "swap" is the replacement of one name by another. It is a rename if the writer makes it in several places. A swap in
+only one place, such as `min` to `max`, is a rewrite. The "shape" of a line is what remains without its names and
+layout. Start reading at `is_touch_up`.
 """
 
 from __future__ import annotations
@@ -23,15 +27,17 @@ from synapse_git.history.lines.line_matching import (
 )
 from synapse_git.history.lines.writers import Writers
 
-# These are compiled at their first use. Most commands load this module only to decode a `TouchUp`.
-_OF_A_WORD = rb"[\w$\x80-\xff]"
-# Constants, operators and control flow. Like another number, another one of these changes the behaviour.
+# These patterns are compiled at their first use, since most commands load this module only to decode a `TouchUp`.
+_WORD_CHARACTER = rb"[\w$\x80-\xff]"
+# Constants, operators and control flow do not count as names. Changing `and` to `or` changes the behaviour, just as
+# changing a number does.
 _RESERVED = (
     rb"[Tt]rue|[Ff]alse|null|None|nil|undefined|and|or|not|xor|AND|OR|NOT|in|is|if|unless|elif|else|for|while|until|"
     rb"break|continue|return|yield|raise|throw|await"
 )
-_NAME = rb"(?<!%b)(?!(?:%b)\b)[A-Za-z_$][\w$]*(?!%b)" % (_OF_A_WORD, _RESERVED, _OF_A_WORD)
-# Among how many lines of the same shape the new text of a line is looked for.
+# A whole identifier that is not reserved: `total` and `x` in `return total + x`.
+_NAME = rb"(?<!%b)(?!(?:%b)\b)[A-Za-z_$][\w$]*(?!%b)" % (_WORD_CHARACTER, _RESERVED, _WORD_CHARACTER)
+# How many lines of the same shape are searched for the new version of a line.
 _MAX_CANDIDATES = 50
 
 
@@ -41,16 +47,19 @@ class Swap(NamedTuple):
 
 
 IsRename = Callable[[Swap], bool]
-"""Has the writer made this swap in more than one place?"""
+"""Returns true if the writer has made this swap in more than one place."""
 JudgeSwap = Callable[[Swap, bool], bool]
-"""The same question to somebody who knows the other changes, with whether this change has the swap more than once."""
+"""Like `IsRename`, but judges by other changes too. The flag says whether the current change repeats the swap."""
 
 
 class TouchUp(msgspec.Struct, frozen=True, omit_defaults=True):
-    """``by`` has turned the lines ``before`` into ``after``. It is kept with the first line of ``after``.
+    """A record that the writers ``by`` have turned the lines ``before`` into ``after``.
 
-    ``earlier``: the touch-up that each line of ``before`` had. ``committed``: the other changes of ``by`` are
-    committed, so there is nothing to undo any more.
+    It is stored with the first line of ``after``.
+
+    Attributes:
+        earlier: for each line of ``before``, the touch-up that the line already had.
+        committed: the other changes of ``by`` are committed, so there is nothing to undo any more.
     """
 
     by: Writers
@@ -60,13 +69,14 @@ class TouchUp(msgspec.Struct, frozen=True, omit_defaults=True):
     committed: bool = False
 
     def with_earlier(self) -> Iterator[TouchUp]:
+        """Yield this touch-up, and then all earlier touch-ups of the same lines."""
         yield self
         for touch_up in filter(None, self.earlier):
             yield from touch_up.with_earlier()
 
     @property
     def indents(self) -> bool:
-        """Has it changed the depth of the first line?"""
+        """Return true if the touch-up has changed the indentation of the first line."""
         return indentation(self.before[0]) != indentation(self.after[0])
 
     @property
@@ -74,11 +84,11 @@ class TouchUp(msgspec.Struct, frozen=True, omit_defaults=True):
         return len(self.after) > len(self.before)
 
     def swaps(self) -> list[Swap]:
-        """Empty if only the layout has changed."""
+        """Return the names that the touch-up has replaced. The list is empty if only the layout has changed."""
         return _swaps(b" ".join(self.before), b" ".join(self.after))
 
     def renames(self) -> list[Swap]:
-        """Its swaps without those of a keyword."""
+        """Return the swaps, except those of a declaration's keyword."""
         return [swap for swap in self.swaps() if not is_keyword_swap(swap)]
 
 
@@ -87,21 +97,34 @@ def names_in(text: bytes) -> set[bytes]:
 
 
 def touch_up_key(line: bytes) -> tuple[bytes, ...]:
-    """What no touch-up of a single line changes."""
+    """Return the line's shape, which stays the same under every touch-up of a single line."""
     return canonical(_masked(line))
 
 
 def is_shape_in(line: bytes, texts: Iterable[bytes]) -> bool:
-    """Do ``texts`` have ``line`` in one piece, apart from names and layout?"""
+    """Return true if ``texts``, joined together, contain ``line`` in one piece, apart from names and layout."""
     return fingerprint(_masked(line)) in fingerprint(_masked(b" ".join(texts)))
 
 
 def swaps(old: bytes, new: bytes) -> list[Swap] | None:
-    """The names that differ, each pair once; None if anything else does but the layout."""
+    """Return each distinct swap between two lines, or None if they differ in more than names and layout.
+
+    >>> swaps(b"f(a, a)", b"f( b, b )")
+    [Swap(old=b'a', new=b'b')]
+    >>> swaps(b"f(a, 1)", b"f(a, 2)") is None
+    True
+    """
     return _swaps(old, new) if touch_up_key(old) == touch_up_key(new) else None
 
 
 def is_touch_up(old: bytes, new: bytes, is_rename: IsRename) -> bool:
+    """Return true if the lines differ only in layout, a declaration's keyword, or swaps that ``is_rename`` accepts.
+
+    >>> is_touch_up(b"var x=1", b"const x = 1;", is_rename=lambda swap: False)
+    True
+    >>> is_touch_up(b"min(a, b)", b"max(a, b)", is_rename=lambda swap: False)
+    False
+    """
     return touch_up_key(old) == touch_up_key(new) and _are_renames(_swaps(old, new), is_rename)
 
 
@@ -110,7 +133,7 @@ def is_keyword_swap(swap: Swap) -> bool:
 
 
 def repeated_swaps(changes: Iterable[tuple[bytes, bytes]]) -> set[Swap]:
-    """The swaps that these old and new lines have in more than one place."""
+    """Return the swaps that occur more than once in ``changes``, which are pairs of an old and a new line."""
     counts = Counter[Swap]()
     for old, new in changes:
         if touch_up_key(old) == touch_up_key(new):
@@ -119,7 +142,7 @@ def repeated_swaps(changes: Iterable[tuple[bytes, bytes]]) -> set[Swap]:
 
 
 def is_made_in(swap: Swap, before: bytes, after: bytes) -> bool:
-    """Has a change of a whole file put the new name in the place of the old one?"""
+    """Return true if the change of a whole file from ``before`` to ``after`` makes this swap in some line."""
     if swap.old not in before or swap.new not in after:
         return False
     old_lines, new_lines = set(before.splitlines()), set(after.splitlines())
@@ -132,7 +155,11 @@ def is_made_in(swap: Swap, before: bytes, after: bytes) -> bool:
 
 
 def repeated_on(text: bytes, touch_up: TouchUp) -> bytes:
-    """``text`` with the new names and the new indentation that ``touch_up`` has given to a line in its place."""
+    """Apply the renames and the change of indentation of ``touch_up`` to another line, ``text``.
+
+    >>> repeated_on(b"f(a)", TouchUp(frozenset(), (b"f(a, 1)",), (b"  f(b, 1)",), (None,)))
+    b'  f(b)'
+    """
     names = {swap.old: swap.new for swap in touch_up.renames()}
     text = re.sub(_NAME, lambda name: names.get(name[0], name[0]), text)
     before, after = indentation(touch_up.before[0]), indentation(touch_up.after[0])
@@ -142,7 +169,11 @@ def repeated_on(text: bytes, touch_up: TouchUp) -> bytes:
 
 
 def pairs(old: Sequence[bytes], new: Sequence[bytes], is_rename: IsRename) -> list[tuple[int, int]]:
-    """The indexes of old lines and of the new lines that are touch-ups of them, each line at most once."""
+    """Pair old lines with the new lines that are touch-ups of them. Return their indexes, each line at most once.
+
+    >>> pairs([b"f(a)", b"x = 1"], [b"x = 2", b"f(b)"], is_rename=lambda swap: True)
+    [(0, 1)]
+    """
     by_shape = defaultdict[tuple[bytes, ...], tuple[list[int], list[int]]](lambda: ([], []))
     for side, lines in enumerate((old, new)):
         for index, line in enumerate(lines):
@@ -157,7 +188,11 @@ def pairs(old: Sequence[bytes], new: Sequence[bytes], is_rename: IsRename) -> li
 
 
 def with_names_of(new: Sequence[bytes], old: Sequence[bytes], is_rename: IsRename) -> list[bytes] | None:
-    """``old`` with the names that ``new`` has, if ``new`` is a rename that was also wrapped differently."""
+    """Return ``old`` with the names of ``new``, if ``new`` is a rename that was also wrapped differently. Else None.
+
+    >>> with_names_of([b"f(", b"    b,", b")"], [b"f(a)"], is_rename=lambda swap: True)
+    [b'f(b)']
+    """
     before, after = b" ".join(old), b" ".join(new)
     if len(old) == len(new) or unwrapped(_masked(before)) != unwrapped(_masked(after)):
         return None
@@ -168,6 +203,7 @@ def with_names_of(new: Sequence[bytes], old: Sequence[bytes], is_rename: IsRenam
 
 
 def _masked(text: bytes) -> bytes:
+    """Replace each name by a NUL byte."""
     return re.sub(_NAME, b"\0", text)
 
 
@@ -187,7 +223,7 @@ def _are_renames(changed: Iterable[Swap], is_rename: IsRename) -> bool:
 def _closest(
     old: Sequence[bytes], new: Sequence[bytes], old_indexes: Sequence[int], new_indexes: Sequence[int]
 ) -> Iterator[tuple[int, int]]:
-    """Pair lines of one shape of which some were added or removed, those with the fewest swaps first."""
+    """Pair old and new lines of one shape whose numbers differ. The pairs with the fewest swaps are chosen first."""
     slack = min(abs(len(old_indexes) - len(new_indexes)), _MAX_CANDIDATES)
     distances = (
         (len(_swaps(old[at_old], new[at_new])), at_old, at_new)

@@ -1,4 +1,12 @@
-"""A file as the list of its lines, each with who added and who removed it, and the queries on that list. Pure."""
+"""Represent a file as a list of lines, each marked with who added it and who removed it. Pure.
+
+The list has the lines of HEAD and the uncommitted lines, in order. A removed line can stay in the list, so that one
+writer's changes can be committed or undone without the others'. `with_only` shows how.
+
+A "touch-up" is a change of only a line's layout, its declaration's keyword, or a name that is being renamed. A line's
+"fingerprint" is its text without what a formatter changes. A line is "significant" if it has a letter or digit, unlike
+a blank line or a lone bracket.
+"""
 
 from __future__ import annotations
 
@@ -17,17 +25,21 @@ from synapse_git.history.lines.line_matching import fingerprint, is_significant
 from synapse_git.history.lines.line_touch_ups import TouchUp
 from synapse_git.history.lines.writers import NOBODY, Writer, Writers
 
+# A placeholder for the writer of a line that has just been added or removed. `line_owners.assign_fresh` replaces it.
 FRESH: Writers = frozenset({Writer(("\0",))})
 
 
 class Line(NamedTuple):
-    """One line of a file, with who added and who removed it.
+    """One line of a file, with who added it and who removed it.
 
-    ``added_by`` is empty for a line of HEAD, and ``removed_by`` for one that is in the file now.
-    ``touch_up``: the last one that another agent has made to an uncommitted line. The line is still its adder's.
-    ``corrects``: the agent that the person has corrected by adding or removing this line; see `line_corrections`.
-    ``is_only_deleted``: the write that removed this uncommitted line added nothing to the file.
-    ``is_moved``: HEAD has this removed line elsewhere, and its adder has only moved it. `moved_lines` works that out.
+    Attributes:
+        added_by: empty for a line of HEAD.
+        removed_by: empty for a line that is in the file now.
+        touch_up: the latest touch-up that another agent has made to this uncommitted line. It leaves ``added_by`` as
+            is.
+        corrects: the agent whose work the user has corrected by adding or removing this line; see `line_corrections`.
+        is_only_deleted: the write that removed this uncommitted line added nothing to the file.
+        is_moved: HEAD has this removed line elsewhere, and its adder has only moved it. `moved_lines` sets this.
     """
 
     text: bytes
@@ -40,7 +52,7 @@ class Line(NamedTuple):
 
     @property
     def first_text(self) -> bytes:
-        """The text that its adder gave it, before any touch-up."""
+        """Return the text that the line had when it was added, before any touch-up."""
         if self.touch_up and self.added_by and not self.is_crossing:
             *_, first = self.touch_up.with_earlier()
             return first.before[0]
@@ -48,18 +60,25 @@ class Line(NamedTuple):
 
     @property
     def is_crossing(self) -> bool:
-        """Was it never in the file, but is HEAD's line above with a touch-up that its replacement got?"""
+        """Return true if this line was never in the file, and only shows a touch-up applied to HEAD's line above it.
+
+        Say Ana changes HEAD's ``f(a)`` to ``f(a, 1)``, and Ben then renames ``a`` to ``b``. The list gets the crossing
+        ``f(b)``, added by Ben and removed by Ana. That makes Ben's rename complete without Ana's change.
+        """
         return self.touch_up is not None and line_order.overlap(self.touch_up.by, self.added_by)
 
 
 STORED_FIELDS = Line._fields.index("is_moved")
-"""How many fields of a line the history keeps."""
+"""How many fields of a `Line` the edit history stores."""
 
 
 class Undone(msgspec.Struct, frozen=True, omit_defaults=True):
-    """A change of ``owners`` that is not in the file any more: the fingerprints of the lines it added and removed.
+    """A change by ``owners`` that is no longer in the file.
 
-    ``corrections``: the added lines that had `Line.corrects`, with that.
+    Attributes:
+        added: the fingerprints of the lines that the change had added.
+        removed: the fingerprints of the lines that it had removed.
+        corrections: the fingerprint and the `Line.corrects` of each added line that was a correction.
     """
 
     owners: Writers
@@ -69,11 +88,11 @@ class Undone(msgspec.Struct, frozen=True, omit_defaults=True):
 
     @property
     def size(self) -> int:
-        """How many significant lines it has."""
+        """Return the number of significant lines in the change."""
         return sum(map(is_significant, (*self.added, *self.removed)))
 
     def is_in(self, added: Counter[bytes], removed: Counter[bytes]) -> bool:
-        """Does a change that adds and removes these lines have at least half of this one?"""
+        """Return true if ``added`` and ``removed`` have at least half of this change's significant lines."""
         found = sum(is_significant(text) for text in self.added if added[text])
         found += sum(is_significant(text) for text in self.removed if removed[text])
         return found > 0 and 2 * found >= self.size
@@ -92,19 +111,19 @@ def from_head(texts: Iterable[bytes]) -> list[Line]:
 
 
 def marked_like(model: Line, texts: Iterable[bytes]) -> list[Line]:
-    """A line for each of ``texts``, with all other fields from ``model``."""
+    """Return a line for each of ``texts``, with all other fields copied from ``model``."""
     fields = zip(texts, *map(repeat, model[1:]), strict=False)
     # Every edit builds all lines of its file, and the constructor of a named tuple takes twice as long as this.
     return list(map(tuple.__new__, repeat(Line), fields))
 
 
 def current(lines: Iterable[Line]) -> list[bytes]:
-    """The file as it is now."""
+    """Return the text of each line that is in the file now."""
     return [line.text for line in lines if not line.removed_by]
 
 
 def owners(lines: Iterable[Line]) -> Writers:
-    """Everybody who has an uncommitted change in the file."""
+    """Return everybody who has an uncommitted change in the file."""
     found: set[Writer] = set()
     for line in lines:
         if line.added_by or line.removed_by:
@@ -113,19 +132,27 @@ def owners(lines: Iterable[Line]) -> Writers:
 
 
 def is_changed(line: Line) -> bool:
-    """Has anybody added or removed the line since HEAD?"""
+    """Return true if somebody has added or removed the line since HEAD."""
     return bool(line.added_by or line.removed_by)
 
 
 def touch_ups(lines: Iterable[Line]) -> Iterator[tuple[Line, TouchUp]]:
-    """All touch-ups of the lines that are in the file."""
+    """Yield each touch-up, earlier ones included, of the lines that are in the file now, together with its line."""
     for line in lines:
         if line.touch_up and not line.removed_by:
             yield from ((line, touch_up) for touch_up in line.touch_up.with_earlier())
 
 
 def with_only(lines: Iterable[Line], chosen: Callable[[Writer], bool]) -> list[bytes]:
-    """HEAD with the changes of the chosen writers alone."""
+    r"""Return HEAD's version of the file with only the changes of the chosen writers applied.
+
+    Here Ana has replaced HEAD's line, and Ben has added another:
+
+    >>> ana, ben = frozenset({Writer(("ana",))}), frozenset({Writer(("ben",))})
+    >>> lines = [Line(b"a = 1\n", removed_by=ana), Line(b"a = 2\n", added_by=ana), Line(b"b = 3\n", added_by=ben)]
+    >>> with_only(lines, lambda writer: writer in ben)
+    [b'a = 1\n', b'b = 3\n']
+    """
     texts = [
         line.text
         for line in lines
@@ -135,7 +162,7 @@ def with_only(lines: Iterable[Line], chosen: Callable[[Writer], bool]) -> list[b
 
 
 def is_reformatted(original: Line, line: Line) -> bool:
-    """Has the writer of ``line`` only changed the spacing inside of ``original``, a line of HEAD?"""
+    """Return true if the writer of ``line`` has only changed the spacing within ``original``, a line of HEAD."""
     if original.added_by or not line_order.overlap(original.removed_by, line.added_by):
         return False
     is_same_depth = line_matching.indentation(original.text) == line_matching.indentation(line.text)
@@ -143,9 +170,12 @@ def is_reformatted(original: Line, line: Line) -> bool:
 
 
 def is_foreign(line: Line, writer: Writer) -> bool:
-    """Is it somebody else's uncommitted line to an agent? What the person changes in a line makes it the person's."""
-    is_typed = bool(line.added_by) and all(owner.how != "git" for owner in line.added_by)
-    return is_typed and bool(writer.agents) and not line_order.overlap(line.added_by, frozenset({writer}))
+    """Return true if ``writer`` is an agent, and ``line`` is an uncommitted line of somebody else (not of Git).
+
+    No line is foreign to the user, because any change that the user makes to a line makes it the user's.
+    """
+    is_authored = bool(line.added_by) and all(owner.how != "git" for owner in line.added_by)
+    return is_authored and bool(writer.agents) and not line_order.overlap(line.added_by, frozenset({writer}))
 
 
 def unchanged_texts(lines: Iterable[Line]) -> set[bytes]:
@@ -153,13 +183,17 @@ def unchanged_texts(lines: Iterable[Line]) -> set[bytes]:
 
 
 def live_bounds(lines: Sequence[Line]) -> list[int]:
-    """The indexes of the lines that are in the file, between -1 and the length."""
+    """Return the indexes of the lines that are in the file now, with -1 in front and ``len(lines)`` at the end."""
     live = [index for index, line in enumerate(lines) if not line.removed_by]
     return [-1, *live, len(lines)]
 
 
 def removers_at(lines: Sequence[Line], index: int) -> Writers:
-    """Who has taken this line out of the file. A touch-up that only crosses that removal has not."""
+    """Return who has taken the line at ``index`` out of the file.
+
+    If a removed crossing (see `Line.is_crossing`) follows the line, the line itself is marked with the writer of the
+    touch-up. The real remover is then the remover of the crossing.
+    """
     for below in lines[index + 1 : index + 2]:
         if below.is_crossing and below.removed_by:
             return below.removed_by
@@ -167,6 +201,12 @@ def removers_at(lines: Sequence[Line], index: int) -> Writers:
 
 
 def undone_by_owners(added: Iterable[Line], removed: Iterable[tuple[Writers, bytes]]) -> list[Undone]:
+    """Group undone changes into one `Undone` for each set of owners.
+
+    Args:
+        added: the lines whose addition was undone.
+        removed: the removers and the text of each line whose removal was undone.
+    """
     groups = defaultdict[Writers, tuple[list[bytes], list[bytes]]](lambda: ([], []))
     corrections = defaultdict[Writers, list[tuple[bytes, Writers]]](list)
     for line in added:

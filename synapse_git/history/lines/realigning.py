@@ -1,4 +1,12 @@
-"""Diff a file against HEAD anew, and keep the owners of what still differs. Pure."""
+"""Diff a file against HEAD again, and keep the owners of the lines that still differ. Pure.
+
+Line owners are normally updated from the diff of each write against the previous version. `diffed_against` computes
+them from one direct diff against HEAD. `realigned` uses that to repair a list in which a line of HEAD seems to have
+moved.
+
+A "live" line is in the file now. A "dead" line is only on record as removed. `FRESH` marks a change that has no writer
+yet.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +35,16 @@ from synapse_git.history.lines.writers import NOBODY, Writers
 
 
 def diffed_against(lines: Sequence[Line], head: Sequence[bytes]) -> list[Line]:
-    """The same file as changes to ``head``, by a new diff. What still differs keeps its owners and its order."""
+    r"""Return the same file as a list of changes to ``head``. Lines that still differ keep their owners and order.
+
+    Here Ana has added two lines, and the first is in HEAD by now:
+
+    >>> from synapse_git.history.lines.writers import Writer, names
+    >>> ana = frozenset({Writer(("ana",))})
+    >>> lines = diffed_against([Line(b"a\n", ana), Line(b"b\n", ana)], head=[b"a\n"])
+    >>> [(line.text, names(line.added_by)) for line in lines]
+    [(b'a\n', []), (b'b\n', ['ana'])]
+    """
     live = [line for line in lines if not line.removed_by]
     removers = {line.text: line.removed_by for line in lines if line.removed_by}
     bounds = live_bounds(lines)
@@ -43,22 +60,29 @@ def diffed_against(lines: Sequence[Line], head: Sequence[bytes]) -> list[Line]:
 
 
 def _rebased(old: Sequence[Line], gone: Sequence[bytes], removers: Mapping[bytes, Writers]) -> list[Line]:
-    """One hunk of `diffed_against`: the live lines of ``old`` stand where HEAD has ``gone``."""
+    """Return the lines of one hunk of `diffed_against`.
+
+    Args:
+        old: the recorded lines of the hunk, dead ones included. The live ones replace ``gone``.
+        gone: the lines that HEAD has in this place.
+        removers: who has removed each text, anywhere in the file.
+    """
     dead = [index for index, line in enumerate(old) if line.removed_by]
     pairs = line_matching.equal_pairs([without_end(old[index].text) for index in dead], [*map(without_end, gone)])
-    known = [(dead[at_dead], at_gone) for at_dead, at_gone in pairs]
-    # A file that was renamed has no record of its removals. Who first wrote a replacement has removed the original.
-    matched = {index for index, _ in known}
+    recorded_removals = [(dead[at_dead], at_gone) for at_dead, at_gone in pairs]
+    # A line of HEAD may have no recorded remover, as in a file that was renamed. Its remover is then taken to be the
+    # writer who first wrote a replacement, if there is exactly one such writer.
+    matched = {index for index, _ in recorded_removals}
     first_adders = {old[index].added_by for index in dead if index not in matched and old[index].added_by}
     adders = {line.added_by for line in old if not line.removed_by}
     replacers = first_adders or adders
     replacer = (replacers.pop() if len(replacers) == 1 else NOBODY) or FRESH
     result: list[Line] = []
     at_old = at_gone = 0
-    for old_end, gone_end in (*known, (len(old), len(gone))):
-        unknown = [Line(text, NOBODY, removers.get(text, replacer)) for text in gone[at_gone:gone_end]]
+    for old_end, gone_end in (*recorded_removals, (len(old), len(gone))):
+        unrecorded_removals = [Line(text, NOBODY, removers.get(text, replacer)) for text in gone[at_gone:gone_end]]
         added = _still_uncommitted(old[at_old:old_end])
-        result += _with_originals(added, unknown) if len(adders) > 1 else [*unknown, *added]
+        result += _with_originals(added, unrecorded_removals) if len(adders) > 1 else [*unrecorded_removals, *added]
         if old_end < len(old):
             result.append(Line(gone[gone_end], NOBODY, old[old_end].removed_by, corrects=old[old_end].corrects))
         at_old, at_gone = old_end + 1, gone_end + 1
@@ -66,7 +90,10 @@ def _rebased(old: Sequence[Line], gone: Sequence[bytes], removers: Mapping[bytes
 
 
 def _still_uncommitted(lines: Sequence[Line]) -> list[Line]:
-    """Of lines that HEAD lacks, those that are in the file, and the ones that these were built on."""
+    """Select the live ``lines``, and the dead ones that a selected line's writer has replaced.
+
+    None of ``lines`` is in HEAD.
+    """
     kept, adders = [], NOBODY
     for line in reversed(lines):
         if not line.removed_by or (line.added_by and line_order.overlap(line.removed_by, adders)):
@@ -76,24 +103,26 @@ def _still_uncommitted(lines: Sequence[Line]) -> list[Line]:
 
 
 def _with_originals(added: Sequence[Line], originals: Sequence[Line]) -> list[Line]:
-    """Several writers' lines, each after the line of HEAD that it is an edit of."""
+    """Merge several writers' ``added`` lines with HEAD's ``originals``, so that each edit follows its original line."""
     result: list[Line] = []
     at_original = at_added = 0
     for original, edit in line_matching.edited_pairs([line.text for line in originals], [line.text for line in added]):
         text, edited = originals[original].text, added[edit]
         if edit + 1 < len(added) and text.rstrip(b",\r\n") == edited.text.rstrip(b",\r\n"):
-            edited = edited._replace(added_by=added[edit + 1].added_by)  # the next line needs the comma
+            # The line has only gained the comma or line ending that the next line needs. Give it to that line's writer.
+            edited = edited._replace(added_by=added[edit + 1].added_by)
         result += [*originals[at_original:original], *added[at_added:edit], Line(text, NOBODY, edited.added_by), edited]
         at_original, at_added = original + 1, edit + 1
     return [*result, *originals[at_original:], *added[at_added:]]
 
 
 def realigned(lines: list[Line]) -> Written:
-    """Diff the file against HEAD anew, if the last write seems to have moved a line of HEAD.
+    """Diff the file against HEAD again, if the last write seems to have moved a line of HEAD.
 
-    A diff of two versions can take such a line for moved although it never was. Then it is nobody's change.
-    The cheap search for those lines comes first, so that most writes need no second diff.
+    The diffs of successive writes can record a line of HEAD as removed in one place and added in another, although a
+    direct diff shows it unchanged. Such a line should be nobody's change.
     """
+    # Search for such lines first. That is cheap, and spares most writes a second diff.
     doubled = _doubled_texts(lines)
     fresh = {line.text for line in lines if FRESH in (line.added_by, line.removed_by)} if doubled else set()
     if not any(map(is_significant, doubled & fresh)):
@@ -116,25 +145,29 @@ def _doubled_texts(lines: Sequence[Line]) -> set[bytes]:
 
 
 def _misplaces_changes(lines: Sequence[Line], aligned: Sequence[Line], gained: Collection[Line]) -> bool:
-    """Does ``aligned`` put a change where it was not made? ``gained``: its changes that ``lines`` do not have."""
+    """Return true if ``aligned`` puts a change where it was not made.
+
+    ``gained`` has the changes that are in ``aligned`` but not in ``lines``.
+    """
     # Among functions with equal lines, a shorter diff may give an earlier writer changes that it has never made.
     invented = [line for line in gained if not (line.added_by | line.removed_by) & FRESH]
     if any(is_significant(line.text) for line in invented):
         return True
-    # Where two functions have changed places, others' changes were made to the one that is on record as staying.
+    # If two functions have swapped places, a new diff may pick the other function as the one that moved. But other
+    # writers' changes were made to the function that is on record as staying, so keep that record.
     moves_another = definition_diff.defined_names(line.text for line in gained) and owners(lines) - FRESH
     return bool(moves_another) or _count_strays(aligned) > _count_strays(lines)
 
 
 def _undone_by_cancelling(cancelled: Sequence[Line]) -> list[Undone]:
-    """Select the earlier writes' changes among those that the new diff no longer has."""
+    """Report the changes that the new diff has ``cancelled`` as undone, except those of the last write itself."""
     added = (line for line in cancelled if line.added_by and not line.added_by & FRESH)
     back = ((line.removed_by, line.text) for line in cancelled if line.removed_by - FRESH)
     return undone_by_owners(added, back)
 
 
 def _count_strays(lines: Sequence[Line]) -> int:
-    """Count the lines that pass for unchanged, although HEAD has them in another function that still exists."""
+    """Count the lines that are marked as unchanged, although HEAD has them in another function that still exists."""
     in_head = [index for index, line in enumerate(lines) if not line.added_by]
     in_file = [index for index, line in enumerate(lines) if not line.removed_by]
     old_names = definition_diff.enclosing_names(lines[index].text for index in in_head)
@@ -148,5 +181,5 @@ def _count_strays(lines: Sequence[Line]) -> int:
 
 
 def _changes(lines: Iterable[Line]) -> Counter[Line]:
-    """The lines in which the file differs from HEAD."""
+    """Count the lines in which the file differs from HEAD."""
     return Counter(line for line in lines if bool(line.added_by) != bool(line.removed_by))

@@ -1,7 +1,7 @@
-"""The one measure of whether two texts are the same file under two names. Pure.
+"""Decide whether two texts are the same file under two names, as after a rename. Pure.
 
-A new file is an old one if it has at least half of that file's lines. Order, layout and lines without words do not
-count.
+A new file counts as an old one if it has at least half of the old file's lines. Order, layout and lines without words
+are ignored. This is the project's only measure for that question.
 """
 
 from __future__ import annotations
@@ -16,10 +16,14 @@ _MAX_CANDIDATES = 20
 
 
 def likeness(old: Iterable[bytes], new: Iterable[bytes], *, may_grow: bool = True) -> float:
-    """The share of the lines of ``old`` that ``new`` has, or 0 if it is another file.
+    """Return the share of the lines of ``old`` that ``new`` has too, or 0 if that is less than half.
 
-    Without ``may_grow`` it is the share of the longer text, as in Git. Use that to predict what Git will do, or if
+    If ``may_grow`` is false, the share is of the longer text, as in Git. Use that to predict what Git will do, or if
     nothing but the content suggests a rename.
+
+    >>> old, new = [b"a", b"b"], [b"a", b"b", b"c", b"d"]
+    >>> likeness(old, new), likeness(old, new, may_grow=False)
+    (1.0, 0.5)
     """
     old_code, new_code = _code(old), _code(new)
     size = len(old_code)
@@ -34,7 +38,7 @@ def is_same(old: Iterable[bytes], new: Iterable[bytes]) -> bool:
 
 
 def has_part(old: Iterable[bytes], new: Iterable[bytes]) -> bool:
-    """Has ``new`` any line of ``old``, as each part of a split file does?"""
+    """Return true if ``new`` has any line of ``old``, as each part of a split file does."""
     return not _code(old).isdisjoint(_code(new))
 
 
@@ -46,22 +50,23 @@ def matches(
     *,
     may_grow: bool = True,
 ) -> list[str]:
-    """The candidates that may be the file which had the lines ``old`` at ``path``, the likeliest first.
+    """Return the ``candidates`` that may be the new name of ``path``, whose lines were ``old``. The likeliest is first.
 
-    Only those with the nearest paths are read, up to the first that has exactly these lines.
+    Only the candidates with the nearest paths are read. The search stops at a file that has exactly the lines ``old``.
     """
     lines = list(old)
-    found: dict[str, float] = {}
+    shares: dict[str, float] = {}
     for candidate in sorted(candidates, key=lambda other: _distance(path, other))[:_MAX_CANDIDATES]:
         new = list(lines_of(candidate))
         if lines and new == lines:
             return [candidate]
         if share := likeness(lines, new, may_grow=may_grow):
-            found[candidate] = share
-    return sorted(found, key=lambda candidate: -found[candidate])
+            shares[candidate] = share
+    return sorted(shares, key=lambda candidate: -shares[candidate])
 
 
 def _distance(path: str, other: str) -> tuple[bool, int, str]:
+    """Return a sort key that puts files of the same name first, and then those that share the longest directory."""
     has_other_name = os.path.basename(path) != os.path.basename(other)
     return has_other_name, -len(os.path.commonpath([path, other])), other
 

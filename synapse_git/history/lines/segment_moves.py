@@ -1,4 +1,11 @@
-"""Follow the lines that a write moves, within one hunk or from one to another. Pure."""
+"""Keep the owners of the uncommitted lines that a write moves, within one hunk or from one hunk to another. Pure.
+
+When Ben moves a function that Ana has added, the diff shows a removal and an addition. The functions here pair the two,
+so that the lines stay Ana's. `line_owners.write` calls them.
+
+A `Segment` is one hunk. Its ``leaving`` lines are the old lines that have no partner yet, and its ``arriving`` lines
+are the new lines without one. `Segment.take_over` pairs two lines.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +28,7 @@ _DECLARATION = re.compile(rb"\s*(?:%b)\s" % b"|".join(sorted(line_matching.DECLA
 
 
 def pair_staying(segments: Sequence[Segment], writer: Writer) -> None:
-    """Pair the lines that only get another layout, so that none is taken for an equal line that has moved."""
+    """Pair the lines that only change their layout, so that none is mistaken for an equal line that has moved."""
     if not any(segment.old[index].added_by for segment in segments for index in segment.leaving):
         return
     for segment in segments:
@@ -42,6 +49,7 @@ def follow_blocks(segments: Sequence[Segment], writer: Writer) -> None:
         arriving.append([at for at in segment.arriving if at not in segment.of_head])
         removed.append([segment.old[at].text for at in leaving[-1]])
         added.append([segment.new[at] for at in arriving[-1]])
+    # `old` and `new` are positions: `run` is the index of a segment, and `row` an index into its list above.
     for old, new in equal_blocks.pair_lines(removed, added).items():
         source, at_old = segments[old.run], leaving[old.run][old.row]
         target, at_new = segments[new.run], arriving[new.run][new.row]
@@ -53,10 +61,11 @@ def follow_blocks(segments: Sequence[Segment], writer: Writer) -> None:
 
 
 def follow_moves(segments: Sequence[Segment], writer: Writer) -> None:
-    """An uncommitted line that is indented anew, or moves without a block around it, keeps its owners."""
+    """Keep the owners of each uncommitted line that is reindented, or that moves without a block around it."""
     leaving = defaultdict[object, list[tuple[Segment, int]]](list)
 
     def key(segment: Segment, text: bytes) -> object:
+        # A blank line or a lone bracket is paired only within its own segment.
         return line_matching.canonical(text) if is_significant(text) else (segment.low, fingerprint(text))
 
     for segment in reversed(segments):
@@ -72,10 +81,11 @@ def follow_moves(segments: Sequence[Segment], writer: Writer) -> None:
 
 
 def follow_redeclarations(segments: Sequence[Segment], writer: Writer) -> None:
-    """Another's declaration that gets a new keyword, as from `var` to `const`, keeps its owners wherever it moves.
+    """Keep the owners of another writer's declaration that gets a new keyword (`var` to `const`), wherever it moves.
 
-    Equal declarations are left to `Segment.follow_renames`, which pairs them by their places.
+    If several declarations are equal, they are left to `Segment.follow_renames`, which pairs them by position.
     """
+    # The leaving and the arriving declarations, by their text after the keyword.
     sides = defaultdict[object, tuple[list[tuple[Segment, int]], list[tuple[Segment, int]]]](lambda: ([], []))
     for segment in segments:
         leaving = ((at, segment.old[at].text) for at in segment.leaving)

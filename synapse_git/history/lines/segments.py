@@ -1,4 +1,18 @@
-"""Work out what one hunk of a write does to each line: keep its owners, build on it, or undo it. Pure."""
+"""Work out what one hunk of a write does to the owners of each line. Pure.
+
+When Ben's write replaces an uncommitted line of Ana, there are three outcomes:
+
+- He has only moved or reformatted the line, or renamed something in it. The line stays Ana's. Such a change of its text
+  is recorded as a "touch-up".
+- He has edited the line. The new line is his, and Ana's line stays on record as removed by him.
+- No new line corresponds to Ana's line. Her change is "undone".
+
+`line_owners.write` makes a `Segment` for each hunk, and calls its ``follow_…`` methods in a fixed order. Each method
+recognizes one kind of change. `Segment.lines` and `Segment.undone` then give the result.
+
+A "foreign" line is an uncommitted line of somebody other than the writing agent. `FRESH` stands for the writer of the
+current write, until `line_owners.assign_fresh` replaces it.
+"""
 
 from __future__ import annotations
 
@@ -34,7 +48,17 @@ from synapse_git.history.lines.writers import NOBODY, Writer, Writers
 
 
 class Segment:
-    """One hunk: ``old``, the ``lines`` from ``low`` to ``high``, removed ones included, give way to ``new``."""
+    """One hunk of a write, and what is known so far about its lines.
+
+    Attributes:
+        old: the file's ``lines[low:high]`` before the write, including lines that are only on record as removed.
+        new: the texts that replace ``old``.
+        leaving: an ordered set of the indexes in ``old`` that are not accounted for yet.
+        arriving: the same for ``new``.
+        of_head: the indexes of the arriving lines that are lines of HEAD in another layout or place.
+        has_moved_code: a block with lines of HEAD has moved here from another segment.
+        new_touch_ups: the touch-ups that this hunk makes.
+    """
 
     def __init__(self, lines: Sequence[Line], low: int, high: int, new: Sequence[bytes], writer: Writer) -> None:
         self.low = low
@@ -46,43 +70,46 @@ class Segment:
         if new and dead and len(dead) == len(old) and _is_new_block(lines, old, new, writer):
             dead = []
         pairs = line_matching.equal_pairs([old[index].text for index in dead], new)
-        # Removed lines that come back: their index in `old`, by their index in `new`.
+        # The removed lines that the write brings back. Maps each index in `new` to the index in `old`.
         self._revived = {at_new: dead[at_dead] for at_dead, at_new in pairs}
-        # Indexes of lines that are not accounted for yet.
         self.leaving = {index: None for index, line in enumerate(old) if not line.removed_by}
         self.arriving = {index: None for index in range(len(new)) if index not in self._revived}
-        # Arriving lines that are lines of HEAD in another layout or place.
         self.of_head: set[int] = set()
         self.has_moved_code = False
+        # The owners and the touch-ups of new lines, by their index in `new`.
         self._inherited: dict[int, Writers] = {}
         self._touch_ups: dict[int, TouchUp | None] = {}
+        # The indexes in `old` of the lines that were edited, and so do not count as undone.
         self._edited: set[int] = set()
         self._corrections = line_corrections.Corrections({}, {})
         self.new_touch_ups: list[TouchUp] = []
 
     def inherit(self, index: int, marks: Writers) -> None:
+        """Give the new line at ``index`` the owners ``marks``, and count it as accounted for."""
         self._inherited[index] = marks
         del self.arriving[index]
 
     def take_over(self, index: int, source: Segment, at: int, writer: Writer) -> None:
-        """The new line at ``index`` is the one that leaves ``source`` at ``at``."""
+        """Record that the new line at ``index`` is the old line ``source.old[at]``, and keeps that line's owners."""
         self.inherit(index, source.old[at].added_by)
         self._corrections.added[index] = source.old[at].corrects
         self.note_touch_up(writer, [source.old[at]], [index])
         del source.leaving[at]
 
     def foreign(self, writer: Writer) -> bool:
-        """Is somebody else's line among those that are not accounted for yet?"""
+        """Return true if one of the leaving lines belongs to somebody other than the agent ``writer``."""
         return any(is_foreign(self.old[index], writer) for index in self.leaving)
 
     def note_touch_up(self, writer: Writer, old: Sequence[Line], indexes: Sequence[int]) -> None:
-        """The lines ``old`` are the new ones at ``indexes`` now. Keep what is needed to undo that."""
+        """Record that the lines ``old`` have become the new lines at ``indexes``, so that this can be undone later."""
         before, after = tuple(line.text for line in old), tuple(self.new[index] for index in indexes)
-        # The comma or line end that a line gets because another follows it comes and goes with that line.
+        # A line may gain a comma or a line ending because another line now follows it. That is no touch-up: the comma
+        # comes and goes with the following line.
         if [text.rstrip(b",\r\n") for text in before] == [text.rstrip(b",\r\n") for text in after]:
             self._touch_ups.update(zip(indexes, (line.touch_up for line in old), strict=True))
             return
-        if (last := old[0].touch_up) and (last.before, last.after) == (after, before):  # it is taken back
+        # The write reverses the previous touch-up. Restore the touch-ups that the lines had before.
+        if (last := old[0].touch_up) and (last.before, last.after) == (after, before):
             self._touch_ups.update(zip(indexes, last.earlier, strict=True))
             return
         is_one_piece = len({line.added_by for line in old}) == 1 and indexes[-1] - indexes[0] < len(indexes)
@@ -93,7 +120,10 @@ class Segment:
             self.new_touch_ups.append(touch_up)
 
     def follow_in_place(self, writer: Writer) -> None:
-        """Where lines of HEAD and of others only get another layout, their order tells equal ones apart."""
+        """Pair the lines in order, if the hunk has both HEAD's and foreign lines, and changes only their layout.
+
+        The order tells apart equal lines that have different owners.
+        """
         leaving, arriving = list(self.leaving), list(self.arriving)
         if not self.foreign(writer) or all(self.old[index].added_by for index in leaving):
             return
@@ -107,7 +137,7 @@ class Segment:
                 self.inherit(at_new, FRESH)
 
     def staying(self) -> Iterator[tuple[int, int]]:
-        """The old and new indexes of the lines that a diff which ignores layout leaves in place."""
+        """Yield the old and the new index of each line that stays in place if layout is ignored."""
         leaving, arriving = list(self.leaving), list(self.arriving)
         old_texts, new_texts = [self.old[at].text for at in leaving], [self.new[at] for at in arriving]
         for at_old, at_new in line_matching.equal_pairs([*map(fingerprint, old_texts)], [*map(fingerprint, new_texts)]):
@@ -115,20 +145,26 @@ class Segment:
                 yield leaving[at_old], arriving[at_new]
 
     def extended(self, lines: Sequence[Line], writer: Writer) -> list[int]:
-        """Find the leaving lines of other agents that the new ones only extend. ``lines``: the whole file."""
+        """Return the indexes of other agents' leaving lines that the new lines only extend, as by adding an argument.
+
+        ``lines`` is the whole file.
+        """
         foreign = [index for index in self.leaving if is_foreign(self.old[index], writer)]
         foreign = [index for index in foreign if _may_take_over(self.old[index], writer)]
         if not foreign or not self.arriving or not extensions.are_agents(frozenset({writer})):
             return []
         whole = [*lines[: self.low], *self.old, *lines[self.high :]]
         hunk = range(self.low, self.low + len(self.old))
-        found = extensions.extended_by(whole, hunk, [hunk[index] for index in foreign], self.new)
-        if not any(self._is_built_on(whole[index].text) for index in found):
+        extended_indexes = extensions.extended_by(whole, hunk, [hunk[index] for index in foreign], self.new)
+        if not any(self._is_built_on(whole[index].text) for index in extended_indexes):
             return []
-        return [index for index in foreign if hunk[index] in found]
+        return [index for index in foreign if hunk[index] in extended_indexes]
 
     def _is_built_on(self, text: bytes) -> bool:
-        """A lone bracket counts only if it now closes a line with new words."""
+        """Return true if extending the line ``text`` counts as building on its writer's work.
+
+        A lone bracket counts only if it now closes a line that has words.
+        """
         if is_significant(text):
             return True
         bracket = text.strip()
@@ -136,7 +172,11 @@ class Segment:
         return any(is_significant(new) and new.endswith(bracket) and not new.startswith(bracket) for new in arriving)
 
     def follow_pieces(self, lines: Sequence[Line], writer: Writer) -> None:
-        """A piece of an extended line may read like a removed line, as when a call is wrapped again."""
+        """Stop treating the pieces of an extended line as removed lines that come back.
+
+        Say Ana has joined a wrapped call into one line. Ben adds an argument, and wraps the call again. Some of his
+        lines now equal the lines that Ana removed, but they do not undo her change.
+        """
         if not self._revived or not self._gains_words():
             return
         extended = fingerprint(b"".join(self.old[index].text for index in self.extended(lines, writer)))
@@ -149,18 +189,24 @@ class Segment:
         return code_items.count_words(self.new) > code_items.count_words(current(self.old))
 
     def has_grown(self, index: int) -> bool:
-        """Has the old line at ``index`` got more words inside?"""
+        """Return true if the hunk gains words, and the old line at ``index`` is no longer there in one piece."""
         return self._gains_words() and not line_touch_ups.is_shape_in(self.old[index].text, self.new)
 
     def follow_extensions(self, indexes: Iterable[int]) -> None:
-        """Keep extended lines as their writers left them. What replaces them is the later writer's."""
+        """Mark the extended lines at ``indexes`` as edited.
+
+        They stay on record as their writers left them, and the lines that replace them belong to the later writer.
+        """
         for index in indexes:
             if index in self.leaving:
                 self._edited.add(index)
                 del self.leaving[index]
 
     def follow_formatting(self, writer: Writer, renamed: Sequence[bytes] | None = None) -> None:
-        """Lines that were wrapped or joined keep their owners. ``renamed``: the leaving lines with their new names."""
+        """Keep the owners of lines that were wrapped or joined.
+
+        If ``renamed`` is given, it is compared in place of the leaving lines. It has their texts with the new names.
+        """
         leaving, arriving = list(self.leaving), list(self.arriving)
         if not any(self.old[index].added_by for index in leaving):
             return
@@ -177,7 +223,8 @@ class Segment:
                 self._note_wrap(writer, [*range(old[0], old[-1] + 1)], new)
 
     def _note_wrap(self, writer: Writer, old: list[int], new: list[int]) -> None:
-        """A closing parenthesis on a line of its own belongs to the wrapped lines above it."""
+        """Record a touch-up in which the lines at the indexes ``old`` were wrapped or joined into those at ``new``."""
+        # A closing parenthesis on a line of its own belongs to the wrapped lines above it.
         while old[-1] + 1 in self.leaving and _is_closing(self.old[old[-1] + 1].text):
             old.append(old[-1] + 1)
         while new[-1] + 1 in self.arriving and _is_closing(self.new[new[-1] + 1]):
@@ -190,23 +237,23 @@ class Segment:
                 self.leaving.pop(index, None)
 
     def follow_renames(self, writer: Writer, is_rename: IsRename) -> None:
-        """Somebody else's line in which an agent has renamed something keeps its owners."""
+        """Keep the owners of foreign lines in which the agent has only renamed something."""
         if not self.foreign(writer):
             return
         leaving, arriving = list(self.leaving), list(self.arriving)
         old_texts, new_texts = [self.old[at].text for at in leaving], [self.new[at] for at in arriving]
         if renamed := line_touch_ups.with_names_of(new_texts, old_texts, is_rename):
+            # The rename has also wrapped the lines differently. Blank out those that are not foreign, to skip them.
             foreign = (is_foreign(self.old[at], writer) for at in leaving)
-            self.follow_formatting(
-                writer, [text if is_others else b"" for text, is_others in zip(renamed, foreign, strict=True)]
-            )
+            foreign_texts = [text if is_others else b"" for text, is_others in zip(renamed, foreign, strict=True)]
+            self.follow_formatting(writer, foreign_texts)
             return
         for at_old, at_new in line_touch_ups.pairs(old_texts, new_texts, is_rename):
             if is_foreign(self.old[leaving[at_old]], writer):
                 self.take_over(arriving[at_new], self, leaving[at_old], writer)
 
     def follow_merges(self, writer: Writer) -> None:
-        """Lines that are joined into one, as a tool does with imports from one module, were edited and not undone."""
+        """Mark lines as edited if they were merged into one, as when a tool combines the imports from one module."""
         if not self.foreign(writer):
             return
         leaving, arriving = list(self.leaving), list(self.arriving)
@@ -216,7 +263,7 @@ class Segment:
             self.inherit(arriving[at_new], FRESH)
 
     def follow_imports(self, writer: Writer) -> None:
-        """An import that gains names was edited and not undone, however much its text changes."""
+        """Mark an import that gains names as edited, however much its text changes."""
         if not self.foreign(writer) or writer.how == "git" or writer.is_doubtful:
             return
         leaving, arriving = list(self.leaving), list(self.arriving)
@@ -228,13 +275,18 @@ class Segment:
                     self.inherit(arriving[row], FRESH)
 
     def follow_edits(self, writer: Writer, *, exact: bool) -> None:
-        """A line with a similar one in its place was edited, not undone."""
+        """Mark an uncommitted line as edited if a similar line has taken its place.
+
+        ``exact`` means that an edit tool has replaced text that it quoted. Then all leaving uncommitted lines count as
+        edited.
+        """
         leaving = [index for index in self.leaving if self.old[index].added_by]
         arriving = list(self.arriving)
         if exact:
             self._edited.update(leaving)
             return
-        if writer.how == "git":  # it swaps whole lines, however similar they are
+        # Git replaces whole lines and never edits one, however similar the lines are.
+        if writer.how == "git":
             return
         pairs = list(
             line_matching.similar_pairs([self.old[at].text for at in leaving], [self.new[a] for a in arriving])
@@ -246,11 +298,15 @@ class Segment:
                 del self.leaving[leaving[at_old]]
             else:
                 self._edited.add(leaving[at_old])
+        # If more than half of the significant lines were edited, the others count as part of the same edit.
         if 2 * len(pairs) > sum(is_significant(self.old[index].text) for index in leaving):
             self._edited.update(index for index in leaving if index in self.leaving)
 
     def follow_removed_formatting(self, writer: Writer) -> None:
-        """To remove a line of HEAD that another has only reformatted is the writer's own change."""
+        """Mark a leaving line as edited if it is a line of HEAD that another writer has only reformatted.
+
+        Removing that line is the writer's own change, and does not undo the other writer's work.
+        """
         revived = set(self._revived.values())
         for index in list(self.leaving):
             line = self.old[index]
@@ -260,7 +316,11 @@ class Segment:
                 self._edited.add(index)
 
     def follow_committed(self, committed: Collection[bytes], writer: Writer) -> None:
-        """Any change of such a line is the writer's own, as it would be under the file's old name."""
+        """Mark other writers' leaving lines as edited if their text is in ``committed``.
+
+        ``committed`` has the lines that HEAD has in another file. After Ana renames a file, all its lines are on record
+        as added by her. If Ben changes one, that is his own change, as it would be under the old name.
+        """
         for index in list(self.leaving):
             line = self.old[index]
             if line.text in committed and not line_order.overlap(line.added_by, frozenset({writer})):
@@ -268,8 +328,13 @@ class Segment:
                 del self.leaving[index]
 
     def follow_layout(self, around: Writers) -> None:
-        """Blank lines and brackets that come without any other new line belong to the line that they follow."""
-        if self.has_moved_code:  # the blank lines around it are part of the move
+        """Give new blank lines and brackets that come without any other new line to the owners of a neighbouring line.
+
+        The line above is preferred to the line below. ``around`` has the owners of the lines around the hunk. It is
+        used if neither neighbour has got owners, and no line is leaving.
+        """
+        # The blank lines around moved code are part of the move.
+        if self.has_moved_code:
             return
         runs = [[*run] for is_new, run in groupby(range(len(self.new)), self.arriving.__contains__) if is_new]
         for run in runs:
@@ -283,7 +348,10 @@ class Segment:
                     self.inherit(index, marks)
 
     def _ends_new_block(self, run: Sequence[int]) -> bool:
-        """Do these blank lines and brackets end a block that the writer has put around the line above them?"""
+        """Return true if the blank lines and brackets at ``run`` close a block that the writer has put around a line.
+
+        An example is the ``}`` of a new ``if``. The enclosed line is the one above ``run``.
+        """
         if run[0] == 0:
             return False
         depth = len(line_matching.indentation(self.new[run[0] - 1]))
@@ -299,19 +367,23 @@ class Segment:
         return False
 
     def mark_corrections(self, lines: Sequence[Line]) -> None:
-        """For a save of the person. ``lines``: the whole file before it."""
+        """Record which lines of a save by the user correct an agent's work.
+
+        ``lines`` is the whole file before the save.
+        """
         above = (lines[index] for index in reversed(range(self.low)))
         below = (lines[index] for index in range(self.high, len(lines)))
         leaving = {index: self.old[index] for index in self.leaving}
         arriving = {index: self.new[index] for index in self.arriving}
         if not leaving and not any(map(line_matching.indentation, arriving.values())):
-            # Such a line continues no block, so a blank one below, perhaps a formatter's, does not enclose it.
+            # The user has only inserted unindented lines, which continue no block. An agent's blank line below them,
+            # perhaps from a formatter, does not put them inside that agent's code. So skip blank lines.
             below = (line for line in below if line.text.strip())
         found = line_corrections.find(leaving, arriving, line_corrections.enclosing_agents(above, below))
         self._corrections = found._replace(added=self._corrections.added | found.added)
 
     def lines(self, writer: Writer) -> list[Line]:
-        """The new list."""
+        """Return the lines that replace ``old`` in the file's list: the added ones, and those on record as removed."""
         result: list[Line] = []
         at_old = at_new = 0
         for new_end, old_end in (*self._revived.items(), (len(self.new), len(self.old))):
@@ -331,7 +403,10 @@ class Segment:
         return Line(self.new[index], self._inherited.get(index, FRESH), NOBODY, self._touch_ups.get(index), corrects)
 
     def _removed(self, index: int, writer: Writer) -> Line | None:
-        """An uncommitted line stays in the list only if another writer has built on it."""
+        """Return the old line at ``index`` marked as removed, or None if it is to be dropped from the list.
+
+        An uncommitted line stays in the list only if another writer has built on it.
+        """
         line = self.old[index]
         if line.removed_by:
             return self._still_removed(index, writer)
@@ -342,8 +417,10 @@ class Segment:
         return line._replace(removed_by=FRESH, corrects=self._corrections.removed.get(index, line.corrects))
 
     def _still_removed(self, index: int, writer: Writer) -> Line:
-        """Take ``writer`` off a removal that it shares because it moved the block, if the block comes back now."""
+        """Return the line at ``index``, which was removed before this write and stays removed."""
         line = self.old[index]
+        # Say Ana removes a line from a block, and Ben moves the block away. Both are then on record as the line's
+        # removers. If Ben now brings the block back, the removal is only Ana's again.
         others = frozenset(owner for owner in line.removed_by if not owner.overlaps(writer))
         if others in (NOBODY, line.removed_by):
             return line
@@ -352,6 +429,9 @@ class Segment:
         return line
 
     def undone(self) -> list[Undone]:
+        """Return the uncommitted changes that this hunk undoes: added lines that are gone, and removed lines that
+        return.
+        """
         gone = [self.old[index] for index in self.leaving if index not in self._edited]
         return undone_by_owners(
             (line for line in gone if line.added_by),
@@ -360,7 +440,10 @@ class Segment:
 
 
 def _is_new_block(lines: Sequence[Line], removed: Sequence[Line], new: Sequence[bytes], writer: Writer) -> bool:
-    """Does ``writer`` add a block where another has deleted a different one? Then none of its lines comes back."""
+    """Return true if ``writer`` adds a block in the place where somebody else has deleted a different block.
+
+    The lines that the two blocks happen to share then do not count as removed lines that come back.
+    """
     if any(line_order.overlap(line.removed_by, frozenset({writer})) for line in removed):
         return False
     texts = {line.text for line in removed}
@@ -374,7 +457,10 @@ def _is_new_block(lines: Sequence[Line], removed: Sequence[Line], new: Sequence[
 
 
 def _before_layout_by(line: Line, writer: Writer) -> Line:
-    """To indent another's line and then replace it is one replacement of the text that the other wrote."""
+    """Return ``line`` as it was before ``writer`` changed only its layout.
+
+    If Ben indents Ana's line and later replaces it, that counts as one replacement of the text that Ana wrote.
+    """
     touch_up = line.touch_up
     if not touch_up or touch_up.committed or not line_order.overlap(touch_up.by, frozenset({writer})):
         return line
@@ -390,20 +476,20 @@ def _revived(line: Line) -> Line:
 
 
 def _may_take_over(line: Line, writer: Writer) -> bool:
-    """Does an edit of the line become the writer's? A guess may be a linter's fix, or the owner's own save.
-
-    A doubtful edit of the agent's own line may be the person's correction.
-    """
+    """Return true if an edit of ``line`` makes the line ``writer``'s. Otherwise it keeps its owners."""
+    # A "doubtful" edit was made by the agent or by the user. In the agent's own line, it may be the user's correction.
     if writer.is_doubtful:
         return any(owner.agents == writer.agents for owner in line.added_by)
     if writer.is_guess and (writer.by_script or writer.is_uncertain):
-        # Otherwise the line's agent would commit a neighbour's change as its own.
+        # A "guess" is a writer known only by timing. This one ran a script, or is one of several sessions. It takes
+        # over another agent's line, or else that agent would commit a neighbour's change as its own.
         return is_foreign(line, writer) and all(owner.agents and not owner.is_doubtful for owner in line.added_by)
+    # Any other guess may really be a linter's fix, or a save by the line's owner.
     return not writer.is_guess
 
 
 def _rewrapped(old: Sequence[bytes], new: Sequence[bytes]) -> dict[int, list[int]]:
-    """As `line_matching.rewrapped`, without the lines in whose strings something has changed."""
+    """Like `line_matching.rewrapped`, but leave out the lines in which the content of a string has changed."""
     sources = line_matching.rewrapped(old, new)
     for old_group, new_group in _wraps(sources):
         before = b"".join(old[at] for at in old_group)
@@ -415,7 +501,14 @@ def _rewrapped(old: Sequence[bytes], new: Sequence[bytes]) -> dict[int, list[int
 
 
 def _wraps(sources: Mapping[int, Sequence[int]]) -> list[tuple[list[int], list[int]]]:
-    """From `line_matching.rewrapped`, the smallest groups of old and new lines that have the same text."""
+    """Split the result of `line_matching.rewrapped` into the smallest groups of old and new lines with the same text.
+
+    ``sources`` maps each new line's index to the old lines that it is made of. Here old line 0 was wrapped into two
+    lines, and old lines 1 and 2 were joined:
+
+    >>> _wraps({0: [0], 1: [0], 2: [1, 2]})
+    [([0], [0, 1]), ([1, 2], [2])]
+    """
     groups: list[tuple[list[int], list[int]]] = []
     for new, old in sorted(sources.items()):
         if not groups or old[0] not in groups[-1][0]:
@@ -430,12 +523,15 @@ def _open_parentheses(texts: Iterable[bytes]) -> int:
 
 
 def _is_closing(text: bytes) -> bool:
-    """Is it a line with only the parenthesis that ends a wrapped call?"""
+    """Return true if the line has only the parenthesis that ends a wrapped call."""
     return b")" in text and not unwrapped(text)
 
 
 def _without_final_newline_change(old: Sequence[Line], new: Sequence[bytes]) -> Sequence[Line]:
-    """A line of HEAD that has only gained or lost the final newline is still HEAD's to whoever changes it next."""
+    """Return ``old`` without the record of a change that only gave a line of HEAD its final newline, or removed it.
+
+    For the next writer who changes that line, it still counts as a line of HEAD.
+    """
     for index, (original, line) in enumerate(pairwise(old)):
         is_replaced = original.removed_by and not original.added_by and line.added_by and not line.removed_by
         differs_in_end = original.text.endswith(b"\n") != line.text.endswith(b"\n")

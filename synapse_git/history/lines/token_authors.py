@@ -1,4 +1,10 @@
-"""Tell which tokens of a change its writer has added, and which were there before. Pure."""
+"""Work out which tokens of a changed line its writer has added, and which were there before. Pure.
+
+If Ana changes ``f(a)`` to ``f(a, b)``, the whole line is on record as hers, but she has only added ``b``. `kept_words`
+needs to know that, to judge whether a later edit has kept her work.
+
+A token is a word, a string, a sign or a pair of brackets. A "row" is the index of a line.
+"""
 
 from __future__ import annotations
 
@@ -11,6 +17,7 @@ from synapse_git.history.lines.code_items import Item, Token
 
 Texts = tuple[bytes, ...]
 
+# The characters that may follow the last item of a list inside a string, as in `"[a, b]"`.
 LIST_END = b'")]>'
 # Bounds on the quadratic steps.
 MAX_BYTES = 40_000
@@ -18,48 +25,64 @@ _MAX_COMPARED_PAIRS = 1_000_000
 
 
 class LineEdit(NamedTuple):
-    """A writer has put the lines ``written`` in the place of ``replaced``."""
+    """A change in which a writer has replaced the lines ``replaced`` by the lines ``written``."""
 
     replaced: Texts
     written: Texts
 
 
 class Authorship:
-    """Which tokens a writer has added with its change, and which it has removed with nothing in their place."""
+    """The tokens that a writer has added in a change, and those that it has removed without a replacement."""
 
     def __init__(self, before: Sequence[Token], after: Sequence[Token]) -> None:
         self._rows = group_by_row(after)
+        # The tokens of `after` that were there before the change.
         self._inherited: set[Token] = set()
+        # For each removal, its row in `after`, and the token texts whose return would reverse it.
         self._removals: list[tuple[int, Counter[bytes]]] = []
         for is_equal, old, new in compared(texts_of(before), texts_of(after)):
             if is_equal and not _is_chance(before, old):
                 self._inherited.update(after[new])
             elif after and not after[new]:
-                self._removals.append((after[max(new.start - 1, 0)].row, _telling(before[old])))
+                self._removals.append((after[max(new.start - 1, 0)].row, _sign_of_return(before[old])))
 
         for item in (item for token in after for item in token.items):
-            if item and item[0] not in self._inherited:  # the value of a new argument may read like an old one's
+            # An item in brackets that begins with a new token is new as a whole. The value of a new argument may happen
+            # to equal the value of an old one.
+            if item and item[0] not in self._inherited:
                 self._inherited.difference_update(item)
 
     def select_added(self, tokens: Sequence[Token], rows: Iterable[tuple[int, int]]) -> list[Token]:
-        """Select the added tokens in another reading of the same lines.
+        """Return those of ``tokens`` that the writer has added.
 
-        ``rows``: for each line, its index in that reading and in the change.
+        Args:
+            tokens: the tokens of a text that contains some of the written lines, perhaps among other lines.
+            rows: for each of these written lines, its index in that text and its index in the change.
         """
         return [token for token, written in self.paired(tokens, rows) if written not in self._inherited]
 
     def paired(self, tokens: Sequence[Token], rows: Iterable[tuple[int, int]]) -> Iterator[tuple[Token, Token]]:
-        """Pair the tokens of another reading of the same lines with those of the change."""
+        """Pair each of ``tokens`` with the same token in the change. The arguments are those of `select_added`."""
         by_row = group_by_row(tokens)
         for row, written_row in rows:
             yield from zip(by_row.get(row, ()), self._rows.get(written_row, ()), strict=True)
 
     def is_taken_back(self, row: int, gained: Counter[bytes]) -> bool:
+        """Return true if the token texts ``gained`` bring back something that the writer has removed in this row."""
         return any(place == row and removed <= gained for place, removed in self._removals)
 
 
 class CodeAuthorship(Authorship):
-    """The same for code. ``wholly_own``: the tokens of the statements, brackets and strings that the writer began."""
+    """The `Authorship` of a change of code.
+
+    ``wholly_own`` has the tokens of the statements, brackets and strings that the writer has begun. An argument that
+    the writer adds to an existing call is not among them, but a new call is:
+
+    >>> CodeAuthorship(LineEdit((b"f(a)",), (b"f(a, b)",))).wholly_own
+    set()
+    >>> sorted(texts_of(CodeAuthorship(LineEdit((b"f(a)",), (b"f(a)", b"g(b)"))).wholly_own))
+    [b'(', b'b', b'g']
+    """
 
     def __init__(self, change: LineEdit) -> None:
         before, items = _code(change.replaced), code_items.read(change.written)
@@ -67,6 +90,7 @@ class CodeAuthorship(Authorship):
         super().__init__(before, after)
         self.tokens = after
         strings = {token for token in after if token.is_string}
+        # A string that only gains an item, as from "a, b" to "a, b, c", is still the old string.
         list_starts = tuple(list_start(token.text) for token in before if token.is_string)
         committed = self._inherited | {token for token in strings if token.text.startswith(list_starts)}
         self.wholly_own = strings - committed
@@ -90,24 +114,32 @@ class CodeAuthorship(Authorship):
                 self.wholly_own.update(code_items.tokens([[token]]))
 
 
-def _telling(removed: Sequence[Token]) -> Counter[bytes]:
-    """Select the tokens whose return takes a removal back. A named argument is also back with another value."""
+def _sign_of_return(removed: Sequence[Token]) -> Counter[bytes]:
+    """Count the token texts whose return reverses the removal of the tokens ``removed``.
+
+    For a named argument such as ``timeout=5``, these are ``timeout`` and ``=``. The argument is back even if it has
+    another value.
+    """
     is_named_argument = texts_of(removed[1:2]) in ([b"="], [b":"])
     return count_texts(removed[:2] if is_named_argument else removed)
 
 
 def _is_chance(tokens: Sequence[Token], equal: slice) -> bool:
-    """One equal token in the middle of a change says nothing about where it came from."""
+    """Return true if ``equal`` is a single token in the middle of a change. Such a match may be a coincidence."""
     return len(tokens[equal]) == 1 and equal.start in range(1, len(tokens) - 1)
 
 
 def list_start(string: bytes) -> bytes:
-    """Give the text with which ``string`` begins once an item is added at its end."""
+    """Return the text with which ``string`` begins once an item has been added at its end.
+
+    >>> list_start(b'"[a, b]"')
+    b'"[a, b, '
+    """
     return string.rstrip(LIST_END) + b", "
 
 
 def compared(old: Sequence[bytes], new: Sequence[bytes]) -> Iterator[tuple[bool, slice, slice]]:
-    """Diff two lists. Yield for each stretch whether it is equal, and its place in both."""
+    """Diff two lists. For each stretch, yield whether it is equal, its slice of ``old``, and its slice of ``new``."""
     from difflib import SequenceMatcher  # slow to load
 
     if old == new or not 0 < len(old) * len(new) <= _MAX_COMPARED_PAIRS:
@@ -122,7 +154,7 @@ def _code(texts: Texts) -> list[Token]:
 
 
 def texts_of(tokens: Iterable[Token]) -> list[bytes]:
-    """Of a pair of brackets only the first counts, since a fragment may lack the second."""
+    """Return the text of each token. A pair of brackets gives only its opener, since a fragment may lack the closer."""
     return [token.text[:1] if token.items else token.text for token in tokens]
 
 

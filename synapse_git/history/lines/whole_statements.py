@@ -1,7 +1,9 @@
 """Keep removed lines out of the middle of the statement that replaces them. Pure.
 
-`line_order` puts a removed line above the new line that is most like it, which may be an inner line of a wrapped call.
-But an undo of a wrap needs its pieces to be adjacent, and `extensions` must see a call that was put around a line.
+A file's list of lines includes removed lines. `line_order` puts each one above the new line that is most like it, which
+may be an inner line of a wrapped call. That causes two problems. To undo the wrapping of a line, its pieces must be
+adjacent in the list. And `extensions` must be able to see that a new call was put around a line. So `kept_together`
+moves the removed lines up, above the statement's first line.
 """
 
 from __future__ import annotations
@@ -24,7 +26,7 @@ def kept_together(lines: Sequence[Line]) -> list[Line]:
 
 
 def _end_of_wrap(lines: Sequence[Line], start: int) -> int:
-    """The index after the last piece of the line that is wrapped at ``start``; 0 if none is."""
+    """If the pieces of a wrapped line begin at ``start``, return the index after the last piece. Otherwise return 0."""
     touch_up = lines[start].touch_up
     if not touch_up or not touch_up.wraps or lines[start].removed_by:
         return 0
@@ -33,7 +35,10 @@ def _end_of_wrap(lines: Sequence[Line], start: int) -> int:
 
 
 def _end_of_new_call(lines: Sequence[Line], start: int) -> int:
-    """The index after the last uncommitted line that the new call at ``start`` has swallowed; 0 if there is none."""
+    """Return the index after the last uncommitted line that the new call at ``start`` has absorbed, or 0 for none.
+
+    Such a line was removed by this write (`FRESH`), and stands among the call's indented inner lines.
+    """
     first = lines[start]
     if first.added_by != FRESH or not opens_list(first.text):
         return 0

@@ -1,4 +1,15 @@
-"""The agents' open calls and background jobs in one repository. Both are stored, so they outlast the hub."""
+"""Track the agents' open tool calls and background jobs in one repository, to tell who has changed a file.
+
+A hook opens a call before the tool runs. The call may then still wait for the user's permission, and may never run. So
+the writer of a change during such a call is "provisional". It is "settled" (confirmed or corrected) once it is known
+whether and when the call ran.
+
+A "job" is what a call has left running, such as a dev server. A job's "windows" are the short periods in which it is a
+likely writer: after its start, and after each edit by its agent.
+
+Calls and jobs are stored, so they survive a restart of the hub (our background process). Start reading at
+`Calls.cause_of`.
+"""
 
 from __future__ import annotations
 
@@ -31,8 +42,9 @@ from synapse_git.history.storage.store import Store
 
 _KIND = unrecorded_calls.OPEN_CALL
 _JOBS = "jobs"
-# A call whose end never comes is given up after this time; the hooks that follow an edit, after the shorter one.
+# A call whose end is never reported is closed after this time.
 _LONGEST_CALL_S = 3600.0
+# The same limit for a call whose tool has ended, and that stays open while the user's hooks may format its files.
 _LONGEST_FOLLOW_UP_S = 120.0
 _ENDED_JOB_KEPT_S = 30.0
 _MAX_WINDOWS = 8
@@ -43,7 +55,7 @@ _MAX_CONFIRMED = 10_000
 
 
 class _Running(NamedTuple):
-    """``processes``: the PID and the start time of each."""
+    """A job, with the PID and the start time of each of its processes."""
 
     job: Job
     processes: tuple[tuple[int, str], ...]
@@ -63,16 +75,17 @@ class Calls:
         self._lock = threading.RLock()
         decoder = msgspec.msgpack.Decoder(Call)
         self._open = {key: store.decode(decoder.decode, raw) for key, raw in store.facts(_KIND).items()}
-        # An earlier hub has died while it recorded these.
+        # These calls had ended, but an earlier hub died while it was recording their changes.
         self._orphans = [call for call in self._open.values() if call.ended]
         self._decline_checks: dict[str, Callable[[], bool]] = {}
         self._jobs = _stored_jobs(store)
         self._last_edits: dict[str, float] = {}
         self._writes = StepWrites()
         self._hook_windows: deque[hook_windows.HookWindow] = deque(maxlen=_MAX_HOOK_WINDOWS)
-        # The calls that were closed or found to run, in that order, each with the monotonic time.
+        # The calls that were closed or confirmed to be running, oldest first, each with the monotonic time of that.
         self._decided: deque[tuple[float, Call]] = deque(maxlen=_MAX_DECIDED)
-        # By `Writer.seen`, the candidates whose calls ran. The change stays provisional while those of others wait.
+        # For each provisional change, keyed by its `Writer.seen`, the agents whose calls are confirmed to have run. The
+        # change stays provisional while the call of another candidate still waits.
         self._confirmed: dict[float, set[str]] = {}
 
     def open(self, which: Callable[[Call], bool] = lambda _: True) -> list[Call]:
@@ -81,35 +94,41 @@ class Calls:
             return list(filter(which, self._open.values()))
 
     def are_quiet(self) -> bool:
-        """Is no call open and no job known? Takes no lock."""
+        """Return true if no call is open and no job is known. This takes no lock."""
         return not self._open and not self._jobs
 
     def cause_of(self, tree: WorkingTree, root: str, reading: Reading, synced_at: float) -> Cause:
-        """Who changed the file in ``tree``, which is the worktree at ``root`` or one of its submodules.
+        """Work out who has changed the file that ``reading`` describes.
 
-        ``synced_at``: the last sync point of its checkout.
+        Args:
+            tree: the checkout that has the file: the worktree at ``root``, or one of its submodules.
+            synced_at: the last time at which all pending changes of that checkout were recorded.
         """
-        full = tree.full(reading.path)
+        full_path = tree.full(reading.path)
         calls = [call for call in self.open() if not self._was_declined(call)]
         jobs = [running.job for running in self._jobs]
         worktree = _worktree_at(root)
-        # An edit needs no scope: it writes only the files that it names.
+        # A call's scope says in which worktrees it runs. An edit tool needs none: it writes only the files that it
+        # names.
         scopes = [call.scope for call in calls if call.reason != file_writers.EDIT]
         scopes += [job.call.scope for job in jobs]
         has_distant_calls = not all(map(worktree.is_in, scopes))
-        # Only calls of other worktrees need this, and it reads the file's last copy.
+        # `is_destructive` reads the file's last copy. Skip that unless a call in another worktree makes it necessary.
         destructive = has_distant_calls and is_destructive(reading, self._store.blobs)
         tracked, at = reading.base is not None, reading.changed_at
         owners = reading.old.ownership.owners if reading.old else NOBODY
-        was_typed = not all(owner.is_probable for owner in owners)
-        if scopes and was_typed and reading.mode and not tracked:
-            tracked = reading.path in tree.added()  # as after `git mv`
+        has_non_guessed_owner = not all(owner.is_probable for owner in owners)
+        if scopes and has_non_guessed_owner and reading.mode and not tracked:
+            # A file that is new in the index, as after `git mv`, counts as tracked too.
+            tracked = reading.path in tree.added()
         has_new_base = reading.old is not None and reading.old.base != reading.base_key
         is_only_committed = has_new_base and reading.looks_same
-        # A move of HEAD leaves no stamp on the file, and a submodule lacks the spans of its superproject.
+        # "Spans" are the periods in which our own commands wrote files, and are compared with the file's timestamp.
+        # They do not help if only HEAD has moved, which leaves that timestamp alone. And a submodule lacks the spans of
+        # its superproject.
         has_spans = reading.is_dated and not is_only_committed and tree.root == root
         changed = ObservedChange(
-            full,
+            full_path,
             tracked,
             at,
             time.time(),
@@ -126,13 +145,14 @@ class Calls:
             manifests=lock_manifests.find(self._store, tree, reading.path) if scopes and not reading.ignored else (),
         )
         inquiry = Inquiry(changed, calls, jobs, partial(self._writes.earlier, changed))
-        restores = pending_recoveries.is_announced(self._store, full, reading)
+        restores = pending_recoveries.is_announced(self._store, full_path, reading)
 
         def cause_for(finding: Attribution) -> Cause:
             return lock_writers.credited(inquiry.cause(finding), changed, [*calls, *(job.call for job in jobs)])
 
-        def concluded(finding: Attribution) -> Cause:
-            # After Git's part of a call, a later step that names the file has yet to write it.
+        def note_and_get_cause(finding: Attribution) -> Cause:
+            # Note that a step of the call has written the file, unless the change may have been Git's. In `git stash
+            # pop && sed -i … a.py`, the `sed` has yet to write a.py after the pop.
             if not is_only_committed and not inquiry.may_be_a_reset_or_pop(finding):
                 self._writes.note(changed, finding)
             cause = cause_for(finding)
@@ -141,35 +161,38 @@ class Calls:
             return hook_windows.cause_of(changed, list(self._hook_windows))
 
         def divide(old: Sequence[bytes], new: Sequence[bytes]) -> list[Share]:
-            return [Share(concluded(finding), texts) for finding, texts in inquiry.shares(old, new)]
+            return [Share(note_and_get_cause(finding), texts) for finding, texts in inquiry.shares(old, new)]
 
         if inquiry.needs_text and not restores:
             return cause_for(inquiry.whole())._replace(divide=divide)
-        overwrites = restores and not pending_recoveries.reverses_a_loss(self._store, full)
-        return concluded(inquiry.whole())._replace(restores=restores, overwrites=overwrites)
+        overwrites = restores and not pending_recoveries.reverses_a_loss(self._store, full_path)
+        return note_and_get_cause(inquiry.whole())._replace(restores=restores, overwrites=overwrites)
 
     def add_hook_window(self, window: hook_windows.HookWindow) -> None:
-        """Note that an agent's other hooks run. That is brief, so it is not stored."""
+        """Note a period in which an agent's other hooks run. It is brief, so it is kept only in memory."""
         self._hook_windows.append(window)
 
     def _was_declined(self, call: Call) -> bool:
-        """No hook reports a no, so the call stays open for a moment after it. It cannot write then."""
+        """Return true if the user has declined the call, so that it cannot write.
+
+        No hook reports a refusal, so the call stays open for a moment afterwards.
+        """
         check = self._decline_checks.get(_key(call))
         return call.running_since is None and check is not None and check()
 
     def written_by(self, call: Call) -> list[str]:
-        """The absolute paths in which the open ``call`` has certainly written."""
+        """Return the absolute paths that the open ``call`` has certainly written."""
         return self._writes.paths(call)
 
     def forget_writes(self, call: Call) -> None:
-        """Forget which files were written under this call's id.
+        """Forget which files were written under the id of ``call``, which is a new call.
 
-        ``call`` is new. Without ids, an earlier call with the same input has had its id.
+        If the agent's program gives its calls no ids, an earlier call with the same input has had the same id.
         """
         self._writes.forget(call)
 
     def put(self, call: Call, was_declined: Callable[[], bool] | None = None) -> None:
-        """Open ``call``, or note that it runs. Changes that were attributed to it meanwhile are settled."""
+        """Open ``call``, or update it. If it is now known to be running, settle the changes attributed to it so far."""
         with self._lock, self._store.transaction():
             self._open[_key(call)] = call
             if was_declined:
@@ -182,21 +205,25 @@ class Calls:
     def close(self, call: Call, successor: Call | None = None) -> None:
         """Close a call, and make the writers of its changes final.
 
-        If ``call`` never ran, what changed meanwhile is not its own. ``successor`` opens in the same transaction.
+        If ``call`` never ran, the changes made while it was open are no longer attributed to it. ``successor`` is a
+        call to open in the same transaction.
         """
         with self._lock, self._store.transaction():
             self._open.pop(_key(call), None)
             self._decline_checks.pop(_key(call), None)
             self._store.put_fact(_KIND, _key(call), None)
             self._decided.append((time.monotonic(), replace(call, steps=None)))
-            # A call may be opened again, when only a part of it has ended.
+            # Keep the writes of recently closed calls too. A call is opened again if only a part of it had ended.
             self._writes.keep_only([*self._open.values(), *(decided for _, decided in self._decided)])
             self._settle(call)
             if successor:
                 self.put(successor)
 
     def settle_decided_since(self, began: float) -> None:
-        """Settle the changes of a pass that began at this monotonic time, for calls confirmed or closed meanwhile."""
+        """Settle changes again for each call that was confirmed or closed since the monotonic time ``began``.
+
+        A run of the recorder that began at that time may have stored provisional changes after their call was settled.
+        """
         with self._lock:
             for at, call in self._decided:
                 if at >= began:
@@ -211,14 +238,15 @@ class Calls:
                     self.close(call)
 
     def expire(self) -> None:
-        """Close the calls whose end is overdue. One that has ended stays until it is recorded."""
+        """Close the calls whose end is overdue. A call that has ended stays open until its changes are recorded."""
         now = time.time()
         for call in self.open(lambda call: not call.ended):
             if now - call.began > (_LONGEST_FOLLOW_UP_S if call.follow_up else _LONGEST_CALL_S):
                 self.close(call)
 
     def _settle(self, call: Call) -> None:
-        others = [one for one in self._open.values() if _key(one) != _key(call)]
+        """Revise the writers of all provisional changes, now that it is known whether and since when ``call`` ran."""
+        others = [other for other in self._open.values() if _key(other) != _key(call)]
 
         def settled(writer: Writer) -> Writer:
             confirmed = self._confirmed.get(writer.seen, set())
@@ -235,14 +263,17 @@ class Calls:
     # ---- background jobs ----
 
     def add_job(self, call: Call, found: Sequence[tuple[int, str]], began: float) -> None:
-        """Register a background job.
+        """Register a background job that ``call`` has left running.
 
-        ``call`` has left these processes running, each a PID and its start. Its first window is at ``began``.
+        Args:
+            found: the PID and the start time of each of the job's processes.
+            began: the start of the job's first window.
         """
         steps = call.steps and tuple(replace(step, text=b"") for step in call.steps)
         with self._lock:
             windows = [began]
-            # Agents often edit first, and then start the server.
+            # Agents often edit first, and then start the server. Add a window for that edit, to which the job may
+            # react.
             if began - self._last_edits.get(call.agent, 0.0) <= file_writers.JOB_WINDOW_S:
                 windows.append(began)
             job = Job(replace(call, steps=steps), tuple(windows))
@@ -256,7 +287,7 @@ class Calls:
             self._set_jobs([_with_window(one) if one.job.call.agent == agent else one for one in self._jobs])
 
     def running_jobs(self) -> list[tuple[int, Job]]:
-        """The PID of each process that a job still has, with that job."""
+        """Return the PID of each job's processes that are still running, together with the job."""
         found = []
         for job, started in self._jobs:
             found += [(pid, job) for pid, start in started if processes.is_running(pid, start)]
@@ -276,22 +307,27 @@ class Calls:
 
 
 def _stored_jobs(store: Store) -> list[_Running]:
-    """Only those that still run. Nobody saw when the others ended, so later changes may be the person's."""
+    """Load the stored jobs that are still running.
+
+    Nobody saw when the other jobs ended, so later changes may be the user's and must not be attributed to them.
+    """
     raw = store.fact(_JOBS, "")
     jobs = store.decode(msgspec.msgpack.Decoder(list[_Running]).decode, raw) if raw else []
     return [one for one in jobs if one.is_alive()]
 
 
-def _with_window(one: _Running) -> _Running:
-    if one.job.ended:
-        return one
-    return one._replace(job=one.job._replace(windows=(*one.job.windows[-_MAX_WINDOWS:], time.time())))
+def _with_window(running: _Running) -> _Running:
+    """Return the job with a new window that starts now, unless the job has ended."""
+    if running.job.ended:
+        return running
+    return running._replace(job=running.job._replace(windows=(*running.job.windows[-_MAX_WINDOWS:], time.time())))
 
 
-def _polled(one: _Running, now: float) -> _Running:
-    if one.job.ended or one.is_alive():
-        return one
-    return one._replace(job=one.job._replace(ended=now))
+def _polled(running: _Running, now: float) -> _Running:
+    """Return the job marked as ended at ``now``, if it is newly found to have no running process."""
+    if running.job.ended or running.is_alive():
+        return running
+    return running._replace(job=running.job._replace(ended=now))
 
 
 def _worktree_at(root: str) -> ChangedWorktree:

@@ -1,6 +1,8 @@
-"""The history has a rename as a deleted file and a new one, in which the mover has added every line of HEAD.
+"""Find the lines of a new file that are really committed lines of a renamed file.
 
-Others may change those lines as they could under the old name, and nothing is lost if they do.
+The edit history records a rename as one deleted file and one new file. So after Ana renames a.py to b.py, every line of
+b.py is on record as added by her. But others may change those lines just as they could under the old name, and none of
+her work is lost if they do.
 """
 
 from __future__ import annotations
@@ -18,7 +20,7 @@ _MAX_CANDIDATES = 20
 
 
 class Renames:
-    """Those in one worktree. Methods may raise `CheckoutError`."""
+    """Looks up the originals of renamed files in one worktree. Methods may raise `CheckoutError`."""
 
     def __init__(self, store: Store, worktree: int, objects: GitObjects) -> None:
         self._store = store
@@ -26,7 +28,10 @@ class Renames:
         self._objects = objects
 
     def committed_lines(self, path: str, state: FileState) -> set[bytes]:
-        """For a new file, the lines that HEAD has in the deleted ones. A file may have been split or joined too."""
+        """If ``path`` is a new file, return the lines that HEAD has in the worktree's deleted files.
+
+        Several deleted files are read, since a file may also have been split or joined.
+        """
         if state.base or state.ignored:
             return set()
         states = self._store.files(self._worktree, FileSet.WITHOUT_BLOB_NOT_IGNORED)
