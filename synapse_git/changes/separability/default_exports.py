@@ -1,4 +1,8 @@
-"""The result may not import a default export that it leaves out. No word links the two, so `names` misses it."""
+"""Find imports of a JavaScript default export that a partial commit or an undo would leave out.
+
+In `import Cart from "./basket"`, the importer chooses the name. The import and the export need not share a word, so the
+check in `names` misses the dependency. The "result" is the code without the left-out changes.
+"""
 
 from __future__ import annotations
 
@@ -12,6 +16,7 @@ from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.languages import parsers
 
 _EXPORT = re.compile(rb"\bexport\s+default\b|\bdefault\s*[,}]|\bmodule\.exports\b")
+# Matches `import Cart from "./basket"` and `export { default as Cart } from "./basket"`. Group 1 is the module.
 _IMPORT = re.compile(
     rb"""^[ \t]*(?:import\s+(?:type\s+)?(?!type\b)[\w$]+|(?:import|export)\s*\{[^}]*?\bdefault\b)"""
     rb"""[^;"']*?\bfrom\s*["']([^"']+)""",
@@ -20,7 +25,10 @@ _IMPORT = re.compile(
 
 
 def find_dependencies(tree: WorkingTree, cuts: Sequence[Cut]) -> Iterator[Dependency]:
-    """Find the new imports of such an export. ``cuts``: as for `divide`. Raises: CheckoutError."""
+    """Yield a dependency for each new import of a left-out default export. Raises: CheckoutError.
+
+    ``cuts`` has all changed text files, including those that are kept or left out completely.
+    """
     scripts = [cut for cut in cuts if parsers.family(cut.path) == "JavaScript" and cut.paths.result]
     exporters = {cut.path: lines for cut in scripts if (lines := _left_out_exports(cut))}
     if not exporters:
@@ -45,10 +53,10 @@ def _left_out_exports(cut: Cut) -> list[int]:
 
 
 def _added_imports(cut: Cut) -> Iterator[tuple[int, str]]:
-    """Find the default imports with an added line. Give the index of that line, and the module."""
+    """Yield the index of the first added line and the module, for each default import that has an added line."""
     added = set(names.added_code(cut))
-    for found in _IMPORT.finditer(cut.content) if added else ():
-        first_row = cut.content.count(b"\n", 0, found.start())
-        indexes = cut.result.indexes[first_row : first_row + found[0].count(b"\n") + 1]
-        if new := added.intersection(indexes):
-            yield min(new), found[1].decode(errors="replace")
+    for statement in _IMPORT.finditer(cut.content) if added else ():
+        first_row = cut.content.count(b"\n", 0, statement.start())
+        indexes = cut.result.indexes[first_row : first_row + statement[0].count(b"\n") + 1]
+        if added_indexes := added.intersection(indexes):
+            yield min(added_indexes), statement[1].decode(errors="replace")

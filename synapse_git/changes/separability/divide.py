@@ -1,6 +1,11 @@
-"""The one decision on whether some changes can stand without the others.
+"""Decide whether some uncommitted changes still work if the other changes are left out.
 
-`commit`, `undo`, `split`, `alone` and `diff` all ask it.
+If Ana's new code calls a function that Ben has added, her changes cannot be committed without his. The commands
+`commit`, `undo`, `split`, `alone` and `diff` all use `divide` to find such dependencies.
+
+A `Cut` has three versions of a file: the "base" without any changes, the "whole" file with all of them, and the
+"result" with only the changes that stay. A "block" is a run of adjacent changed lines. Two changes "touch" if they are
+in the same block.
 """
 
 from __future__ import annotations
@@ -29,9 +34,10 @@ _UNPARSED = "the changes touch, and no parser can check one without the other in
 
 
 def divide(work: Work, cuts: Sequence[Cut]) -> list[Dependency]:
-    """Why the results of ``cuts`` must not be written, sorted by place. Empty if they may. Raises: CheckoutError.
+    """Return the dependencies that forbid writing the results of ``cuts``, sorted by file and line.
 
-    ``cuts``: the changed text files, also those that stay whole or are left out whole, since they may define a name.
+    An empty list means that the results may be written. ``cuts`` must have the changed text files, including those that
+    are kept or left out completely, since they may define a name. Raises: CheckoutError.
     """
     dependencies: list[Dependency] = []
     for cut in cuts:
@@ -48,13 +54,18 @@ def divide(work: Work, cuts: Sequence[Cut]) -> list[Dependency]:
 
 
 def _in_one_file(work: Work, cut: Cut) -> list[Dependency]:
+    """Return the dependencies between the kept and the left-out changes within one file.
+
+    Several checks are waived if the file once had exactly the result's content (``versions.include_result``).
+    """
     kept, left_out = cut.sides(range(len(cut.lines)))
     versions = EarlierVersions(work, cut)
     if package_managers.is_lock_file(cut.path) and (dependencies := divided_lock_files.between_installs(cut, versions)):
         # `--force` overrides these dependencies, but never a syntax error.
         return [*dependencies, *_by_syntax(cut)]
     git_agrees = git_merge.agrees(work.tree, cut)
-    # Changes that Git merges cleanly do not touch.
+    # `git_agrees` is None for a conflict, and False if Git's merge gives another result. If Git gets the same result,
+    # the changes do not touch.
     if not git_agrees and (dependencies := _by_units(cut, versions)):
         return dependencies
     if (dependencies := [*moved_blocks.find_dependencies(cut)]) and not versions.include_result:
@@ -76,18 +87,31 @@ def _by_syntax(cut: Cut) -> list[Dependency]:
 
 
 def _by_units(cut: Cut, versions: EarlierVersions) -> list[Dependency]:
+    """Return the dependencies between touching changes that rewrite each other, or share a statement or block.
+
+    A rewrite always counts. Any other dependency is dropped if the kept change is only layout, or if an earlier version
+    of the file had the result's text at that block.
+    """
     dependencies = {}
     for block, dependency in touching.find_dependencies(cut):
         if dependency.reason == "rewrite" or not layout.is_all_that_stays(cut, block):
             dependencies[block] = dependency
-    new = versions.new_places(block for block, dependency in dependencies.items() if dependency.reason != "rewrite")
-    return [dependency for block, dependency in dependencies.items() if dependency.reason == "rewrite" or block in new]
+    untried_blocks = versions.new_places(
+        block for block, dependency in dependencies.items() if dependency.reason != "rewrite"
+    )
+    return [
+        dependency
+        for block, dependency in dependencies.items()
+        if dependency.reason == "rewrite" or block in untried_blocks
+    ]
 
 
 def _without_parser(cut: Cut, versions: EarlierVersions) -> list[Dependency]:
-    """Tie the changes that touch, unless the file once had their place as the result has it."""
+    """Return a dependency for each block of touching changes, unless the file once had the result's text there."""
     blocks = _shared_blocks(cut)
-    if not blocks:  # Git has a conflict all the same, as among repeated lines
+    # Git can report a conflict even if no changes touch, for example among repeated lines. Then treat everything from
+    # the first change to the last as one block.
+    if not blocks:
         runs = list(separation.blocks(cut.lines))
         blocks = [range(runs[0].start, runs[-1].stop)]
     dependencies = []
@@ -100,7 +124,7 @@ def _without_parser(cut: Cut, versions: EarlierVersions) -> list[Dependency]:
 
 
 def _is_mixed(cut: Cut, block: range) -> bool:
-    """Does the result differ there both from the base and from the whole file?"""
+    """Return true if, within ``block``, the result differs from both the base and the whole file."""
     for version in (cut.base, cut.whole):
         if all((index in version.rows) == cut.selection.kept[index] for index in block):
             return False
@@ -108,7 +132,7 @@ def _is_mixed(cut: Cut, block: range) -> bool:
 
 
 def breaks_syntax(cut: Cut) -> bool:
-    """Has the result a syntax error in lines that have none in the base or in the whole file?"""
+    """Return true if the result has a syntax error in lines that have none in the base or the whole file."""
     if not parsers.language(cut.path) or not cut.result.errors:
         return False
     broken = set[int]().union(*cut.base.errors, *cut.whole.errors)
@@ -116,11 +140,11 @@ def breaks_syntax(cut: Cut) -> bool:
 
 
 def _shared_blocks(cut: Cut) -> list[range]:
-    """The runs of changed lines in which changes of both sides touch."""
+    """Return the blocks that have both a change that stays and a change that is left out."""
     return [block for block in separation.blocks(cut.lines) if all(cut.sides(block))]
 
 
 def _first_shared_line(cut: Cut) -> int:
-    """Where changes of both sides first touch; 0 if they do nowhere."""
+    """Return the line number of the first of the `_shared_blocks`, or 0 if there is none."""
     blocks = _shared_blocks(cut)
     return cut.line_number(blocks[0].start) if blocks else 0

@@ -1,4 +1,11 @@
-"""A divided lock file must still install: it needs every entry that it refers to, and must fit its manifests."""
+"""Check that a package lock file still works if a partial commit or an undo leaves out some changes.
+
+Say Ana and Ben have each installed a package, and only Ana's changes are committed. The lock file must still have every
+entry that it refers to (`between_installs`). It must also match its manifests, such as package.json (`to_manifests`).
+
+Each file has three versions: ``base`` without any changes, ``whole`` with all of them, and ``result`` with only the
+changes that stay. An "installer" has changed the lock file. A "declarer" has changed a package in the manifest.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +30,7 @@ _Key = TypeVar("_Key")
 
 
 def between_installs(cut: Cut, versions: EarlierVersions) -> list[Dependency]:
-    """Tie the installs in a divided lock file, unless they are known to be unrelated."""
+    """Return a dependency between the kept and the left-out installs, unless they are known to be unrelated."""
     if cut.content in (cut.base.content, cut.whole.content) or versions.include_result:
         return []
     base, result, whole = (lock_entries.read(cut.path, one.content) for one in (cut.base, cut.result, cut.whole))
@@ -37,9 +44,11 @@ def between_installs(cut: Cut, versions: EarlierVersions) -> list[Dependency]:
 
 
 def _shared_packages(base: Entries, result: Entries, whole: Entries) -> set[str]:
+    """Return the packages that both the kept and the left-out changes need or change."""
     kept, left_out = _differing(base, result), _differing(result, whole)
     needed = lock_entries.names_in(_lines_only_in(result, base))
-    # An uninstall also prunes what only an earlier uninstall has made unused. The result still has that user.
+    # Say two packages need a third, and both are uninstalled in turn. The second uninstall also removes the third
+    # package. If the first uninstall is left out, the result has a package that still needs the third.
     still_needed = lock_entries.names_in(_lines_only_in(result, whole))
     shared = (kept | needed) & left_out
     shared |= kept & still_needed & base.keys()
@@ -57,7 +66,11 @@ def _lines_only_in(entries: Entries, other: Entries) -> Iterator[str]:
 
 
 def to_manifests(work: Work, cuts: Sequence[Cut]) -> Iterator[Dependency]:
-    """Tie a declaration and another writer's install of it to each other, and an install to earlier settings."""
+    """Yield the dependencies between lock files and their manifests.
+
+    A package's declaration and another writer's install of that package depend on each other. An install also depends
+    on the manifest's earlier settings.
+    """
     locks = [cut for cut in cuts if package_managers.is_lock_file(cut.path) and cut.paths.result]
     for manifest in cuts:
         covering = [lock for lock in locks if package_managers.is_manifest_of(manifest.path, lock.path)]
@@ -77,7 +90,7 @@ def to_manifests(work: Work, cuts: Sequence[Cut]) -> Iterator[Dependency]:
 
 
 def _overridden(manifest: Cut, lock: Cut) -> set[str]:
-    """Find the locked packages that a change of a setting names, if that change stays."""
+    """Return the locked packages that are named by a kept change of the manifest's settings, such as an override."""
     base, result = (declared.settings(manifest.path, one.content) for one in (manifest.base, manifest.result))
     if base is None or result is None or base == result:
         return set()
@@ -87,7 +100,7 @@ def _overridden(manifest: Cut, lock: Cut) -> set[str]:
 
 
 def _not_locked(manifest: Cut, lock: Cut, packages: Iterable[str]) -> Iterator[Dependency]:
-    """Find a declaration that stays, while its change of the lock file is left out."""
+    """Yield a dependency for the first package whose declaration stays while its lock file change is left out."""
     kept_installers, installers = _sides(lock)
     for package in sorted(packages):
         declarers, _ = undeclared_packages.declarers(manifest, package)
@@ -101,7 +114,7 @@ def _not_locked(manifest: Cut, lock: Cut, packages: Iterable[str]) -> Iterator[D
 
 
 def _not_declared(work: Work, manifest: Cut, lock: Cut, packages: Iterable[str]) -> Iterator[Dependency]:
-    """Find a declaration that is left out, while an install that stays has locked it."""
+    """Yield a dependency for the first package whose declaration is left out while a kept install has locked it."""
     installers, left_out_installers = _sides(lock)
     for package in sorted(packages) if installers else ():
         _, declarers = undeclared_packages.declarers(manifest, package)
@@ -109,7 +122,8 @@ def _not_declared(work: Work, manifest: Cut, lock: Cut, packages: Iterable[str])
             continue
         if _mentions(lock.result, package) == _mentions(lock.base, package):
             continue
-        # Before the declaration, the install can have had the package only as a dependency of another.
+        # If the install is older than the declaration, it can have locked the package only as a dependency of another
+        # package. Then the install does not need the declaration.
         if EarlierVersions(work, manifest).last_write(declarers) < EarlierVersions(work, lock).last_write(installers):
             detail = f"it locks a change of {texts.safe(package)} that {repo_paths.show(manifest.path)} would lack"
             yield Dependency(lock.path, 0, "needs", installers, declarers, detail)
@@ -117,7 +131,7 @@ def _not_declared(work: Work, manifest: Cut, lock: Cut, packages: Iterable[str])
 
 
 def _without_setting(work: Work, manifest: Cut, lock: Cut, left_out_packages: set[str]) -> Iterator[Dependency]:
-    """Find a setting that is left out, such as an override, while an install that stays has read it."""
+    """Yield a dependency for the first left-out setting, such as an override, that a kept install has read."""
     installers, _ = _sides(lock)
     if not installers or manifest.content == manifest.whole.content or not _is_in_workspace(manifest, lock):
         return
@@ -127,7 +141,8 @@ def _without_setting(work: Work, manifest: Cut, lock: Cut, left_out_packages: se
     if result is None or installed is None or whole is None:
         return
     for keys in sorted(_differing(result, installed) & _differing(result, whole)):
-        # An install writes some settings of its own package, such as uv's sources. They go with its declaration.
+        # An install writes some settings for the package that it adds, such as uv's `sources`. Those count as part of
+        # that package's declaration, so skip them here.
         if left_out_packages.isdisjoint(keys):
             _, setters = undeclared_packages.declarers(manifest, keys[-1])
             setting = texts.safe(".".join(keys))
@@ -137,7 +152,10 @@ def _without_setting(work: Work, manifest: Cut, lock: Cut, left_out_packages: se
 
 
 def _is_in_workspace(manifest: Cut, lock: Cut) -> bool:
-    """Is the manifest beside the lock file, or in a folder that this names? A test's fixture is neither."""
+    """Return true if the manifest is beside the lock file, or in a folder that the lock file names.
+
+    This excludes manifests that are only test fixtures.
+    """
     folder = posixpath.dirname(manifest.path)
     if folder == posixpath.dirname(lock.path):
         return True
@@ -145,11 +163,12 @@ def _is_in_workspace(manifest: Cut, lock: Cut) -> bool:
 
 
 def _mentions(lock: CutVersion, package: str) -> list[str]:
-    """Find the places that name ``package``, each with the version that follows it."""
+    """Return each piece of the lock file's text that names ``package``, together with the version that follows."""
     name = re.escape(declared.normalized(package))
     text = declared.normalized(lock.content.decode(errors="replace"))
     return re.findall(rf"""{name}(?<![\w-]{name})(?![\w/-])[^,\n]*(?:,?\s*"?(?:version|specifier)[^,\n]*)?""", text)
 
 
 def _sides(cut: Cut) -> tuple[Writers, Writers]:
+    """Return the writers of the file's kept changes, and the writers of its left-out changes."""
     return cut.sides(index for index, line in enumerate(cut.lines) if is_changed(line))

@@ -1,4 +1,8 @@
-"""What the edit history proves about a division: that the result has existed, and who wrote first."""
+"""Look up a file's edit history, to help decide whether some of its changes work without the others.
+
+The "result" is the file with only the changes that stay. If the file once had exactly that text, those changes were
+written without the left-out ones. The history also shows which writer (an agent or the user) wrote first.
+"""
 
 from __future__ import annotations
 
@@ -14,12 +18,12 @@ from synapse_git.history.lines.writers import Writer, Writers
 from synapse_git.history.storage.records import Entry, EntryKind
 
 _MAX_ENTRIES = 500
-# A place is recognized in a version by this many unchanged lines on each side.
+# To find a run of changed lines in an earlier version, match up to this many unchanged lines on each side too.
 _CONTEXT_LINES = 3
 
 
 class EarlierVersions:
-    """The versions that the file of ``cut`` has had since it was last as in HEAD. They are read one at a time."""
+    """The versions that the file of ``cut`` has had since it last matched HEAD. They are read one at a time."""
 
     def __init__(self, work: Work, cut: Cut) -> None:
         self._work = work
@@ -27,14 +31,15 @@ class EarlierVersions:
 
     @cached_property
     def include_result(self) -> bool:
+        """True if one of the earlier versions equals the result, apart from line endings."""
         return self._cut.content.replace(b"\r\n", b"\n") in self._contents()
 
     def new_places(self, blocks: Iterable[range]) -> list[range]:
-        """The runs of changed lines that no version had as the result has them.
+        """Return the ``blocks`` (runs of changed lines) whose text in the result is in no earlier version.
 
-        In the other runs, what stays was written without what is left out.
+        In the other blocks, the changes that stay were written without the changes that are left out.
         """
-        wanted = {block: _place(self._cut, block) for block in blocks}
+        wanted = {block: _text_with_context(self._cut, block) for block in blocks}
         contents = self._contents()
         while wanted and (content := next(contents, None)) is not None:
             marked = b"\0\n" + content.removesuffix(b"\n") + b"\n\0"
@@ -42,7 +47,11 @@ class EarlierVersions:
         return list(wanted)
 
     def out_of_order(self, kept: Writers, left_out: Writers) -> tuple[Writers, Writers]:
-        """Narrow both sides to the pairs in which the kept writer may have built on the one that is left out."""
+        """Narrow ``kept`` and ``left_out`` to the pairs in which the kept writer may have built on the other.
+
+        A writer who finished before the other began cannot have done so. If no pair remains, return both sets
+        unchanged.
+        """
         builders, authors = set(), set()
         for builder in kept:
             for author in left_out:
@@ -54,11 +63,11 @@ class EarlierVersions:
         return frozenset(builders), frozenset(authors)
 
     def last_write(self, writers: Writers) -> float:
-        """When one of ``writers`` last changed the file, in Unix seconds. 0 if that is not on record."""
+        """Return when any of ``writers`` last changed the file, in Unix seconds, or 0 if that is not recorded."""
         return max((time for writer in writers for time in self._write_times(writer)), default=0.0)
 
     def content_at(self, time: float) -> bytes:
-        """Read the version that the file had at this Unix time. The present one if that is not on record."""
+        """Return the file's content at this Unix time, or its current content if that version is not recorded."""
         later = [entry for entry in self._entries if entry.at > time]
         if not later:
             return self._cut.whole.content
@@ -76,8 +85,9 @@ class EarlierVersions:
         return [entry.at for entry in self._entries if entry.writer.overlaps(writer)]
 
     def _contents(self) -> Iterator[bytes]:
-        """Each version, with LF as its line end."""
-        # A write that brings lines back and adds others is stored as two entries. No file had the version between.
+        """Yield the content of each earlier version, with LF line endings."""
+        # A single write that restores lines and adds others is stored as two history entries. The file never had the
+        # version between the two, so skip it.
         halfway = {(entry.at, entry.after.blob) for entry in self._entries if entry.kind is EntryKind.POP}
         for entry in self._entries:
             copy = entry.before
@@ -94,7 +104,10 @@ class EarlierVersions:
         return entries
 
     def _entries_since_clean(self, path: str) -> Iterator[Entry]:
-        """Newest first. The time in a stash does not count as clean."""
+        """Yield the history entries since the file last matched HEAD, newest first.
+
+        If the file matched HEAD only because its changes were stashed, continue further back.
+        """
         was_clean = False
         for stored in islice(self._work.store.entries_of(self._work.worktree, path), _MAX_ENTRIES):
             if was_clean and not stored.entry.stashed:
@@ -103,8 +116,8 @@ class EarlierVersions:
             was_clean = stored.entry.is_from_head
 
 
-def _place(cut: Cut, block: range) -> bytes:
-    """The result's text at ``block``, with its context. NUL marks the start and the end of the file."""
+def _text_with_context(cut: Cut, block: range) -> bytes:
+    """Return the result's text at ``block``, with context lines. NUL marks the start and the end of the file."""
     lines, start, end = cut.lines, block.start, block.stop
     while start > max(block.start - _CONTEXT_LINES, 0) and not line_owners.is_changed(lines[start - 1]):
         start -= 1

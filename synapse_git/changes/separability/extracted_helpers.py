@@ -1,4 +1,8 @@
-"""Find the extracted functions that cannot be committed without another writer's changes to their code."""
+"""Find extracted functions that cannot be committed without another writer's changes to the extracted code.
+
+Say Ana edits some lines, and Ben then extracts those lines into a new function. If the edit history has not recognized
+that as a move, a commit of only one agent's changes can lose or duplicate code.
+"""
 
 from __future__ import annotations
 
@@ -16,18 +20,22 @@ from synapse_git.history.lines.writers import NOBODY
 
 
 def find_dependencies(work: Work, cuts: Sequence[Cut]) -> Iterator[Dependency]:
-    """Tie the extractions that the history could not record as a move."""
+    """Yield the dependencies caused by extractions that the history could not record as a move."""
     for cut in cuts:
         if not cut.is_divided or cut.is_earlier:
             continue
         for block in separation.blocks(cut.lines):
+            # Check only the runs of changed lines that have both kept and left-out changes.
             if all(cut.sides(block)):
                 yield from _emptied(work, cut, block)
                 yield from _replaced_by_call(cut, block, cuts)
 
 
 def _emptied(work: Work, cut: Cut, block: range) -> Iterator[Dependency]:
-    """Tie a function that was made of another writer's new lines alone. One that was written empty may stay so."""
+    """Yield a dependency for each new function whose whole body consists of another writer's left-out lines.
+
+    A function that was once written with an empty body may be committed that way.
+    """
     for index in block:
         header = cut.lines[index]
         if not header.added_by or header.removed_by or index not in cut.result.rows:
@@ -42,10 +50,11 @@ def _emptied(work: Work, cut: Cut, block: range) -> Iterator[Dependency]:
 
 
 def _replaced_by_call(cut: Cut, block: range, cuts: Sequence[Cut]) -> Iterator[Dependency]:
-    """Tie an edit to the call that has replaced it, if the called function has got a line like it.
+    """Yield a dependency if an edited line was replaced by a call, and the called function has a similar new line.
 
-    All that is left of the edit here is the removal of HEAD's line. So the editor alone would commit a deletion, and
-    the extractor alone would commit both that line and the call.
+    Say Ana edits a line of HEAD, and Ben moves her version into a function. All that remains of her edit here is the
+    removal of HEAD's line. So Ana alone would commit a deletion, and Ben alone would commit both HEAD's line and the
+    call.
     """
     lines = cut.lines[block.start : block.stop]
     adders = NOBODY.union(*(line.added_by for line in lines))
@@ -67,7 +76,7 @@ def _replaced_by_call(cut: Cut, block: range, cuts: Sequence[Cut]) -> Iterator[D
 
 
 def _added_to(name: bytes, cuts: Sequence[Cut]) -> Iterator[Line]:
-    """Find the new lines in the functions of this name."""
+    """Yield the added lines in the bodies of all functions called ``name``."""
     for cut in cuts:
         for index in cut.whole.indexes:
             text = cut.lines[index].text
@@ -77,7 +86,10 @@ def _added_to(name: bytes, cuts: Sequence[Cut]) -> Iterator[Line]:
 
 
 def _body(cut: Cut, version: CutVersion, header: int) -> list[int]:
-    """List the indexes of the significant lines that ``version`` has in the function at the index ``header``."""
+    """Return the indexes of the body lines in ``version`` of the function that begins at the index ``header``.
+
+    Blank lines and lone brackets are left out.
+    """
     below = version.indexes[version.rows[header] + 1 :]
     length = extractions.body_length(cut.lines[header].text, (cut.lines[index].text for index in below))
     return [index for index in below[:length] if is_significant(cut.lines[index].text)]

@@ -1,4 +1,7 @@
-"""What `commit` and `undo` have in common when they describe a recorded file to `divide`."""
+"""Helpers with which `commit` and `undo` prepare changed files for `divide`.
+
+`divide` checks whether the changes that stay work without the changes that are left out.
+"""
 
 from __future__ import annotations
 
@@ -18,9 +21,9 @@ _INSTALLS = "manifests and lock files"
 
 
 def relevant(files: Sequence[FileWork], asked: Collection[str]) -> Iterator[FileWork]:
-    """Those of ``files`` that were asked for, and the others that may share a name, a package or a move with them.
+    """Yield the ``files`` whose paths are in ``asked``, and others that may share a name, package or move with them.
 
-    A renamed file that is compared with its old version is there only once, under its new name.
+    A renamed file that is compared with its old version is yielded only once, under its new name.
     """
     groups = set[str]().union(*map(_groups, asked))
     writers = NOBODY.union(*(file.owners for file in files if file.path in asked))
@@ -34,7 +37,7 @@ def relevant(files: Sequence[FileWork], asked: Collection[str]) -> Iterator[File
 
 @lru_cache(4096)
 def _groups(path: str) -> frozenset[str]:
-    """Name the groups of files that this one may need, or that may need it."""
+    """Return labels for the file, such as its language's ecosystem. Files with a common label may need each other."""
     if package_managers.is_lock_file(path):
         return frozenset({_INSTALLS})
     groups = {imported.ecosystem(path), declared.ecosystem(path)}
@@ -46,21 +49,24 @@ def _groups(path: str) -> frozenset[str]:
 
 
 def lines_of(work: Work, file: FileWork) -> Sequence[Line] | None:
-    """None for a file that is one piece. Those of a deleted file are all removed."""
+    """Return the file's lines with their writers, or None if the file cannot be divided by line.
+
+    For a deleted file, return HEAD's lines, all marked as removed.
+    """
     if file.mode:
         return file.divisible_lines
     return [Line(text, NOBODY, file.owners) for text in work.lines_in_head(file)]
 
 
 def paths_of(file: FileWork) -> Paths:
-    """For a result that has the file where it is now."""
+    """Return the file's `Paths`, assuming that the result has the file at its current path."""
     base = file.origin.file.path if file.origin else file.path
     now = file.path if file.mode else ""
     return Paths(base if file.original else "", now, now)
 
 
 def damage(file: FileWork, kept: Writers, left_out: Writers) -> Dependency | None:
-    """For a text file whose recorded lines do not add up to HEAD's version."""
+    """Return an ``unverified`` dependency if a text file's recorded lines do not reproduce HEAD's version."""
     original = b"".join(line.text for line in file.owned.lines or () if not line.added_by)
     fits = has_content(file.original, original) if file.original else not original
     if fits:

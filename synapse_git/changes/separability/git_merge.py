@@ -1,4 +1,7 @@
-"""What Git's three-way merge makes of a division. It compares texts, and knows no owners."""
+"""Cross-check the result of leaving out some of a file's changes against Git's three-way merge.
+
+We build the result from a record of who wrote each line. Git compares only texts, so it gives a second opinion.
+"""
 
 from __future__ import annotations
 
@@ -12,18 +15,22 @@ from synapse_git.history.recording.checkout.working_tree import WorkingTree
 
 
 def agrees(tree: WorkingTree, cut: Cut) -> bool | None:
-    """Does Git get the result too, if it reverts what is left out? None if it meets a conflict.
+    """Return whether Git gets the same result when it reverts the left-out changes, or None for a conflict.
 
     Raises: CheckoutError.
     """
+    # Build three texts: a common start, that start with the left-out changes, and the whole current file. The merge
+    # below applies the difference from `left_out` to `start` to `whole`.
     start, left_out, whole = [], [], []
     for line, is_kept in zip(cut.lines, cut.selection.kept, strict=True):
         is_present = not line.removed_by
+        # A left-out change added this line, and it has been removed since.
         if line.added_by and not (is_kept or is_present or cut.stays(line.added_by)):
             is_in_start, is_in_left_out = False, cut.stays(line.removed_by)
         elif is_kept == is_present:
             is_in_start = is_in_left_out = not line.added_by
-        else:  # a line that one writer added and the other has removed is a common start, like a line of HEAD
+        else:
+            # If one writer added the line and the other removed it, it belongs to the start, like a line of HEAD.
             is_in_start, is_in_left_out = is_kept, is_present
         if is_in_start:
             start.append(line.text)

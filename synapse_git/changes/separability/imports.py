@@ -1,4 +1,8 @@
-"""Resolve the imports of a divided checkout: before its changes, with all of them, and in the result."""
+"""Find the imported modules and names that would be missing if some uncommitted changes were left out.
+
+Each import is resolved in three versions of the project: the "base" without any changes, the "whole" with all of them,
+and the "result" with only the changes that stay. A `Cut` has these versions of one changed file.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +22,11 @@ from synapse_git.repo import git
 
 
 class CutImports:
-    """Methods take a module as ``cut`` spells it, and may raise `CheckoutError`."""
+    """An import resolver for the three versions of the project.
+
+    In each method, ``cut`` is the importing file, and ``module`` is spelled as in its import. Methods may raise
+    `CheckoutError`.
+    """
 
     def __init__(self, tree: WorkingTree, cuts: Sequence[Cut]) -> None:
         self._cuts = {path: cut for cut in cuts for path in cut.paths if path}
@@ -28,9 +36,9 @@ class CutImports:
         self._base = Bindings(_CutFiles(disk, self._cuts, lambda cut: cut.base))
 
     def lost_files(self, cut: Cut, module: str) -> list[tuple[Cut, bool]] | None:
-        """The module's files if the result lacks it, each with whether the checkout has it.
+        """Return the changed files of a module that the result lacks, each with whether it exists now.
 
-        None if the module is not found in any version.
+        Return an empty list if the result has the module, and None if no version has it.
         """
         if self._result.resolver.resolve(cut.paths.result, module):
             return []
@@ -40,17 +48,18 @@ class CutImports:
         return None
 
     def suppliers(self, cut: Cut, module: str, name: str) -> list[Cut] | None:
-        """The changed files that define or pass on an imported name, unless the result has it.
+        """Return the changed files that define or re-export an imported name that the result lacks.
 
-        None if the name is not found in any version, or if the result may have only its type in a .d.ts.
+        Return an empty list if the result has the name. Return None if no version has it, or if the result may have
+        only its type, in a .d.ts file.
         """
         if self._result.in_module(cut.paths.result, module, name).state is BindingState.BOUND:
             has_several_files = len(self._result.resolver.resolve(cut.paths.result, module)) > 1
             return None if has_several_files else []
         for bindings in (self._whole, self._base):
-            found = bindings.in_module(cut.paths.result, module, name)
-            if found.state is BindingState.BOUND:
-                return self._changed(path for path, _ in reversed(found.links))
+            binding = bindings.in_module(cut.paths.result, module, name)
+            if binding.state is BindingState.BOUND:
+                return self._changed(path for path, _ in reversed(binding.links))
         return None
 
     def _changed(self, paths: Iterable[str]) -> list[Cut]:
@@ -58,7 +67,7 @@ class CutImports:
 
 
 class _Disk:
-    """The checkout's other files, which are the same in all three versions."""
+    """The checkout's files that have no `Cut`. They are the same in all three versions."""
 
     def __init__(self, tree: WorkingTree) -> None:
         self._tree = tree
@@ -77,14 +86,14 @@ class _Disk:
         return parsers.source(path, self.read(path)).declarations()
 
     def _list(self) -> set[str]:
-        """Git lists them, since ignored build output must not stand in for its source."""
+        """Return the paths of all files that Git does not ignore. Build output must not stand in for its source."""
         arguments = ["-C", self._tree.root, "ls-files", "-z", "--cached", "--others", "--exclude-standard"]
         printed = git.run(arguments, git.scrubbed(os.environ))
         return set(repo_paths.from_bytes(printed).split("\0")[:-1])
 
 
 class _CutFiles:
-    """A `ProjectFiles` with one version of each cut."""
+    """A `ProjectFiles` for one version of the project. ``version`` picks that version from each `Cut`."""
 
     def __init__(self, disk: _Disk, cuts: dict[str, Cut], version: Callable[[Cut], CutVersion]) -> None:
         self._disk = disk

@@ -1,4 +1,8 @@
-"""Find the places where the changes that stay are only layout. Those depend on nothing that is left out. Pure."""
+"""Recognize changes that affect only layout, such as wrapping a line. Pure.
+
+When a partial commit or an undo keeps such a change, it cannot depend on the changes that are left out. The "base" is
+the file without any changes, and the "result" is the file with only the kept changes.
+"""
 
 from __future__ import annotations
 
@@ -15,13 +19,18 @@ _QUOTES = bytes.maketrans(b"'", b'"')
 
 
 def is_all_that_stays(cut: Cut, block: range) -> bool:
-    """Has the result the base's text in this run of changed lines, with the same nesting?"""
+    """Return true if the result differs from the base only in layout, within this run of changed lines.
+
+    The nesting of the lines must be the same too.
+    """
     around = _with_neighbours(cut, block)
     base, result = _texts(cut, cut.base, around), _texts(cut, cut.result, around)
     old, new = b"".join(base), b"".join(result)
     if _code(old) != _code(new) or canonical(old) != canonical(new):
         return False
     old_depths, new_depths = _depths(base), _depths(result)
+    # The width of the indentation may change. Whether a line is indented more, less or as much as the line above must
+    # not.
     for above, below in pairwise(sorted(old_depths.keys() & new_depths.keys())):
         if _sign(old_depths[below] - old_depths[above]) != _sign(new_depths[below] - new_depths[above]):
             return False
@@ -45,12 +54,18 @@ def _texts(cut: Cut, version: CutVersion, indexes: range) -> list[bytes]:
 
 
 def _code(text: bytes) -> bytes:
-    """Commas stay in it: one that was added for a line that is left out is more than layout."""
+    """Remove whitespace and normalize quotes.
+
+    Commas are kept, because a comma that was added for a left-out line is more than layout.
+    """
     return text.translate(_QUOTES, _SPACE)
 
 
 def _depths(texts: Sequence[bytes]) -> dict[int, int]:
-    """The indentation of each line, by the number of characters before it. Rewrapping does not change that number."""
+    """Map the position of each non-blank line to its indentation.
+
+    The position is the number of non-whitespace characters before the line, which rewrapping does not change.
+    """
     depths = {}
     offset = 0
     for text in texts:

@@ -1,6 +1,11 @@
-"""Tell whether ``cart.total`` needs a member that is left out, although something else is called ``total`` too. Pure.
+"""Decide whether a use such as ``cart.total`` needs a member whose definition is left out. Pure.
 
-We know no types. So the evidence is what stands before the dot, or that the member has just been renamed.
+A partial commit or an undo may leave out `Cart.total`, while something else is still called ``total``. We have no type
+information. So the evidence is the "receiver", which is the name before the dot, or that the member has just been
+renamed.
+
+``whole`` is a file with all its changes, and ``result`` has only the changes that stay. A member's ``owner`` is its
+class or type.
 """
 
 from __future__ import annotations
@@ -18,7 +23,10 @@ _NOTHING = Declarations((), frozenset())
 
 
 def lost_definition(user: Cut, use: Mention, supplier: Cut) -> int | None:
-    """Find the index of the line of ``supplier`` that ``use`` needs and that the result lacks."""
+    """Return the index of the line in the file ``supplier`` that ``use`` needs and the result lacks, or None.
+
+    ``user`` is the file that contains ``use``.
+    """
     whole, result = _declared(supplier.whole), _declared(supplier.result)
     if whole is None or result is None:
         return None
@@ -42,7 +50,7 @@ def _has_member(declared: Declarations, member: Definition) -> bool:
 
 
 def _is_renamed(cut: Cut, member: Definition, whole: Declarations, result: Declarations) -> bool:
-    """Has the result the same definition under an earlier name?"""
+    """Return true if the result has the same definition as ``member``, under an earlier name."""
     text = cut.lines[cut.whole.indexes[member.row]].text
     for earlier in result.definitions:
         if earlier.owner != member.owner or _has_member(whole, earlier):
@@ -54,8 +62,9 @@ def _is_renamed(cut: Cut, member: Definition, whole: Declarations, result: Decla
 
 
 def _is_meant(user: Cut, use: Mention, member: Definition, path: str, *, is_renamed: bool) -> bool:
-    """``path``: of the file that defines ``member``."""
+    """Return true if ``use`` seems to refer to ``member``, which is defined in the file at ``path``."""
     line = user.lines[user.result.indexes[use.row]].text.decode(errors="replace")
+    # Finds `cart` in `cart.total`, `cart?.total`, `cart::total` and `cart().total`.
     receivers = re.findall(rf"\b(\w+)(?:\([^()]*\))?(?:\??\.|::){re.escape(use.name)}\b", line)
     if not member.owner:
         return parsers.module_name(path) in receivers
@@ -69,7 +78,7 @@ def _is_meant(user: Cut, use: Mention, member: Definition, path: str, *, is_rena
 
 
 def _types_around(version: CutVersion, row: int) -> set[str]:
-    """The type whose method has this row, and its bases."""
+    """Return the name of the type whose method contains this row, and the names of its base types."""
     declared = _declared(version) or _NOTHING
     types = set()
     for definition in declared.around(row):
@@ -78,9 +87,10 @@ def _types_around(version: CutVersion, row: int) -> set[str]:
 
 
 def _is_instance(receiver: str, owner: str, version: CutVersion) -> bool:
-    """Is the receiver named after the type, or does the file declare or construct it as one?"""
+    """Return true if ``receiver`` is named after the type ``owner``, or the file declares or constructs it as one."""
     if receiver.replace("_", "").lower() == owner.lower():
         return True
     variable, kind = re.escape(receiver), re.escape(owner)
+    # Matches `basket: Cart`, `basket = new Cart` and `Cart basket`.
     declaration = rf"\b{variable}[ :=&*]+(new |mut )?(\w+\.)?{kind}\b|\b{kind} {variable}\b"
     return bool(re.search(declaration.encode(), version.content))

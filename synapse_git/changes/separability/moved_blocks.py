@@ -1,6 +1,8 @@
-"""Changes in a block whose first line has moved. Pure.
+"""Find changed lines that would end up in the wrong block, because the block's first line has moved. Pure.
 
-Among similar functions, a diff can take a moved one for renamed, and leave its lines to the one that took its place.
+When one of several similar functions moves, a diff may see a rename instead. It then assigns the function's body to the
+function that took its place. If a partial commit or an undo keeps only some of the changes, an edit of that body can
+land in the wrong function. The "result" is the file with only the kept changes.
 """
 
 from __future__ import annotations
@@ -15,7 +17,7 @@ MOVED = "one change is inside of code that the other has moved"
 
 
 def find_dependencies(cut: Cut) -> Iterator[Dependency]:
-    """For each changed line of the result that is outside of its block, although the result has that block."""
+    """Yield a dependency for each changed line that the result has outside its block, although it has that block."""
     for origin in (cut.base, cut.whole):
         moved = _moved(cut, origin)
         for index in origin.indexes if moved else ():
@@ -30,7 +32,10 @@ def find_dependencies(cut: Cut) -> Iterator[Dependency]:
 
 
 def _moved(cut: Cut, origin: CutVersion) -> dict[int, int]:
-    """For each line that the result lacks, the one that it has with the same text. Repeated texts are left out."""
+    """Map the index of each line of ``origin`` that the result lacks to that of the result's line with equal text.
+
+    Only texts that occur once in each version count.
+    """
     unique = _unique(cut, cut.result)
     return {index: unique[text] for text, index in _unique(cut, origin).items() if unique.get(text, index) != index}
 
@@ -42,10 +47,10 @@ def _unique(cut: Cut, version: CutVersion) -> dict[bytes, int]:
 
 
 def _enclosing(version: CutVersion, index: int) -> list[int]:
-    """The indexes of the line's anchor, of that one's anchor, and so on."""
-    found: list[int] = []
+    """Return the indexes of the lines that open the blocks or statements around a line, innermost first."""
+    openers: list[int] = []
     anchor = version.source.anchor(version.rows[index])
-    while anchor and anchor.row >= 0 and version.indexes[anchor.row] not in found:
-        found.append(version.indexes[anchor.row])
+    while anchor and anchor.row >= 0 and version.indexes[anchor.row] not in openers:
+        openers.append(version.indexes[anchor.row])
         anchor = version.source.anchor(anchor.row)
-    return found
+    return openers

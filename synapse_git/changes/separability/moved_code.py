@@ -1,4 +1,8 @@
-"""Tie the changes inside of moved code to the move. Pure."""
+"""Find the dependencies between a move of code and other writers' changes inside that code. Pure.
+
+Say Ben moves a function, and Ana edits it at its new location. A partial commit or an undo cannot keep her edit and
+leave out his move. A `Cut` is a file with a choice of which changes stay. Start at `added_to`.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +23,7 @@ NEEDS_MOVE = "this change is in code that was moved, and needs that move"
 
 
 def added_to(dependencies: Sequence[Dependency], cuts: Sequence[Cut]) -> list[Dependency]:
-    """Add those of moves to ``dependencies``, in place of those that only follow from a missing move."""
+    """Return ``dependencies`` plus the dependencies caused by moves, and minus those that a move explains."""
     by_path = {cut.path: cut for cut in cuts}
     result = list(dependencies)
     for move in moves.shared_moves({cut.path: cut.lines for cut in cuts}):
@@ -29,14 +33,17 @@ def added_to(dependencies: Sequence[Dependency], cuts: Sequence[Cut]) -> list[De
                 result = [dependency for dependency in result if not _only_touches(dependency, destination, move)]
             result += _left_behind(source, move)
             result += _missing_names(source, destination)
-        elif waiting := _waiting(destination, move):
+        elif on_move := _dependency_on_move(destination, move):
             result = [dependency for dependency in result if not _follows_from(dependency, move)]
-            result.append(waiting)
+            result.append(on_move)
     return result
 
 
 def _left_behind(source: Cut, move: MovedBlock) -> Iterator[Dependency]:
-    """Tie the move to the removals that it has not carried along. Their lines would come back at the old place."""
+    """Yield a dependency if a kept move needs left-out removals at the old location.
+
+    The move has not carried those removals along, so the removed lines would reappear at the old location.
+    """
     left_out = frozenset(writer for writer in move.removals() if not source.stays(frozenset({writer})))
     if left_out and not source.is_earlier:
         line = source.line_number(move.source.start)
@@ -44,7 +51,11 @@ def _left_behind(source: Cut, move: MovedBlock) -> Iterator[Dependency]:
 
 
 def _missing_names(source: Cut, destination: Cut) -> Iterator[Dependency]:
-    """Tie the move to the removal of a line that needs a name from the old file. The mover saw no use to import it."""
+    """Yield a dependency for each line that would return in moved code, and that uses a name from the old file.
+
+    The line was removed, but its removal is left out. Whoever moved the code had no reason to import that name into the
+    new file.
+    """
     result = destination.result
     returning = {index for index in result.indexes if destination.lines[index].is_moved}
     if not returning or source is destination:
@@ -68,8 +79,8 @@ def _missing_names(source: Cut, destination: Cut) -> Iterator[Dependency]:
             )
 
 
-def _waiting(destination: Cut, move: MovedBlock) -> Dependency | None:
-    """Tie the changes at the new place to the move, without which they have no place."""
+def _dependency_on_move(destination: Cut, move: MovedBlock) -> Dependency | None:
+    """Return a dependency on a left-out move, if changes inside the moved code stay. They would have nowhere to go."""
     kept = {index: writers for index, writers in move.inner_changes().items() if destination.stays(writers)}
     if not kept or destination.is_earlier:
         return None
@@ -82,7 +93,10 @@ def _waiting(destination: Cut, move: MovedBlock) -> Dependency | None:
 
 
 def _only_touches(dependency: Dependency, destination: Cut, move: MovedBlock) -> bool:
-    """Is this only a doubt whether the moved code is whole? HEAD shows that it is, even without a parser."""
+    """Return true if ``dependency`` only doubts that the moved code is complete at its new location.
+
+    For a pure move, the comparison with HEAD proves that the code is complete, even without a parser.
+    """
     is_at_destination = dependency.path == destination.path and dependency.line == destination.line_number(
         move.destination.start
     )
@@ -90,4 +104,5 @@ def _only_touches(dependency: Dependency, destination: Cut, move: MovedBlock) ->
 
 
 def _follows_from(dependency: Dependency, move: MovedBlock) -> bool:
+    """Return true if ``dependency`` is on the mover's changes in the old or new file of this move."""
     return overlap(dependency.left_out, move.movers) and dependency.path in (move.source.path, move.destination.path)

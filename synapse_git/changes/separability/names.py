@@ -1,4 +1,21 @@
-"""The result may not use a name whose definition it leaves out."""
+"""Find uses of names whose definitions a partial commit or an undo would leave out.
+
+If Ana's new line calls `total()`, which Ben has added, her changes cannot be committed without his. Such a `Dependency`
+is also called a "tie". Start at `find_dependencies`. Parsing is slow, so the words of the changed lines first decide
+which files need it.
+
+A `Cut` has three versions of a file: ``base`` without any changes, ``whole`` with all of them, and ``result`` with only
+the changes that stay. An "index" is a position among the lines of all versions, and a "row" is a position in one
+version. In this file:
+
+- A "brought" line is one that the result has because a kept change added it, or because its removal is left out.
+- A "dropped" word occurs in a line that the result lacks.
+- A "lost" definition is one that the result lacks.
+
+A `Role` says what a name does at one position. ``BINDS`` defines it within the file, and ``OFFERS`` defines it for
+other files or as a member. ``USES`` is a plain use, and ``REACHES`` is a use as a member, as in ``cart.total``.
+``IMPORTS`` imports a name, and ``LOADS`` imports a module.
+"""
 
 from __future__ import annotations
 
@@ -24,21 +41,27 @@ _WORD = re.compile(rb"[\w$\x80-\xff]+")
 _COMMENT = re.compile(rb"\s*(#(?!include|\[)|//(?!go:embed)|/\*|\* |-- |<!--)")
 _TOP_LEVEL = re.compile(rb"^(?=\w)", re.MULTILINE)
 _STAR_IMPORT = re.compile(rb"\bimport \*\s*(#|$)|::\*;", re.MULTILINE)
-# Lists, strings and maps have these members, so a new method of such a name proves nothing.
+# Built-in lists, strings and maps have these members. So `x.append` need not refer to a new method called `append`.
 _COMMON_MEMBERS = re.compile(
     "add|append|clear|close|concat|copy|count|decode|delete|encode|extend|filter|find|format|get|has|includes|index|"
     "insert|items|join|keys|len|length|map|name|next|pop|push|put|read|remove|replace|set|size|slice|sort|split|strip|"
     "toString|update|value|values|write"
 )
-# Such an import is the project's own even if it is not resolved: a bundler may define the alias.
+# An import with such a prefix refers to the project even if we cannot resolve it, since a bundler may define the alias.
 _PROJECT_PATHS = (".", "@/", "~/", "#", "$lib/")
-# A version keeps its syntax tree, which takes many times the memory of its text.
+# How many versions may cache their syntax tree. A tree takes many times the memory of its text.
 _MAX_KEPT_TREES = 20
 _DEFINING = (Role.BINDS, Role.OFFERS)
 
 
 class _Lost(NamedTuple):
-    """A definition that the result lacks. ``at``: the index of its line in ``cut``, None for the file itself."""
+    """A definition that the result lacks.
+
+    Attributes:
+        cut: the file that has the definition.
+        at: the index of the definition's line, or None if the file itself is missing.
+        is_in_whole: the definition exists in the checkout now, and not only in the base.
+    """
 
     cut: Cut
     at: int | None
@@ -46,7 +69,10 @@ class _Lost(NamedTuple):
 
 
 def find_dependencies(tree: WorkingTree, cuts: Sequence[Cut]) -> Iterator[Dependency]:
-    """Find the uses of names whose definitions would be missing. ``cuts``: all changed files. Raises: CheckoutError."""
+    """Yield a dependency for uses of names whose definitions would be missing. Raises: CheckoutError.
+
+    ``cuts`` must have all changed files.
+    """
     imports = cache(partial(_read_imports, tree, cuts))
     by_family = defaultdict[str, list[Cut]](list)
     for cut in cuts:
@@ -63,7 +89,10 @@ def _read_imports(tree: WorkingTree, cuts: Sequence[Cut]) -> CutImports:
 
 
 def related(cuts: Iterable[Cut], others: Sequence[Cut]) -> list[Cut]:
-    """Those of ``others``, which stay whole, that a name may tie to ``cuts``. This parses none of them."""
+    """Return the files in ``others`` that may depend on ``cuts`` through a name, or that ``cuts`` may depend on.
+
+    All changes in ``others`` stay. None of those files is parsed.
+    """
     if not others:
         return []
     added = {other.path: words_at(other, _brought_lines(other)) for other in others}
@@ -74,6 +103,7 @@ def related(cuts: Iterable[Cut], others: Sequence[Cut]) -> list[Cut]:
         if not parsers.family(cut.path):
             continue
         dropped = _dropped_words(cut) & all_added
+        # The file is added, deleted or renamed, so its module name may be lost too.
         if len({*cut.paths}) > 1:
             suspects |= _module_words(cut)
         for name, *_ in _definitions(cut.whole, dropped) - _definitions(cut.result, dropped):
@@ -86,16 +116,19 @@ def related(cuts: Iterable[Cut], others: Sequence[Cut]) -> list[Cut]:
 
 
 def _definitions(version: CutVersion, words: set[str]) -> set[tuple[str, Role, int]]:
-    """Each definition of these words with its role and its depth."""
-    found = set()
+    """Return the name, role and nesting depth of each definition of one of ``words``."""
+    definitions = set()
     for mention in version.source.mentions(words) if version.path and words else ():
         if mention.role in (*_DEFINING, Role.EXPORTS):
-            found.add((mention.name, mention.role, len(mention.scopes)))
-    return found
+            definitions.add((mention.name, mention.role, len(mention.scopes)))
+    return definitions
 
 
 class _Family:
-    """The files of one language. Only those are parsed whose changed lines have a word in common."""
+    """The name check for the changed files of one language family.
+
+    A file is parsed only if its changed lines share a word with other changed lines.
+    """
 
     def __init__(self, cuts: Sequence[Cut], imports: Callable[[], CutImports], *, is_package_scoped: bool) -> None:
         self._imports = imports
@@ -117,6 +150,7 @@ class _Family:
                 self._by_directory[directory].append(cut)
 
     def ties(self) -> Iterator[Dependency]:
+        """Yield the dependencies of all files: first of a file's unchanged lines, and then of its brought lines."""
         for cut in self._cuts:
             yield from self._in_unchanged_lines(cut)
             if not self._brought[cut.path]:
@@ -130,7 +164,10 @@ class _Family:
                     yield dependency
 
     def _in_unchanged_lines(self, cut: Cut) -> Iterator[Dependency]:
-        """A change that stays may remove a definition whose replacement, such as an import, is left out."""
+        """Yield the dependencies of unchanged lines that would lose a definition.
+
+        A kept change may remove a function, while the import that replaces the function is left out.
+        """
         for name in sorted(self._replaced[cut.path]):
             for use in self._in(cut.result).get(name, ()):
                 index = cut.result.indexes[use.row]
@@ -142,21 +179,25 @@ class _Family:
                     break
 
     def _first_tie(self, cut: Cut, uses: Iterable[Mention]) -> Dependency | None:
-        found: dict[object, _Lost | None] = {}
+        """Return a dependency for the first of ``uses`` whose definition is lost, or None."""
+        lost_by_use: dict[object, _Lost | None] = {}
         for use in sorted(uses, key=lambda use: use.row):
-            # What a member means depends on what stands before it in its line.
+            # Uses that differ only in their row share one look-up. A member is looked up for each row, because its
+            # meaning depends on what precedes the dot.
             key = use if use.role is Role.REACHES else use._replace(row=0)
-            if key not in found:
-                found[key] = self._lost_definition(cut, use)
-            lost, index = found[key], cut.result.indexes[use.row]
+            if key not in lost_by_use:
+                lost_by_use[key] = self._lost_definition(cut, use)
+            lost, index = lost_by_use[key], cut.result.indexes[use.row]
+            # The result is a version that the file has really had, so it needs nothing from later changes to itself.
             if lost and lost.cut is cut and cut.is_earlier:
-                continue  # that version has existed, so it needs nothing from a later one of itself
-            # If the checkout has the use without the definition too, the division is not what breaks it.
+                continue
+            # If the checkout already has this use without its definition, leaving out changes is not what breaks it.
             if lost and (lost.is_in_whole or cut.lines[index].removed_by):
                 return _tie(cut, index, use.name, lost)
         return None
 
     def _lost_definition(self, cut: Cut, use: Mention) -> _Lost | None:
+        """Return the lost definition that ``use`` needs, or None."""
         match use.role:
             case Role.USES:
                 return self._lost_binding(cut, use)
@@ -171,6 +212,10 @@ class _Family:
         return None
 
     def _lost_binding(self, cut: Cut, use: Mention) -> _Lost | None:
+        """Return the lost definition of a plain name.
+
+        Other files are searched only if they can supply the name, through a shared package scope or a wildcard import.
+        """
         bindings = self._bindings(cut.result, use)
         lost = self._lost_variable(cut, use, bindings)
         if bindings or not (self._is_package_scoped or _has_wildcard(cut)):
@@ -180,15 +225,21 @@ class _Family:
         return self._lost_member(use.name) or self._lost_in(self._cuts, use.name, (Role.OFFERS,), only_top=True)
 
     def _lost_variable(self, cut: Cut, use: Mention, bindings: set[int]) -> _Lost | None:
-        """Find the left-out line of the same file that ``use`` refers to. ``bindings``: what it gets in the result."""
+        """Return the lost definition in the same file that ``use`` refers to, or None.
+
+        ``bindings`` has the indexes of the lines that define the name for ``use`` in the result.
+        """
         index = cut.result.indexes[use.row]
         if use.name not in self._dropped[cut.path]:
             return None
         nearest = use.bindings(self._in(cut.result)[use.name])
+        # The result defines the name above the use in the same scope. No definition can be nearer, so there is no
+        # need to parse another version.
         if any(binding.scopes == use.scopes and binding.row < use.row for binding in nearest):
-            return None  # nothing can be nearer, so no other version has to be parsed
+            return None
         origin = cut.whole if index in cut.whole.rows else cut.base
-        if index not in origin.rows:  # it is the earlier text of a line that was changed again
+        # If neither version has the line, it is an intermediate text of a line that was changed again.
+        if index not in origin.rows:
             if bindings:
                 return None
             return self._lost_at_top([cut], use.name) or self._lost_in([cut], use.name, (Role.BINDS,))
@@ -196,25 +247,29 @@ class _Family:
         for original in mentions:
             if original.role is not Role.USES or original.row != origin.rows[index]:
                 continue
+            # If the result uses a definition that `origin` lacks, that is another version of the same definition.
+            # The use has not fallen back to a definition that the lost one shadowed.
             if not bindings <= {origin.indexes[other.row] for other in mentions if original.sees(other)}:
-                continue  # the result has another version of the definition, and not one that was shadowed
-            meant = self._bindings(origin, original)
-            if meant and not any(binding in cut.result.rows for binding in meant):
-                return _Lost(cut, min(meant), origin is cut.whole)
+                continue
+            original_bindings = self._bindings(origin, original)
+            if original_bindings and not any(binding in cut.result.rows for binding in original_bindings):
+                return _Lost(cut, min(original_bindings), origin is cut.whole)
         return None
 
     def _bindings(self, version: CutVersion, use: Mention) -> set[int]:
-        """The indexes of the lines that give ``use`` its value."""
+        """Return the indexes of the lines that give ``use`` its value in ``version``."""
         return {version.indexes[binding.row] for binding in use.bindings(self._in(version)[use.name])}
 
     def _lost_at_top(self, cuts: Sequence[Cut], name: str) -> _Lost | None:
-        """A left-out definition at the top level, for which no local variable and no method stands in."""
+        """Return a lost top-level definition of ``name``. A local variable or a method does not replace it."""
         return self._lost_in(cuts, name, _DEFINING, only_top=True)
 
     def _lost_by_receiver(self, cut: Cut, use: Mention) -> _Lost | None:
+        """Return the lost member that ``use`` refers to, judging by what precedes the dot."""
         line = cut.lines[cut.result.indexes[use.row]]
+        # A line that only HEAD has cannot need a new definition, such as one in a moved copy of its class.
         if line.removed_by and not line.added_by:
-            return None  # only HEAD has this line, so it needs no new definition, such as a moved copy of its class
+            return None
         for supplier in self._suppliers_of(use.name):
             index = members.lost_definition(cut, use, supplier)
             if index is not None:
@@ -222,7 +277,7 @@ class _Family:
         return None
 
     def _find_suppliers(self, name: str) -> list[Cut]:
-        """The files in which a definition of the member ``name`` is left out."""
+        """Return the files in which a definition of the member ``name`` is left out."""
         suppliers = []
         for cut in self._cuts:
             if name not in self._dropped[cut.path]:
@@ -246,7 +301,10 @@ class _Family:
         return None
 
     def _lost_by_file_name(self, cut: Cut, use: Mention) -> _Lost | None:
-        """Match an import that is not resolved by its last part, with a file or a directory."""
+        """Return the lost definition for an import that could not be resolved.
+
+        Search the files and directories that are named like the last part of the module's path.
+        """
         modules = [other for other in self._by_module[use.module] if other is not cut]
         if lost := self._lost_in(modules, use.name, _DEFINING) or self._lost_in(modules, use.name, (Role.EXPORTS,)):
             return lost
@@ -254,7 +312,7 @@ class _Family:
         return self._lost_in([*modules, *inside], use.name, (Role.OFFERS,)) or self._lost_at_top(modules, use.name)
 
     def _lost_member(self, name: str) -> _Lost | None:
-        """The search goes through all files, and has the same result for each that asks."""
+        """Return a lost member called ``name`` in any file. The answer is the same for every use, so it is cached."""
         if name not in self._lost_members:
             self._lost_members[name] = self._find_lost_member(name)
         return self._lost_members[name]
@@ -263,7 +321,8 @@ class _Family:
         lost = self._lost_in(self._cuts, name, (Role.OFFERS,))
         if lost is None or not lost.is_in_whole:
             return lost
-        # If committed code uses the name without a definition in these files, it has one elsewhere.
+        # If committed code already used the name, and none of these files defined it then, it must have a definition
+        # elsewhere.
         bases = [cut.base for cut in self._cuts if _has_word(cut.base, name)]
         is_used = any(self._defines(base, name, (Role.REACHES,)) for base in bases)
         is_defined = any(self._defines(base, name, (Role.OFFERS,)) for base in bases)
@@ -272,17 +331,18 @@ class _Family:
     def _lost_in(
         self, cuts: Sequence[Cut], name: str, roles: Sequence[Role], *, only_top: bool = False
     ) -> _Lost | None:
-        """A definition in one of ``cuts`` that is left out, unless one of their results still has the name."""
+        """Return a lost definition of ``name`` in one of ``cuts``, unless any of their results still defines it."""
         for cut in cuts:
             if _word_of(name) not in self._dropped.get(cut.path, ()):
                 continue
             for version in (cut.whole, cut.base):
                 if definition := self._defines(version, name, roles, only_top=only_top):
-                    # Mostly the same file still has it, and then no other has to be parsed.
+                    # Check the same file first. It usually still has the name, and then no other file has to be parsed.
                     if any(self._may_define(other.result, name, roles, only_top=only_top) for other in (cut, *cuts)):
                         return None
                     index = version.indexes[definition.row]
-                    if any(index in error for error in cut.result.errors):  # it is still there, but unreadable
+                    # The definition is still in the result, but a syntax error hides it from the parser.
+                    if any(index in error for error in cut.result.errors):
                         return None
                     return _Lost(cut, index, version is cut.whole)
         return None
@@ -308,6 +368,7 @@ class _Family:
         return any(self._may_define(cut.result, name, (Role.OFFERS,)) for cut in self._cuts)
 
     def _may_define(self, version: CutVersion, name: str, roles: Sequence[Role], *, only_top: bool = False) -> bool:
+        """Return true if ``version`` defines ``name``, or contains the word and cannot be parsed."""
         if not parsers.language(version.path) or not _has_word(version, name):
             return False
         if self._defines(version, name, roles, only_top=only_top):
@@ -323,6 +384,7 @@ class _Family:
         return None
 
     def _in(self, version: CutVersion) -> dict[str, list[Mention]]:
+        """Return the mentions in ``version`` of all names that need checking, by name."""
         if id(version) not in self._mentions:
             by_name = defaultdict[str, list[Mention]](list)
             for mention in self._parse(version).mentions(self._suspects) if version.path else ():
@@ -337,6 +399,7 @@ class _Family:
 
 
 def _tie(cut: Cut, index: int, name: str, lost: _Lost) -> Dependency:
+    """Return the dependency of the line at ``index`` on the lost definition of ``name``."""
     kept, left_out = cut.sides([index])
     definers = lost.cut.sides(range(len(lost.cut.lines)) if lost.at is None else [lost.at])
     where = "" if lost.cut is cut else f" in {repo_paths.show(lost.cut.path)}"
@@ -346,7 +409,10 @@ def _tie(cut: Cut, index: int, name: str, lost: _Lost) -> Dependency:
 
 
 def _is_from_another_package(cut: Cut, use: Mention, path: str) -> bool:
-    """After ``from django.db import migrations``, that name does not mean a directory of the project."""
+    """Return true if the module of ``use`` comes from a Python package that does not contain ``path``.
+
+    After ``from django.db import migrations``, the name ``migrations`` does not mean a directory of the project.
+    """
     if use.specifier or parsers.family(cut.path) != "Python":
         return False
     origins = {mention.specifier for mention in cut.result.source.mentions([use.module]) if mention.specifier}
@@ -360,7 +426,7 @@ def _has_wildcard(cut: Cut) -> bool:
 
 
 def _brought_lines(cut: Cut) -> Iterator[int]:
-    """The lines of the result that were added by a change which stays, or whose removal is left out."""
+    """Yield the indexes of the result's lines that a kept change has added, or whose removal is left out."""
     for index in cut.result.indexes:
         line = cut.lines[index]
         if line.removed_by or (cut.may_depend and line.added_by and cut.stays(line.added_by)):
@@ -368,7 +434,7 @@ def _brought_lines(cut: Cut) -> Iterator[int]:
 
 
 def added_code(cut: Cut) -> Iterator[int]:
-    """The indexes of the lines that the changes which stay have added, without comments."""
+    """Yield the indexes of the lines that the kept changes have added, except for comments."""
     for index in _brought_lines(cut) if cut.may_depend else ():
         line = cut.lines[index]
         if line.added_by and cut.stays(line.added_by) and not _COMMENT.match(line.text):
@@ -376,21 +442,25 @@ def added_code(cut: Cut) -> Iterator[int]:
 
 
 def _words_at_risk(cuts: Sequence[Cut], dropped: set[str]) -> dict[str, set[str]]:
-    """By path, the words of `_brought_lines` that may lose their definition. Only files with such words are parsed."""
+    """Return, by path, the words of `_brought_lines` that may lose their definition.
+
+    Only files with such words are parsed.
+    """
     removed = set[str]()
     for cut in cuts:
         if not _is_rewound(cut):
             removed |= _removed_words(cut)
     at_risk = {}
     for cut in cuts:
-        # A version from before the undone changes needs none of their names, only those that others have removed.
+        # A version from before the undone changes cannot need names that those changes define. It can only miss names
+        # that other changes have removed.
         lost = removed if _is_rewound(cut) else dropped
         at_risk[cut.path] = lost and words_at(cut, _brought_lines(cut)) & lost
     return at_risk
 
 
 def _replaced_words(cut: Cut) -> set[str]:
-    """The words that a change which stays has removed from the file, and one that is left out has added."""
+    """Return the words that a kept change has removed from the file, and a left-out change has added."""
     if cut.is_earlier or not cut.is_divided:
         return set()
     kept = cut.result.rows.keys()
@@ -398,11 +468,12 @@ def _replaced_words(cut: Cut) -> set[str]:
 
 
 def _is_rewound(cut: Cut) -> bool:
+    """Return true if the result is a real earlier version of the file, from before all changes that are undone."""
     return cut.is_earlier and not cut.may_depend
 
 
 def _removed_words(cut: Cut) -> set[str]:
-    """The part of `_dropped_words` that the file may lack already, through changes which stay."""
+    """Return those `_dropped_words` that the file may already lack, because kept changes have removed them."""
     removed = (index for index, line in enumerate(cut.lines) if line.removed_by and not cut.selection.kept[index])
     words = words_at(cut, removed)
     if len({*cut.paths}) > 1:
@@ -411,13 +482,13 @@ def _removed_words(cut: Cut) -> set[str]:
 
 
 def _without_layout(content: bytes) -> bytes:
-    """The text without what a formatter changes. Whether a line is at the top level still shows."""
+    """Return the text without what a formatter changes, but with a marker on each top-level line."""
     text = line_matching.unwrapped(_TOP_LEVEL.sub(b"\0", content))
     return text.replace(b'""', b"")  # adjacent strings may have been joined
 
 
 def _dropped_words(cut: Cut) -> set[str]:
-    """The words of the lines that the result lacks, and the file's name if that is not the same everywhere."""
+    """Return the words of the lines that the result lacks, plus the module name if the file's path changes."""
     present = b"".join(line_owners.current(cut.lines))
     if _without_layout(cut.content) == _without_layout(present) and _words_in(cut.content) >= _words_in(present):
         return _removed_words(cut)  # only formatting is left out, which defines no name
@@ -436,7 +507,7 @@ def _module_names(cut: Cut) -> set[str]:
 
 
 def words_at(cut: Cut, indexes: Iterable[int]) -> set[str]:
-    """The words in these lines of ``cut``."""
+    """Return the words in the lines of ``cut`` with these indexes."""
     return _words_in(b" ".join(cut.lines[index].text for index in indexes))
 
 
@@ -445,7 +516,13 @@ def _words_in(text: bytes) -> set[str]:
 
 
 def _word_of(name: str) -> str:
-    """The name of a keyword parameter goes on with that of its function."""
+    """Return the word that stands in the source code for a mention's name.
+
+    The name of a keyword parameter also includes its function:
+
+    >>> _word_of("timeout= of connect")
+    'timeout'
+    """
     return name.partition("=")[0]
 
 

@@ -1,4 +1,8 @@
-"""The result may not name a new file that it leaves out: a data file by its path, or a migration as its parent."""
+"""Find added code that refers to a new file which a partial commit or an undo would leave out.
+
+The code may name a data file by its path, or name a database migration as its parent. The "result" is the project
+without the left-out changes, and a `Cut` is one changed file.
+"""
 
 from __future__ import annotations
 
@@ -17,19 +21,20 @@ from synapse_git.repo import git
 
 _PATH = re.compile(r"[\w@~./-]+")
 _STRING = re.compile(r"""(?<=["'`])[^"'`\n]+(?=["'`])""")
-# The start of a path that a variable, an alias or the file's own place fills in.
+# The start of a path that depends on a variable, an alias or the file's own location: `${root}/`, `@/` or `../`.
 _UNKNOWN_START = re.compile(r"^(.*\}|[@~]|\.\.?)?/(\.\.?/)*")
-# A program's output is no part of it.
+# Names of files that a program typically writes, such as `app.log`. The program does not need them to be committed.
 _OUTPUT_NAME = re.compile(r"^\.|\.(log|db|sqlite3?|pid|tmp|lock)$|\.local\b")
+# A line that writes or deletes a file, such as `open("out.csv", "w")`, does not need that file.
 _WRITES = re.compile(r"""(?i:write|save|dump|\.to_|unlink|remove)\w*\(|, *(mode=)?["'][wax]b?\+?["']| >>? ?[\w./]""")
 _DJANGO_MIGRATION = re.compile(r"(?:^|/)(\w+)/migrations/(\d\w+)\.py$")
-# How a revision of Alembic and a snapshot of Drizzle state their id.
+# Matches the line in which an Alembic revision or a Drizzle snapshot states its id. Group 1 is the id.
 _REVISION = re.compile(rb"""^(?:revision(?: *: *\w+)? *=| +"id":) *["']([^"']+)""", re.MULTILINE)
 _HAS_PARENT = re.compile(rb'^down_revision\b|^ +"prevId":', re.MULTILINE)
 
 
 def find_dependencies(work: Work, cuts: Sequence[Cut], missing: Sequence[FileWork]) -> Iterator[Dependency]:
-    """Find the added lines that need one of the new files ``missing``, which the result lacks.
+    """Yield a dependency for the added lines that need one of the new files in ``missing``, which the result lacks.
 
     Raises: CheckoutError.
     """
@@ -50,7 +55,7 @@ def find_dependencies(work: Work, cuts: Sequence[Cut], missing: Sequence[FileWor
 
 
 def possible_users(files: Iterable[FileWork], missing: Sequence[FileWork]) -> Iterator[str]:
-    """Find the paths of the ``files`` that have the name of a missing file in their text."""
+    """Yield the paths of the ``files`` whose text contains the name of a ``missing`` file."""
     missing_names = {posixpath.basename(file.path) for file in missing}
     for file in files if missing else ():
         if file_kinds.is_code(file.path, b"") and file.state.ownership.runs is not None:
@@ -60,6 +65,8 @@ def possible_users(files: Iterable[FileWork], missing: Sequence[FileWork]) -> It
 
 
 class _MissingFiles:
+    """The new files that the result lacks, and a search for references to them."""
+
     def __init__(self, work: Work, missing: Sequence[FileWork]) -> None:
         self._work = work
         self._missing = missing
@@ -70,7 +77,7 @@ class _MissingFiles:
                 self._by_name[name].append(file)
 
     def named_by(self, cut: Cut) -> Iterator[tuple[int, FileWork, str]]:
-        """Give the index of each line that needs a file, that file, and a verb for the message."""
+        """Yield (line index, missing file, verb for the message) for each added line that needs a missing file."""
         added = list(names.added_code(cut))
         parents = dict(self._possible_parents(cut)) if added else {}
         for index in added:
@@ -83,7 +90,7 @@ class _MissingFiles:
                         yield index, file, "names"
 
     def _possible_parents(self, cut: Cut) -> Iterator[tuple[str, FileWork]]:
-        """If ``cut`` is a migration, find the missing ones, each with the string by which it would name them."""
+        """If ``cut`` is a migration, yield (name or id, file) for each missing migration that could be its parent."""
         if _DJANGO_MIGRATION.search(cut.path):
             for file in self._missing:
                 if name := _django_dependency(cut, file.path):
@@ -91,12 +98,13 @@ class _MissingFiles:
         elif _HAS_PARENT.search(cut.content):
             for file in self._missing:
                 content = file.content if parsers.language(file.path) == parsers.language(cut.path) else None
-                if content and _HAS_PARENT.search(content) and (found := _REVISION.search(content)):
-                    own = _REVISION.search(cut.content)
-                    if own is None or own[1] != found[1]:
-                        yield repo_paths.from_bytes(found[1]), file
+                if content and _HAS_PARENT.search(content) and (parent_id := _REVISION.search(content)):
+                    own_id = _REVISION.search(cut.content)
+                    if own_id is None or own_id[1] != parent_id[1]:
+                        yield repo_paths.from_bytes(parent_id[1]), file
 
     def _is_meant(self, cut: Cut, spelled: str, file: FileWork) -> bool:
+        """Return true if the path ``spelled`` in the code of ``cut`` is a dependency on the missing ``file``."""
         ending = "/" + _UNKNOWN_START.sub("", spelled)
         is_plain_word = "." not in spelled and "/" not in spelled
         if is_plain_word or not f"/{file.path}".endswith(ending):
@@ -106,10 +114,14 @@ class _MissingFiles:
         beside = posixpath.normpath(posixpath.join(posixpath.dirname(cut.path), spelled))
         if beside == file.path:
             return True
+        # If another file's path has the same ending, the code may mean that file.
         return not any(f"/{path}".endswith(ending) for path in self._other_paths)
 
     def _may_be_output(self, cut: Cut, file: FileWork) -> bool:
-        """A file that no edit tool wrote, and that is newer than the code, may come from a run of that code."""
+        """Return true if running the code in ``cut`` may have produced ``file``.
+
+        That is possible if no agent's edit tool wrote the file, and the file is newer than the code.
+        """
         if any(owner.agents and not owner.is_guess for owner in file.owners):
             return False
         state = self._work.store.file(self._work.worktree, cut.path)
@@ -122,7 +134,11 @@ class _MissingFiles:
 
 
 def _possible_paths(path: str, line: str) -> Iterable[str]:
-    """In a programming language a path is a whole string. Scripts, templates and settings may have it bare."""
+    """Return the pieces of ``line`` that could be a path.
+
+    In a programming language, only a whole string literal counts. Scripts, templates and settings may have unquoted
+    paths too.
+    """
     strings = _STRING.findall(line)
     if parsers.language(path) and parsers.family(path) and not line.startswith("//go:embed"):
         return strings
@@ -130,13 +146,14 @@ def _possible_paths(path: str, line: str) -> Iterable[str]:
 
 
 def _django_dependency(cut: Cut, path: str) -> str:
-    """The name of the migration at ``path``, if ``cut`` lists it together with its app. Otherwise ''."""
-    found = _DJANGO_MIGRATION.search(path)
-    if found is None:
+    """Return the name of the Django migration at ``path`` if ``cut`` lists it together with its app, or else ''."""
+    migration = _DJANGO_MIGRATION.search(path)
+    if migration is None:
         return ""
-    app, name = found.groups()
+    app, name = migration.groups()
     labels = re.findall(rf"""["'](\w+)["'],\s*["']{name}["']""", cut.content.decode(errors="replace"))
-    # An app's label may differ from its directory. But only the first migration has the same name in every app.
+    # An app's label may differ from its directory's name, so accept any label. The exception is another app's first
+    # migration, because `0001_initial` has the same name in every app.
     is_same_app = posixpath.dirname(path) == posixpath.dirname(cut.path)
     if app in labels or (labels and (is_same_app or not name.endswith("_initial"))):
         return name

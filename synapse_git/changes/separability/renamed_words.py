@@ -1,6 +1,11 @@
-"""Find new lines that use a word which only a left-out rename has brought into the code. Pure.
+"""Find new lines that use a word which exists only because of a rename that is left out. Pure.
 
-This needs no parser. So it also covers other languages, and names in strings, such as the keys of a dictionary.
+Say Ben renames the dictionary key "sum" to "total" everywhere, and Ana then adds a line that uses "total". A commit of
+only her changes would be broken. Unlike `names`, this check needs no parser. So it also covers other languages, and
+names inside strings.
+
+A `Cut` has three versions of a file: ``base`` without any changes, ``whole`` with all of them, and ``result`` with only
+the changes that stay. A `Swap` is an old word and the new word that replaces it.
 """
 
 from __future__ import annotations
@@ -23,14 +28,14 @@ _COMMENT = re.compile(rb"(^|\s)(#|//|--) .*|^\s*(/?\*|\"\"\").*")
 
 
 class _Rename(NamedTuple):
-    """``is_of_member``: it has renamed the definition of a method or a field."""
+    """A left-out rename by ``writers``. ``is_of_member`` is true if it renames a method's or field's definition."""
 
     writers: Writers
     is_of_member: bool
 
 
 def find_dependencies(cuts: Sequence[Cut]) -> Iterator[Dependency]:
-    """At most one for each file."""
+    """Yield a dependency on a left-out rename for each file that has one, at most one for each file."""
     code = [cut for cut in cuts if cut.lacks_parser or parsers.family(cut.path)]
     renames = _left_out_renames(code)
     for cut in code:
@@ -39,23 +44,24 @@ def find_dependencies(cuts: Sequence[Cut]) -> Iterator[Dependency]:
 
 
 def _left_out_renames(cuts: Sequence[Cut]) -> dict[Swap, _Rename]:
-    """The swaps that replace a word everywhere, in several places, by one that is new to these files.
+    """Return the left-out swaps that are renames.
 
-    The name of a member is new even if a local variable or a parameter has had it.
+    A rename replaces a word in several places, leaves no occurrence of it, and uses a word that is new to these files.
+    For a member, the word counts as new even if a local variable or a parameter had that name before.
     """
     pairs = [pair for cut in cuts for pair in _left_out_edits(cut)]
     repeated = line_touch_ups.repeated_swaps((old.text, new.text) for old, new in pairs)
     if not repeated:
         return {}
-    before = names_in(b" ".join(cut.base.content for cut in cuts))
-    now = names_in(b" ".join(cut.whole.content for cut in cuts))
-    written = names_in(b" ".join(cut.lines[index].text for cut in cuts for index in _new_lines(cut)))
+    base_words = names_in(b" ".join(cut.base.content for cut in cuts))
+    current_words = names_in(b" ".join(cut.whole.content for cut in cuts))
+    kept_new_words = names_in(b" ".join(cut.lines[index].text for cut in cuts for index in _new_lines(cut)))
     renames = {}
     for swap in sorted(repeated):
-        if swap.old in now or swap.new not in written or line_touch_ups.is_keyword_swap(swap):
+        if swap.old in current_words or swap.new not in kept_new_words or line_touch_ups.is_keyword_swap(swap):
             continue
         is_of_member = any(_member_definitions(cut.base, swap.old) for cut in cuts)
-        if swap.new not in before or (is_of_member and all(_is_only_local(cut.base, swap.new) for cut in cuts)):
+        if swap.new not in base_words or (is_of_member and all(_is_only_local(cut.base, swap.new) for cut in cuts)):
             writers = next(new.added_by for _, new in pairs if swap.new in new.text)
             renames[swap] = _Rename(writers, is_of_member)
     return renames
@@ -77,7 +83,7 @@ def _is_only_local(version: CutVersion, word: bytes) -> bool:
 
 
 def _member_definitions(version: CutVersion, word: bytes) -> set[int]:
-    """The indexes of the lines that define a method or a field of this name."""
+    """Return the indexes of the lines that define a method or a field called ``word``."""
     mentions = [mention for mention in _mentions(version, word) if mention.name == word.decode()]
     offered = {mention.row for mention in mentions if mention.role is Role.OFFERS}
     at_top = {mention.row for mention in mentions if mention.role is Role.BINDS and not mention.scopes}
@@ -85,7 +91,7 @@ def _member_definitions(version: CutVersion, word: bytes) -> set[int]:
 
 
 def _left_out_edits(cut: Cut) -> Iterator[tuple[Line, Line]]:
-    """Pair the lines that only the result has with those that replace them."""
+    """Yield (old line, new line) pairs for the left-out edits. The result has the old line instead of the new."""
     for block in separation.blocks(cut.lines):
         old, new = [], []
         for index in block:
@@ -98,6 +104,7 @@ def _left_out_edits(cut: Cut) -> Iterator[tuple[Line, Line]]:
 
 
 def _uses(cut: Cut, renames: dict[Swap, _Rename]) -> Iterator[Dependency]:
+    """Yield a dependency for each use of a rename's new word in the kept new lines."""
     for index in _new_lines(cut):
         line = cut.lines[index]
         words = names_in(_COMMENT.sub(b"", line.text))
@@ -109,18 +116,22 @@ def _uses(cut: Cut, renames: dict[Swap, _Rename]) -> Iterator[Dependency]:
 
 
 def _follows_rename(cut: Cut, index: int, word: bytes, rename: _Rename) -> bool:
-    """Does ``word`` in this line mean the renamed thing?"""
+    """Return true if ``word``, in the line at ``index``, refers to the renamed thing."""
     line = cut.lines[index]
     if cut.lacks_parser or _is_key_or_member(cut, line, word):
         return True
-    if re.match(rb"\s*(async )?def test", line.text):  # pytest finds a fixture by the name of a parameter
+    # pytest finds a fixture by the name of a test's parameter, so the parameter depends on the fixture's rename.
+    if re.match(rb"\s*(async )?def test", line.text):
         return not rename.is_of_member
-    # It overrides the member, or implements it.
+    # The line may define a member that overrides or implements the renamed member.
     return rename.is_of_member and index in _member_definitions(cut.result, word)
 
 
 def _is_key_or_member(cut: Cut, line: Line, word: bytes) -> bool:
-    """Is it a key, a keyword or a member that the result does not define? `names` knows more about variables."""
+    """Return true if ``line`` uses ``word`` as a key, keyword argument or member that the result does not define.
+
+    Plain variables are left to `names`, which knows more about them.
+    """
     if not re.search(rb"""['"]%b['"]|\.%b\b|[(,{]\s*%b[=:]""" % ((re.escape(word),) * 3), line.text):
         return False
     return not any(mention.role is Role.OFFERS for mention in cut.result.source.mentions([word.decode()]))

@@ -1,4 +1,13 @@
-"""Changes that touch each other: those that stay and those that are left out, in one run of changed lines. Pure."""
+"""Check whether adjacent changes can be separated, when one stays and the other is left out. Pure.
+
+If Ana adds an `if` and Ben adds a line inside it, his line cannot be committed without hers. If each adds a function,
+one below the other, the changes are independent.
+
+A `Cut` has three versions of a file: ``base`` without any changes, ``whole`` with all of them, and ``result`` with only
+the changes that stay. An "index" is a position among the lines of all versions, and a "row" is a position in one
+version. A line's "anchor" is the line that opens the construct around it, or that it continues or decorates. A
+"significant" line is neither blank nor a lone bracket.
+"""
 
 from __future__ import annotations
 
@@ -20,34 +29,39 @@ _TOUCH = "both changes are in the same statement or block"
 
 
 def find_dependencies(cut: Cut) -> Iterator[tuple[range, Dependency]]:
-    """At most one for each run of changed lines, with the indexes of that run."""
+    """Yield (indexes of the run, dependency) for each run of changed lines that cannot be separated."""
     units = None
     for block in separation.blocks(cut.lines):
         kept, left_out = cut.sides(block)
         if not (kept and left_out):
             continue
         lines = cut.lines[block.start : block.stop]
-        if writers := _across(cut, _rewrites(lines)):
+        if writers := _first_separated_pair(cut, _rewrites(lines)):
             yield block, Dependency(cut.path, cut.line_number(block.start), "rewrite", *writers, _REWRITE)
             continue
         units = units or _Units(cut)
-        # A line in the middle of a rewrite has no known place in the old text.
-        if _across(cut, _unordered(lines)) or not units.are_whole(block):
+        # If a line lies in the middle of another writer's rewrite, its position in the old text is unknown.
+        if _first_separated_pair(cut, _unordered(lines)) or not units.are_whole(block):
             yield block, Dependency(cut.path, cut.line_number(block.start), "touch", kept, left_out, _TOUCH)
 
 
 def _rewrites(lines: Sequence[Line]) -> Iterator[tuple[Writers, Writers]]:
-    """Who has rewritten an uncommitted line, and whose that was."""
+    """Yield (rewriter, original writer) for each uncommitted line that somebody has rewritten."""
     replaced = separation.rewritten(lines)
     for above, line in zip([None, *lines], lines, strict=False):
-        # A deletion counts if the deleted line was an edit. Otherwise the text from before that edit would be back.
+        # Deleting an uncommitted line counts as a rewrite if that line was an edit of an older line. Leaving out the
+        # edit would bring back the older text.
         is_edit = above is not None and overlap(above.removed_by, line.added_by)
         if line.added_by and line.removed_by and is_significant(line.text) and (line in replaced or is_edit):
             yield line.removed_by, line.added_by
 
 
 def _without_crossings(lines: Sequence[Line]) -> list[Line]:
-    """A crossing and the line of HEAD above it have a known place, directly above what has replaced them."""
+    """Return ``lines`` without each replaced "crossing" and the line of HEAD above it.
+
+    A crossing is a line that we made up: HEAD's line with a rename that somebody made in an edited version of it. The
+    position of both lines is known, directly above their replacement.
+    """
     result: list[Line] = []
     for line in lines:
         if line.is_crossing and line.removed_by and result:
@@ -58,7 +72,7 @@ def _without_crossings(lines: Sequence[Line]) -> list[Line]:
 
 
 def _edited_places(lines: Sequence[Line]) -> Iterator[Sequence[int]]:
-    """Yield the indexes of each run of changed lines. Moved code parts the edits in it, as unchanged lines would."""
+    """Yield the indexes of each run of changed lines. Moved lines split a run, as unchanged lines would."""
     for block in separation.blocks(lines):
         movers = {lines[index].added_by for index in block if lines[index].is_moved}
         place: list[int] = []
@@ -71,17 +85,21 @@ def _edited_places(lines: Sequence[Line]) -> Iterator[Sequence[int]]:
 
 
 def _unordered(lines: Sequence[Line]) -> Iterator[tuple[Writers, Writers]]:
+    """Yield (who added a line, who removed another line) for the pairs of lines whose order is unknown."""
     for place in _edited_places(lines):
         yield from line_order.unordered(_without_crossings([lines[index] for index in place]))
 
 
-def _across(cut: Cut, pairs: Iterable[tuple[Writers, Writers]]) -> tuple[Writers, Writers] | None:
-    """The first of these pairs of writers in which only the first one's changes stay."""
+def _first_separated_pair(cut: Cut, pairs: Iterable[tuple[Writers, Writers]]) -> tuple[Writers, Writers] | None:
+    """Return the first pair in which the first writers' changes stay and the second writers' are left out."""
     return next(((first, second) for first, second in pairs if cut.stays(first) and not cut.stays(second)), None)
 
 
 class _Units:
-    """Changes are whole units if each line of the result has the same `Anchor` as in the version that it comes from."""
+    """A check that changes are complete syntactic units, such as whole statements.
+
+    They are complete if each line of the result has the same `Anchor` as in the version that the line comes from.
+    """
 
     def __init__(self, cut: Cut) -> None:
         self._cut = cut
@@ -94,6 +112,7 @@ class _Units:
         self._originals = self._find_originals()
 
     def are_whole(self, block: range) -> bool:
+        """Return true if the lines in and next to this run of changed lines keep their context in the result."""
         cut = self._cut
         for index in (*block, *self._neighbours(block)):
             if index not in cut.result.rows:
@@ -106,9 +125,10 @@ class _Units:
         return not any(self._loses_sibling(index) or self._is_at_a_split(index, block) for index in block)
 
     def _is_at_a_split(self, index: int, block: range) -> bool:
-        """Is an added line among left-out lines that cut its function in two, as when its end is extracted?
+        """Return true if this added line lies among left-out lines that split its function in two.
 
-        Nothing then tells whether it belongs above or below the code that has gone to the other function.
+        That happens when the end of a function is extracted. We then cannot tell whether the added line belongs above
+        or below the code that went to the other function.
         """
         cut = self._cut
         line = cut.lines[index]
@@ -126,9 +146,9 @@ class _Units:
         return False
 
     def _loses_sibling(self, index: int) -> bool:
-        """Has an added line a neighbour in its block that is in another block without the changes that are left out?
+        """Return true if this added line and a neighbour share a block now, but not in the result.
 
-        That is so where they have put an early return in the place of an ``if``.
+        That happens when a left-out change has replaced an ``if`` with an early return.
         """
         cut, whole = self._cut, self._cut.whole
         if not (cut.lines[index].added_by and index in cut.result.rows and index in whole.rows):
@@ -147,13 +167,17 @@ class _Units:
         return False
 
     def _anchor(self, version: CutVersion, index: int) -> Anchor | None:
-        """With an index in place of the row, which is the same for a line and for an edit of it."""
+        """Return the anchor of a line, in a form that can be compared between versions.
+
+        Its ``row`` holds an index instead of a row. An edited line has the index of its original.
+        """
         row = version.rows[index]
         anchor = self._sources[id(version)].anchor(row)
         if anchor is None:
             return None
         if anchor.row >= 0 and not is_significant(self._cut.lines[index].text):
-            # One closing bracket is as good as another, so only the place of what it closes counts.
+            # Closing brackets are interchangeable. So compare only the position of the construct that the bracket
+            # closes.
             outer = self._sources[id(version)].anchor(anchor.row) or anchor
             anchor = Anchor(outer.row, f"end of {anchor.slot}")
         is_added = bool(self._cut.lines[index].added_by) and index not in self._originals
@@ -165,7 +189,7 @@ class _Units:
         return anchor._replace(row=self._originals.get(target, target))
 
     def _commented(self, version: CutVersion, row: int) -> int:
-        """If the line is a comment directly above code, the row of that code. Otherwise 0."""
+        """Return the row of the code directly below a comment, or 0 if the line at ``row`` is no such comment."""
         if not version.source.is_valid:
             return 0
         for below in range(row, len(version.indexes)):
@@ -175,7 +199,7 @@ class _Units:
         return 0
 
     def _neighbours(self, block: range) -> Iterator[int]:
-        """The nearest significant lines above and below."""
+        """Yield the indexes of the nearest significant lines above and below ``block``."""
         lines = self._cut.lines
         for indexes in (range(block.start - 1, -1, -1), range(block.stop, len(lines))):
             nearest = next((index for index in indexes if is_significant(lines[index].text)), None)
@@ -183,7 +207,7 @@ class _Units:
                 yield nearest
 
     def _find_originals(self) -> dict[int, int]:
-        """For each line that is an edit of a removed one, the index of the first line in that series of edits."""
+        """Map the index of each line that is an edit of a removed line to that of the first line in its edit chain."""
         lines = self._cut.lines
         edited: dict[int, int] = {}
         for block in _edited_places(lines):

@@ -1,4 +1,9 @@
-"""Find the files in which a division may lose a name unnoticed, so that the command can say so. Pure."""
+"""Find the files that could not be fully checked for undefined names, so that the command can warn. Pure.
+
+A partial commit or an undo may leave out a definition that the remaining code uses. `names` detects that only in files
+that we can parse. A `Cut` has three versions of a file: ``base`` without any changes, ``whole`` with all of them, and
+``result`` with only the changes that stay.
+"""
 
 from __future__ import annotations
 
@@ -13,20 +18,21 @@ _SHOWN = 10
 
 
 def paths(cuts: Sequence[Cut]) -> list[str]:
-    """The files that needed a check of names, and that no parser has read in full. ``cuts``: as for `divide`.
+    """Return the paths of the files that needed the name check, but that no parser has read completely.
 
-    A file needs the check if it is divided, or if a word that one file loses is in the kept changes of another.
+    A file needs the check if only some of its changes stay, or if a word that one file loses occurs in the kept changes
+    of another. ``cuts`` has the changed text files, as for `divide`.
     """
     code = [cut for cut in cuts if cut.lacks_parser or parsers.family(cut.path)]
     code = [cut for cut in code if not package_managers.is_lock_file(cut.path)]
     linked = _linked(code, [cut.whole for cut in code], [cut.base for cut in code])
     linked |= _linked(code, [cut.base for cut in code], [cut.whole for cut in code])
-    found = []
+    unchecked = []
     for cut in code:
         is_new_version = cut.is_divided and not cut.is_earlier
         if (is_new_version or cut.path in linked) and not _is_parsed(cut):
-            found.append(cut.path)
-    return sorted(found)
+            unchecked.append(cut.path)
+    return sorted(unchecked)
 
 
 def note(unchecked: Sequence[str]) -> str:
@@ -35,17 +41,23 @@ def note(unchecked: Sequence[str]) -> str:
 
 
 def _linked(cuts: Sequence[Cut], origins: Sequence[CutVersion], opposites: Sequence[CutVersion]) -> set[str]:
-    """The files with a word that the results both take and drop, among the lines that only ``origins`` have."""
-    taken, dropped = {}, {}
+    """Return the paths of the files with a word that is both kept in some result and dropped from some result.
+
+    Only the lines that are in ``origins`` and not in ``opposites`` count. These are either the added or the removed
+    lines.
+    """
+    kept, dropped = {}, {}
     for cut, origin, opposite in zip(cuts, origins, opposites, strict=True):
         changed = origin.rows.keys() - opposite.rows.keys()
-        taken[cut.path] = names.words_at(cut, changed & cut.result.rows.keys())
+        kept[cut.path] = names.words_at(cut, changed & cut.result.rows.keys())
         dropped[cut.path] = names.words_at(cut, changed - cut.result.rows.keys())
-        if not cut.lacks_parser:  # or common words would link this file to the code of every other language
+        # In a file with a parser, a word that still occurs in the result does not count as dropped. Otherwise common
+        # words would link the file to the code of every other language.
+        if not cut.lacks_parser:
             dropped[cut.path] -= names.words_at(cut, cut.result.indexes)
-    shared = set[str]().union(*taken.values()) & set[str]().union(*dropped.values())
+    shared = set[str]().union(*kept.values()) & set[str]().union(*dropped.values())
     suspects = {word for word in shared if not word[0].isdigit()}
-    return {path for path in taken if suspects & (taken[path] | dropped[path])}
+    return {path for path in kept if suspects & (kept[path] | dropped[path])}
 
 
 def _is_parsed(cut: Cut) -> bool:

@@ -1,4 +1,8 @@
-"""The result may not import a package whose declaration it leaves out. Pure."""
+"""Find new imports of packages whose declaration a partial commit or an undo would leave out. Pure.
+
+Say Ben adds `requests` to pyproject.toml, and Ana imports it. A commit of only her changes would lack the package. A
+`Cut` is a changed file: ``content`` has only the changes that stay, and ``whole`` has all of them.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +17,10 @@ from synapse_git.languages.packages import declared, imported, lock_entries
 
 
 def find_dependencies(cuts: Sequence[Cut]) -> Iterator[Dependency]:
-    """Find the new imports of packages that only left-out changes declare. ``cuts``: as for `divide`."""
+    """Yield a dependency for new imports of packages that only left-out changes declare.
+
+    ``cuts`` has the changed text files, as for `divide`.
+    """
     manifests = [cut for cut in cuts if declared.ecosystem(cut.path)]
     incomplete = [cut for cut in manifests if cut.content != cut.whole.content]
     if not incomplete:
@@ -28,27 +35,27 @@ def find_dependencies(cuts: Sequence[Cut]) -> Iterator[Dependency]:
 
 
 def declarers(manifest: Cut, package: str) -> tuple[Writers, Writers]:
-    """Who has changed the lines that name ``package``: those whose changes are in the result, and the others."""
+    """Return who has changed the lines that name ``package``: the kept writers, and the left-out writers."""
     naming = []
     for index, line in enumerate(manifest.lines):
         if package in lock_entries.names_in([line.text.decode(errors="replace")]):
             naming.append(index)
     sides = manifest.sides(naming)
-    # The name may stand in an unchanged heading.
+    # The name may be in an unchanged heading above the changed lines. Then use the writers of the whole manifest.
     return sides if any(sides) else manifest.sides(range(len(manifest.lines)))
 
 
 def _left_out_packages(manifest: Cut) -> list[str]:
     result = declared.packages(manifest.path, manifest.content)
     whole = declared.packages(manifest.path, manifest.whole.content)
-    # Without any manifest, the project gets its packages in some other way.
+    # If the result has no manifest at all, the project gets its packages in some other way.
     if result is None or whole is None or not manifest.paths.result:
         return []
     return sorted(whole.keys() - result.keys())
 
 
 def _serves(manifest: Cut, cut: Cut) -> bool:
-    """Does the code of ``cut`` get its packages from this manifest?"""
+    """Return true if the code in ``cut`` gets its packages from this manifest."""
     project = posixpath.dirname(manifest.path)
     if posixpath.basename(project) in ("requirements", "gradle"):
         project = posixpath.dirname(project)
@@ -57,9 +64,11 @@ def _serves(manifest: Cut, cut: Cut) -> bool:
 
 
 def _first_import(cut: Cut, manifest: Cut, package: str) -> Iterator[Dependency]:
+    """Yield a dependency for the first added line in ``cut`` that imports ``package``."""
     pattern = imported.pattern(imported.ecosystem(cut.path), package)
+    # If the file imported the package before, that worked without a declaration: another package pulls it in.
     if pattern.search(cut.base.content):
-        return  # it has worked without the declaration, as a dependency of another package
+        return
     for index in names.added_code(cut):
         line = cut.lines[index]
         if pattern.search(line.text):

@@ -1,4 +1,8 @@
-"""Find imports that the result has, but that do not fit its code without the left-out changes. Pure."""
+"""Find imports that no longer fit the code if a partial commit or an undo leaves out some changes. Pure.
+
+A `Cut` has three versions of a file: ``base`` without any changes, ``whole`` with all of them, and ``result`` with only
+the changes that stay. An "alias" is the name that an import binds.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +19,7 @@ from synapse_git.languages.source import Role
 
 
 def find_dependencies(cuts: Sequence[Cut]) -> Iterator[Dependency]:
-    """Find the unused imports of Go, and the uses of a name that is now imported as something else."""
+    """Yield dependencies for unused imports in Go, and for uses of a name whose changed import is left out."""
     for cut in cuts:
         if not cut.is_divided or cut.is_earlier:
             continue
@@ -30,6 +34,7 @@ def find_dependencies(cuts: Sequence[Cut]) -> Iterator[Dependency]:
 
 
 def _unused(cut: Cut) -> Iterator[Dependency]:
+    """Yield a dependency for each Go import whose uses are all left out. Go does not compile an unused import."""
     for alias, (_, index) in _imports(cut.result).items():
         uses = _uses(cut.whole, alias)
         if uses and alias != "_" and not _uses(cut.result, alias):
@@ -40,12 +45,13 @@ def _unused(cut: Cut) -> Iterator[Dependency]:
 
 
 def _redefined(cut: Cut) -> Iterator[Dependency]:
+    """Yield a dependency for new uses of a name that a left-out change imports as something else."""
     present = _imports(cut.whole)
     for alias, (old, _) in _imports(cut.result).items():
         if alias not in present:
             continue
         new, import_index = present[alias]
-        # As from `import datetime` to `from datetime import datetime`.
+        # For example, `import datetime` has become `from datetime import datetime`.
         is_other_object = {old.module, new.module} == {b"", old.path}
         has_become_value = _is_type_only(old) and not _is_type_only(new)
         if not is_other_object and not has_become_value:
@@ -59,9 +65,9 @@ def _redefined(cut: Cut) -> Iterator[Dependency]:
 
 
 def _shadowed(cut: Cut) -> Iterator[Dependency]:
-    """Find the new uses of a committed name that a left-out import binds again.
+    """Yield a dependency for new uses of a committed name that a left-out import rebinds.
 
-    That import cannot go along, since it would also change what the committed code means.
+    We cannot simply include that import, since it would also change the meaning of the committed code.
     """
     added = [index for index in cut.result.indexes if cut.lines[index].added_by]
     new_words = words_at(cut, added)
@@ -82,7 +88,7 @@ def _shadowed(cut: Cut) -> Iterator[Dependency]:
 
 
 def _left_out_names(cut: Cut) -> Iterator[tuple[str, int]]:
-    """The alias and the row of each top-level import that only the whole file has."""
+    """Yield the alias and the row of each top-level import that the whole file has and the result lacks."""
     kept = {entry for statement in import_statements.read([cut.content]) for entry in statement.entries}
     for statement in import_statements.read([cut.whole.content]):
         for entry in statement.entries:
@@ -92,16 +98,16 @@ def _left_out_names(cut: Cut) -> Iterator[tuple[str, int]]:
 
 
 def _imports(version: CutVersion) -> dict[str, tuple[Imported, int]]:
-    """By alias, its first import and the index of that line."""
-    found: dict[str, tuple[Imported, int]] = {}
+    """Map each alias to its first import, and to the index of that import's line."""
+    by_alias: dict[str, tuple[Imported, int]] = {}
     for statement in import_statements.read([version.content]):
         for entry in statement.entries:
-            found.setdefault(entry.alias.decode(errors="replace"), (entry, version.indexes[statement.row_of(entry)]))
-    return found
+            by_alias.setdefault(entry.alias.decode(errors="replace"), (entry, version.indexes[statement.row_of(entry)]))
+    return by_alias
 
 
 def _uses(version: CutVersion, name: str) -> list[int]:
-    """The indexes of the lines that use ``name``."""
+    """Return the indexes of the lines that use ``name``."""
     return sorted(version.indexes[use.row] for use in version.source.mentions([name]) if use.role is Role.USES)
 
 
@@ -110,5 +116,6 @@ def _is_type_only(entry: Imported) -> bool:
 
 
 def _uses_value(text: bytes, alias: bytes) -> bool:
+    """Return true if a TypeScript line uses ``alias`` as a value, as in `new Cart`, and not only as a type."""
     name = re.escape(alias)
     return bool(re.search(rb"\b%b[.(]|\b(new|instanceof|class \w+ extends) %b\b" % (name, name), text))

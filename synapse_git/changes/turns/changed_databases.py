@@ -1,6 +1,10 @@
-"""The ignored SQLite databases that a turn has changed, and their copies from before it. No database is opened.
+"""Find the Git-ignored SQLite databases that an agent has changed in a turn, and their copies from before it.
 
-Functions may raise `HistoryError`.
+A "turn" is an agent's work on one prompt. `undo` uses this module to tell the user how to restore a database with
+``recover --at``. A "log" is the ``-wal`` or ``-journal`` file beside a database. A `Copy` is the edit history's record
+of a file at one time, and is ``outdated`` if its saved content is from an earlier version.
+
+No database is opened. Functions may raise `HistoryError`.
 """
 
 from __future__ import annotations
@@ -15,24 +19,31 @@ from synapse_git.history.storage import selection
 from synapse_git.history.storage.records import Copy
 from synapse_git.history.storage.store import Store, Stored
 
-# `recover --at` takes milliseconds, and rounds up.
+# The margin for times that are passed to `recover --at`, which has millisecond precision and rounds up.
 _ROUNDING_S = 0.002
 
 
 class WayBack(NamedTuple):
-    """``at``: the Unix time for ``recover --at``, 0 if there is no copy. ``is_outdated``: it may lack earlier data."""
+    """The point in time to which a database can be restored.
+
+    Attributes:
+        at: the Unix time to pass to ``recover --at``, or 0 if there is no copy.
+        is_outdated: the copy may lack data that was written before the changes.
+    """
 
     at: float
     is_outdated: bool = False
 
 
 def changes_by_path(store: Store, entries: Sequence[Stored]) -> dict[str, list[Stored]]:
-    """By the path of each database, the changes to it and its logs. ``entries``: of one worktree, oldest first.
+    """Return, by the path of each database, the changes to that database and its logs.
 
-    A database that these entries have created is left out, since it held nobody's data.
+    ``entries`` must be from one worktree, oldest first. A database that these entries have created is left out, since
+    it held nobody's data.
     """
-    # The store has no present state of a deleted database, but the way back must precede the loss of its log too.
-    former = {stored.path for stored in entries if _was_ignored_database(stored)}
+    # `is_sidecar` relies on the database's current state, which a deleted database lacks. But the time to restore must
+    # also precede the loss of its log. So collect these databases from the entries.
+    known_databases = {stored.path for stored in entries if _was_ignored_database(stored)}
     changes: dict[str, list[Stored]] = {}
     created: dict[str, bool] = {}
     for stored in entries:
@@ -44,18 +55,22 @@ def changes_by_path(store: Store, entries: Sequence[Stored]) -> dict[str, list[S
         if path == stored.path:
             created.setdefault(path, not before.size)
             is_change = entry.ignored
-        else:  # a program that only reads makes an empty log
+        else:
+            # A program that only reads the database still creates an empty log. That is not a change.
             has_content = bool(before.size or entry.after.size)
-            is_change = has_content and (path in former or is_sidecar(store, stored.worktree, stored.path, entry.at))
+            is_change = has_content and (
+                path in known_databases or is_sidecar(store, stored.worktree, stored.path, entry.at)
+            )
         if is_change and not selection.is_generated(path):
             changes.setdefault(path, []).append(stored)
     return {path: changes[path] for path in sorted(changes) if not created.get(path)}
 
 
 def is_sidecar(store: Store, worktree: int, path: str, at: float) -> bool:
-    """Does the file belong to an ignored database? A pattern such as ``*.db`` does not cover its log.
+    """Return true if ``path`` is an auxiliary file, such as ``app.db-wal``, of an ignored database.
 
-    A database that was deleted after the Unix time ``at`` still counts.
+    An ignore pattern such as ``*.db`` does not match those files. A database that was deleted after the Unix time
+    ``at`` still counts.
     """
     main = sqlite_files.main_path(path)
     if not main:
@@ -67,7 +82,10 @@ def is_sidecar(store: Store, worktree: int, path: str, at: float) -> bool:
 
 
 def way_back(store: Store, path: str, changes: Sequence[Stored], start: float) -> WayBack | None:
-    """How to get the database as it was before ``changes``; None if it is so now. ``start``: that of their turn."""
+    """Return how to restore the database to its state before ``changes``, or None if it is in that state now.
+
+    ``start`` is the Unix time at which the turn of these changes began.
+    """
     worktree = changes[0].worktree
     at = min(map(_read_at, changes)) - _ROUNDING_S
     is_thinned = _follows_gap(store, changes[0], start)
@@ -80,7 +98,8 @@ def way_back(store: Store, path: str, changes: Sequence[Stored], start: float) -
         return WayBack(0.0)
     if all(_is_present(store, worktree, name, copy) for name, copy in zip(paths, copies, strict=True)):
         return None
-    if main.outdated:  # a later log would not fit this copy
+    # Restore to the time of the outdated copy itself, because a log from a later time would not fit that copy.
+    if main.outdated:
         return WayBack(main.at + _ROUNDING_S, is_outdated=True)
     saved_at = max(main.at, *(_recorded_at(store, worktree, name, at) for name in paths))
     return WayBack(min(saved_at + _ROUNDING_S, at), is_thinned or not all(map(_is_exact, copies)))
@@ -92,7 +111,7 @@ def _was_ignored_database(change: Stored) -> bool:
 
 
 def _recorded_at(store: Store, worktree: int, path: str, until: float) -> float:
-    """The time of the file's last version up to ``until``, which may be its deletion; 0 if there is none."""
+    """Return the time of the file's last version up to ``until``, or 0 if there is none. A deletion counts."""
     for stored in store.entries_of(worktree, path):
         for copy in (stored.entry.after, stored.entry.before):
             if copy and copy.at <= until:
@@ -101,14 +120,17 @@ def _recorded_at(store: Store, worktree: int, path: str, until: float) -> float:
 
 
 def _read_at(change: Stored) -> float:
-    """When the recorder saw the change. It dates a new copy before its entry."""
+    """Return when the recorder saw the change. A new copy has an earlier timestamp than its history entry."""
     entry = change.entry
     is_same_copy = entry.before is not None and entry.before.at == entry.after.at
     return entry.at if is_same_copy else entry.after.at
 
 
 def _follows_gap(store: Store, change: Stored, start: float) -> bool:
-    """Has thinning dropped the previous change of the file, which may have been the turn's too?"""
+    """Return true if the file's previous change, which may also be from this turn, is missing from the history.
+
+    The history drops some old entries to save space, which is called thinning.
+    """
     before = change.entry.before
     if before is None or not before.blob or before.at < start:
         return False
@@ -117,7 +139,10 @@ def _follows_gap(store: Store, change: Stored, start: float) -> bool:
 
 
 def _copy_at(store: Store, worktree: int, path: str, at: float) -> Copy:
-    """The file at that Unix time. Only the record that follows a copy tells whether it had become outdated."""
+    """Return the record of the file as it was at the Unix time ``at``.
+
+    Whether a copy had become outdated shows only in the record that follows it.
+    """
     state = store.file(worktree, path)
     following = state.copy if state else Copy()
     for stored in store.entries_of(worktree, path):
@@ -125,7 +150,7 @@ def _copy_at(store: Store, worktree: int, path: str, at: float) -> Copy:
         if entry.at > at:
             following = entry.after if entry.late else entry.before or Copy()
         elif following.blob != entry.after.blob and following.at > at:
-            # The next copy was put off, so the change that it shows may be from before that time.
+            # Making the next copy was postponed, so the change that it shows may have happened before `at`.
             return replace(entry.after, outdated=True)
         else:
             return following
@@ -133,6 +158,7 @@ def _copy_at(store: Store, worktree: int, path: str, at: float) -> Copy:
 
 
 def _is_present(store: Store, worktree: int, path: str, copy: Copy) -> bool:
+    """Return true if the file currently has the content of ``copy``. An empty file equals a missing file."""
     state = store.file(worktree, path)
     present = state.copy if state else Copy()
     if not (copy.size or present.size):
@@ -141,4 +167,5 @@ def _is_present(store: Store, worktree: int, path: str, copy: Copy) -> bool:
 
 
 def _is_exact(copy: Copy) -> bool:
+    """Return true if the content of ``copy`` is known: it is empty, or it was saved and is not outdated."""
     return not copy.size or (bool(copy.blob) and not copy.outdated)

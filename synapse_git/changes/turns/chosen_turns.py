@@ -1,4 +1,12 @@
-"""A checkout's work in which only some turns of an agent count as that agent's, so that they can be committed alone."""
+"""Treat only some of an agent's turns as that agent's changes, so that those turns can be committed alone.
+
+A "turn" is all that an agent does for one prompt. The commit code selects lines by their writer. So to commit only
+Ana's turn 2, `TurnWork` shows the lines of her turns 1 and 3 as written by two made-up writers, ``turn 1`` and ``turn
+3``.
+
+The record of who wrote each line has no timestamps. So if several turns have written a file, we "replay" its history
+entries to find out which turn wrote which line.
+"""
 
 from __future__ import annotations
 
@@ -23,18 +31,24 @@ from synapse_git.history.storage.records import Entry, FileState
 from synapse_git.history.storage.store import Stored
 
 _PREFIX = "turn "
-# The agent's lines that none of its recorded turns has written, such as adopted ones.
+# The writer for the agent's lines that none of its recorded turns has written, such as lines that it has adopted.
 _NO_TURN = Writer(("an earlier writer",))
 
 
 def turn_number(name: str) -> int:
-    """The turn that a writer of a `TurnWork` stands for; 0 for any other writer."""
+    """Return N for the made-up writer name ``turn N``, and 0 for any other name."""
     number = name.removeprefix(_PREFIX)
     return int(number) if number != name and number.isdecimal() else 0
 
 
 class TurnSpan(NamedTuple):
-    """A file as some turns found it and left it, and the writes since."""
+    """A file's versions around the chosen turns.
+
+    Attributes:
+        found: the file before those turns.
+        left: the file after those turns.
+        later: the writes since then.
+    """
 
     found: Blob
     left: Blob
@@ -42,10 +56,11 @@ class TurnSpan(NamedTuple):
 
 
 class TurnWork(Work):
-    """A view of the work in which each other turn of ``agent`` is a writer of its own, called ``turn N``.
+    """A view of a checkout's uncommitted changes in which only the turns in ``numbers`` count as ``agent``'s.
 
-    Line owners have no times, so a file that several turns have written is replayed from its entries.
-    Raises: UsageError, for one of ``numbers`` that is not on record.
+    Each other turn of the agent appears as a separate writer, called ``turn N``.
+
+    Raises: UsageError, if one of ``numbers`` is not a recorded turn.
     """
 
     def __init__(self, work: Work, agent: str, numbers: Collection[int]) -> None:
@@ -60,7 +75,7 @@ class TurnWork(Work):
         self._known: dict[tuple[str, str, str], Ownership] = {}
 
     def chosen_entries(self) -> list[Stored]:
-        """The changes that the chosen turns made in this checkout, oldest first."""
+        """Return the changes that the chosen turns made in this checkout, oldest first."""
         entries = []
         for turn in self._turns:
             if turn.number in self.numbers:
@@ -68,7 +83,10 @@ class TurnWork(Work):
         return [stored for stored in entries if stored.worktree == self.worktree]
 
     def replay(self, path: str) -> list[Line] | None:
-        """The lines of a changed text file by turn, with the worktree's line ends. None if they are unknown."""
+        """Return a changed text file's lines, attributed to turns, or None if the attribution is unknown.
+
+        The lines have the line endings of the worktree.
+        """
         file, entries = self._whole.file(path), self._uncommitted_entries(path)
         if file is None or not entries:
             return None
@@ -79,9 +97,10 @@ class TurnWork(Work):
         return lines
 
     def span_in(self, file: FileWork) -> TurnSpan | None:
-        """The file before and after the chosen turns.
+        """Return the file's versions before and after the chosen turns.
 
-        None if somebody else wrote it between their writes, has overruled those, or owns lines that they brought.
+        Return None if somebody else wrote the file between the turns' writes, has undone or changed what they wrote, or
+        owns lines that they brought into the file.
         """
         recorded = self._whole.file(file.path)
         if recorded is None or not stat.S_ISREG(file.mode) or file.is_filtered or file.origin:
@@ -90,22 +109,22 @@ class TurnWork(Work):
         entries = [*dropwhile(lambda stored: self._writer(stored) != chosen, self._uncommitted_entries(file.path))]
         if not entries or self._is_overruled(recorded, entries):
             return None
-        found, writes = self._writes(file, entries, keeps_moves=True)
-        own = [*takewhile(lambda write: write.writer == chosen, writes)]
-        later = writes[len(own) :]
-        if found is None or not own or any(write.writer == chosen for write in later):
+        before, writes = self._writes(file, entries, keeps_moves=True)
+        chosen_writes = [*takewhile(lambda write: write.writer == chosen, writes)]
+        later = writes[len(chosen_writes) :]
+        if before is None or not chosen_writes or any(write.writer == chosen for write in later):
             return None
-        left = own[-1].result
-        if left is None or not stat.S_ISREG(left.mode):
+        after = chosen_writes[-1].result
+        if after is None or not stat.S_ISREG(after.mode):
             return None
-        if self._brings_others_lines(recorded, found, left):
+        if self._brings_others_lines(recorded, before, after):
             return None
-        if left.mode == found.mode or not self.records_modes:
-            left = left._replace(mode=file.earlier_mode)
-        return TurnSpan(found, left, later)
+        if after.mode == before.mode or not self.records_modes:
+            after = after._replace(mode=file.earlier_mode)
+        return TurnSpan(before, after, later)
 
-    def _brings_others_lines(self, recorded: FileWork, found: Blob, left: Blob) -> bool:
-        """Have the turns moved another writer's uncommitted lines here, as by renaming an untracked file?"""
+    def _brings_others_lines(self, recorded: FileWork, before: Blob, after: Blob) -> bool:
+        """Return true if the turns moved another writer's uncommitted lines here, as by renaming an untracked file."""
         is_agents = written_by(self.agent)
         own, others = set[bytes](), set[bytes]()
         for line in recorded.owned.lines or ():
@@ -115,11 +134,14 @@ class TurnWork(Work):
                 others.add(line_matching.fingerprint(line.text))
         if not others:
             return False
-        brought = _fingerprints(left) - _fingerprints(found)
+        brought = _fingerprints(after) - _fingerprints(before)
         return not brought.isdisjoint(others - own)
 
     def _is_overruled(self, recorded: FileWork, entries: Sequence[Stored]) -> bool:
-        """Has an undo or another writer taken back or changed the agent's lines? The line owners know what is left."""
+        """Return true if an undo or another writer has removed or changed the agent's lines.
+
+        Only the record of who wrote each line then shows which of the agent's lines remain.
+        """
         if any(stored.entry.undone or stored.entry.victims for stored in entries):
             return True
         if any(owner.is_doubtful for owner in recorded.owners):
@@ -138,28 +160,36 @@ class TurnWork(Work):
         return replace(state, ownership=self._known[key])
 
     def _by_turn(self, file: FileWork) -> Ownership:
-        """A file of several turns is one piece if their lines cannot be told apart."""
+        """Return the file's ownership, with the agent's changes attributed to its turns.
+
+        If the lines of several turns cannot be told apart, the ownership is of the file as a whole.
+        """
         ownership = file.state.ownership
         entries = self._uncommitted_entries(file.path)
-        own = self._turns_among(map(self._writer, entries))
-        if not own or len({*map(self._writer, entries)}) == 1:
-            return self._given_to(ownership, next(iter(own), _NO_TURN))
+        agent_turns = self._turns_among(map(self._writer, entries))
+        if not agent_turns or len({*map(self._writer, entries)}) == 1:
+            return self._given_to(ownership, next(iter(agent_turns), _NO_TURN))
         first, writes = self._writes(file, entries)
-        own = self._turns_among(write.writer for write in writes) or own
+        agent_turns = self._turns_among(write.writer for write in writes) or agent_turns
         if first is not None and (lines := self._replayed(file, first, writes)) is not None:
-            is_divided = len(self._turns_among(line_owners.owners(lines)) | own) > 1
+            is_divided = len(self._turns_among(line_owners.owners(lines)) | agent_turns) > 1
             if is_divided:
                 whole = self._given_to(ownership, _last_to_set_mode(first, writes)).whole
                 return Ownership.of(Owned(lines, whole))
-        own = self._turns_among(write.writer for write in _not_in_head(file, writes)) or own
-        if len(own) == 1:
-            return self._given_to(ownership, next(iter(own)))
-        if not file.mode and not self._is_renamed(file) and writes and writes[-1].writer in own:
-            return self._given_to(ownership, writes[-1].writer)  # a deletion is its writer's alone
-        return Ownership(None, own | file.others(written_by(self.agent)))
+        agent_turns = self._turns_among(write.writer for write in _not_in_head(file, writes)) or agent_turns
+        if len(agent_turns) == 1:
+            return self._given_to(ownership, next(iter(agent_turns)))
+        # A deleted file belongs only to the turn that deleted it.
+        if not file.mode and not self._is_renamed(file) and writes and writes[-1].writer in agent_turns:
+            return self._given_to(ownership, writes[-1].writer)
+        return Ownership(None, agent_turns | file.others(written_by(self.agent)))
 
     def _replayed(self, file: FileWork, first: Blob, writes: Sequence[Write]) -> list[Line] | None:
-        """Against the present HEAD. None for a file that is one piece, or if a version was not kept."""
+        """Replay ``writes`` on ``first``, and return the lines as changes to the current HEAD.
+
+        Return None if the file cannot be divided by line, a version was not saved, or the replay disagrees with the
+        record.
+        """
         lines = None if file.divisible_lines is None else file_versions.replayed(first, writes)
         if lines is None:
             return None
@@ -167,7 +197,10 @@ class TurnWork(Work):
         return lines if self._agrees(file, lines, self._turns_among(line_owners.owners(lines))) else None
 
     def _with_adopted(self, file: FileWork, lines: list[Line]) -> list[Line]:
-        """Who has changes in the replay and none on record has lost them to an adopter."""
+        """Return ``lines`` with adopted changes attributed to `_NO_TURN`.
+
+        If a writer has changes in the replay but none in the record, somebody has taken them over with `adopt`.
+        """
         writers = line_owners.owners(line for line in lines if bool(line.added_by) != bool(line.removed_by))
         others = writers - self._turns_among(writers) - line_owners.FRESH
         adopted = {writer for writer in others if not any(map(writer.overlaps, file.state.ownership.owners))}
@@ -177,11 +210,12 @@ class TurnWork(Work):
         return ownership.with_text(line_owners.current(lines)).lines or lines
 
     def _given_to(self, ownership: Ownership, turn: Writer) -> Ownership:
+        """Return ``ownership`` with all of the agent's changes attributed to ``turn``."""
         is_agents = written_by(self.agent)
         return ownership.relabelled(lambda writer: turn if is_agents(writer) else writer)
 
     def _turns_among(self, writers: Iterable[Writer]) -> Writers:
-        """Those that stand for the agent."""
+        """Return the ``writers`` that stand for the agent: its chosen turns, its other turns, and `_NO_TURN`."""
         own = (Writer((self.agent,)), _NO_TURN)
         return frozenset(writer for writer in writers if writer in own or turn_number(writer.name))
 
@@ -190,7 +224,10 @@ class TurnWork(Work):
         return any(origin and origin.file.path == deleted.path for origin in origins)
 
     def _uncommitted_entries(self, path: str) -> list[Stored]:
-        """Oldest first, since the file was last as in HEAD. The time in a stash does not count as that."""
+        """Return the file's history entries since it last matched HEAD, oldest first.
+
+        Matching HEAD only because the changes were stashed does not count.
+        """
         probed, entries = tee(self.store.entries_of(self.worktree, path))
         count = file_versions.since_clean(undo_reversals.with_redos_as_pops(stored.entry for stored in probed))
         latest = [*islice(entries, count)]
@@ -198,9 +235,11 @@ class TurnWork(Work):
         return [stored._replace(entry=entry) for stored, entry in zip(latest, shown, strict=True)][::-1]
 
     def _writer(self, stored: Stored | None) -> Writer:
+        """Return the writer of a history entry. For the agent's changes, return the writer that stands for the turn."""
         if stored is None or stored.entry.undone:
             return PERSON
-        # A rewind is in no turn, but its changes are the agent's, so a commit takes them with the turn before it.
+        # When a session is rewound to an earlier prompt, the resulting file changes belong to no turn. They are still
+        # the agent's, so a commit includes them with the preceding turn.
         is_own_rewind = stored.entry.reason == REWIND and stored.entry.writer.may_be(self.agent)
         if not (is_own_rewind or review.is_by(self.agent, stored.entry)):
             return stored.entry.author
@@ -215,7 +254,10 @@ class TurnWork(Work):
     def _writes(
         self, file: FileWork, entries: Sequence[Stored], *, keeps_moves: bool = False
     ) -> tuple[Blob | None, list[Write]]:
-        """The version before ``entries``, and the writes that have led from it to the file, with Git's line ends."""
+        """Return the file's version before ``entries``, and the writes that led from there to the current file.
+
+        The contents have the line endings that Git stores.
+        """
         versions = self._versions
 
         def load(version: VersionRef) -> Blob | None:
@@ -238,7 +280,7 @@ class TurnWork(Work):
         return first, file_versions.without_detours(first, writes, final=final)
 
     def _agrees(self, file: FileWork, lines: Sequence[Line], own: Writers) -> bool:
-        """Do the turns together have the very changes that are on record as the agent's?"""
+        """Return true if the replayed turns together have exactly the changes that are recorded as the agent's."""
         recorded = file.state.ownership.with_text(line_owners.current(file.owned.lines or ())).lines or ()
         is_explained = line_owners.owners(lines).isdisjoint(line_owners.FRESH)
         if not is_explained or line_owners.current(lines) != line_owners.current(recorded):
@@ -252,7 +294,11 @@ def _fingerprints(blob: Blob) -> set[bytes]:
 
 
 def _not_in_head(file: FileWork, writes: Sequence[Write]) -> list[Write]:
-    """The writes after the version that HEAD has. The commit of an earlier turn leaves the file changed."""
+    """Return the writes after the version that HEAD has.
+
+    After an earlier turn is committed, the file still differs from HEAD. So ``writes`` may begin with writes that are
+    already committed.
+    """
     later: list[Write] = []
     for write in writes:
         later.append(write)
@@ -263,7 +309,10 @@ def _not_in_head(file: FileWork, writes: Sequence[Write]) -> list[Write]:
 
 
 def _without_rejected(lines: Iterable[Line]) -> list[Line]:
-    """Leave out the uncommitted lines that the person has removed. A replay keeps all, and the record only some."""
+    """Return ``lines`` without the uncommitted lines that the user has removed.
+
+    A replay keeps all such lines and the record keeps only some, so a comparison must ignore them.
+    """
     return [line for line in lines if not (line.added_by and PERSON in line.removed_by)]
 
 
