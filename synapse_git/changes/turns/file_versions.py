@@ -1,4 +1,13 @@
-"""The versions that recorded changes lead from and to, and whose lines they have when those are replayed."""
+"""Load the versions of a file before and after each recorded change, and replay the changes to find who wrote each
+line.
+
+To show, commit or undo one turn (all that an agent does for one prompt), we need the file's earlier versions. Some are
+copies in the edit history, and others are only in Git. `FileVersions` loads both kinds. `without_detours` drops the
+changes that were later taken back, and `replayed` applies the rest in order.
+
+An "entry" is the history's record of one change to one file. A "writer" is whoever made a change: an agent, the user,
+or Git.
+"""
 
 from __future__ import annotations
 
@@ -24,15 +33,17 @@ from synapse_git.repo.git_objects import GITLINK, TreeEntry
 
 MISSING = Blob(0, b"")
 MAX_HEAD_MOVES = 200
-# No text file has this byte.
+# A prefix that stops a line from matching any real line, because no text file contains a NUL byte.
 _MASK = b"\0"
 
 
 class VersionRef(NamedTuple):
     """A reference to one version of a file.
 
-    ``mode``: Git's, 0 if there was no file. ``blob``: of the history or, with ``in_git``, of the repository.
-    ``outdated``: the content was not kept, and ``blob`` is that of an earlier one.
+    Attributes:
+        mode: Git's file mode, or 0 if there was no file.
+        blob: the id of the content. It is a Git object if ``in_git`` is true, and otherwise a blob of the edit history.
+        outdated: true if the content was not kept. ``blob`` then refers to an earlier content.
     """
 
     path: str
@@ -44,17 +55,21 @@ class VersionRef(NamedTuple):
 
     @classmethod
     def of_copy(cls, path: str, copy: Copy) -> VersionRef:
-        """The version that a copy in the history holds."""
+        """Return a reference to a copy in the edit history."""
         return cls(path, git_mode(copy.mode), copy.blob if copy.mode else "", copy.size, outdated=copy.outdated)
 
     @classmethod
     def of_git(cls, path: str, entry: TreeEntry | None) -> VersionRef:
-        """The version that an entry of a Git tree holds."""
+        """Return a reference to an entry of a Git tree, or to a missing file if ``entry`` is None."""
         return cls(path, entry.mode, entry.id, in_git=True) if entry else cls(path)
 
 
 class FileStep(NamedTuple):
-    """A step from one version to the next. ``stored``: None between two entries, where the writer is unknown."""
+    """One change of a file, from one version to the next.
+
+    ``stored`` is the history's record of the change. It is None for a step that fills a gap between two records. The
+    writer of such a step is unknown.
+    """
 
     before: VersionRef
     after: VersionRef
@@ -62,14 +77,15 @@ class FileStep(NamedTuple):
 
     @property
     def moved(self) -> Move:
-        """How Git moved the lines, as into the stash."""
+        """How Git moved the lines in this step, such as into the stash. Empty if the step was not such a move."""
         return self.stored.entry.moved if self.stored else ""
 
 
 class FileVersions:
-    """Loads the versions of one checkout's files, in the worktree's form. Methods may raise `CheckoutError`.
+    """A loader and cache for the versions of one checkout's files. Methods may raise `CheckoutError`.
 
-    ``max_bytes``: a larger content counts as not kept.
+    The history's copies are as they were in the worktree. Call `check_out` to get Git's versions in that form too. A
+    content that is larger than ``max_bytes`` is treated as if it had not been kept.
     """
 
     def __init__(self, store: Store, tree: WorkingTree, max_bytes: int = 1 << 40) -> None:
@@ -79,28 +95,30 @@ class FileVersions:
         self._loaded: dict[VersionRef, Blob | None] = {}
 
     def change(self, stored: Stored) -> FileStep:
-        """The versions before and after a recorded change."""
+        """Return the versions before and after a recorded change."""
         entry = stored.entry
         if entry.before:
             before = VersionRef.of_copy(stored.path, entry.before)
         elif entry.late and (previous := self._store.entry_before(stored)):
+            # A ``late`` entry only adds the copy of an earlier change, and does not say what the file was before.
             before = self._after(previous)
         else:
             before = self.at_head(stored)
         return FileStep(before, self._after(stored), stored)
 
     def at_head(self, stored: Stored) -> VersionRef:
-        """What HEAD had when the change was made."""
+        """Return the version that HEAD had when the change was made."""
         at_head = stored.entry.at_head
         if at_head is None and (previous := self._store.entry_before(stored)):
-            at_head = previous.entry.at_head  # the copies that `recover` and `undo` add name no version
+            # The entries that `recover` and `undo` add for their copies do not record HEAD's version.
+            at_head = previous.entry.at_head
         if at_head is None:
             return self._by_reflog(stored)
         mode, _, blob = at_head.partition(" ")
         return VersionRef.of_git(stored.path, TreeEntry(int(mode, 8), blob) if blob else None)
 
     def without_gaps(self, changes: Iterable[FileStep]) -> list[FileStep]:
-        """Chain the changes. What happened between two of them becomes a change of its own."""
+        """Return the changes, with an extra step wherever a change does not start from the previous result."""
         chain: list[FileStep] = []
         for change in changes:
             if chain and not self.is_same(chain[-1].after, change.before):
@@ -109,18 +127,22 @@ class FileVersions:
         return chain
 
     def is_same(self, first: VersionRef, second: VersionRef) -> bool:
-        """Do both have the same mode and content?"""
+        """Return true if both versions have the same mode and content."""
         if (first.mode, first.blob) == (second.mode, second.blob):
             return True
         return first.in_git != second.in_git and self.load(first) == self.load(second) is not None
 
     def check_out(self, versions: Iterable[VersionRef]) -> None:
-        """Have Git convert those that are its own. Without this, `load` gives them as Git stores them."""
+        """Make `load` return these versions as Git would check them out, with filters and line endings applied.
+
+        This only affects versions that come from Git. Without this call, `load` returns them as Git stores them.
+        """
         from synapse_git.changes.uncommitted import worktree_files  # slow to load, and `diff` seldom needs it
 
         waiting = {version for version in versions if version.in_git}
         waiting = {version for version in waiting if self._content(version) is not None}
         while waiting:
+            # Each batch goes through one index, which can hold only one version of each path.
             batch = {version.path: version for version in waiting}
             for path in list(batch):  # an index cannot have both a file and a directory of one name
                 if any(above in batch for above in repo_paths.upwards(path.rpartition("/")[0])):
@@ -131,19 +153,23 @@ class FileVersions:
             waiting.difference_update(batch.values())
 
     def load(self, version: VersionRef) -> Blob | None:
-        """The mode and content of a version. None if its content was not kept."""
+        """Return the mode and content of a version, or None if its content was not kept."""
         if version not in self._loaded:
             content = self._content(version) if version.mode else b""
             self._loaded[version] = None if content is None else Blob(version.mode, content)
         return self._loaded[version]
 
     def preload(self, versions: Iterable[VersionRef]) -> None:
-        """Makes `load` quicker for many versions."""
-        wanted = {one for one in versions if one.in_git and self._may_be_kept(one) and one not in self._loaded}
-        contents = self._tree.objects.read_all({one.blob for one in wanted}, self._max_bytes)
-        for one in wanted:
-            content = contents[one.blob]
-            self._loaded[one] = None if content is None else Blob(one.mode, content)
+        """Read many versions from Git at once, so that later calls of `load` are faster."""
+        wanted = {
+            version
+            for version in versions
+            if version.in_git and self._may_be_kept(version) and version not in self._loaded
+        }
+        contents = self._tree.objects.read_all({version.blob for version in wanted}, self._max_bytes)
+        for version in wanted:
+            content = contents[version.blob]
+            self._loaded[version] = None if content is None else Blob(version.mode, content)
 
     def _may_be_kept(self, version: VersionRef) -> bool:
         is_too_large = version.size > self._max_bytes
@@ -161,11 +187,13 @@ class FileVersions:
         return self.at_head(stored) if stored.entry.clean and after.mode else after
 
     def _by_reflog(self, stored: Stored) -> VersionRef:
-        """The reflog counts whole seconds. A commit in that second came after the entry if it has a later result."""
+        """Find HEAD's version of the file in the reflog, for an entry that does not record that version."""
         entry, path = stored.entry, stored.path
         moves = [move for move in self._head_moves if move.at <= entry.at]
         for move in moves:
             version = VersionRef.of_git(path, index.file_at(self._tree, move.commit, path))
+            # The reflog has only whole seconds, so a commit in the same second may be older or newer than the entry. If
+            # the commit contains the result of this entry or of a later one, the commit is newer, and is skipped.
             if move.at < int(entry.at) or entry.clean or not self._is_result_since(stored, version):
                 return version
         if not self._head_moves:
@@ -174,7 +202,7 @@ class FileVersions:
         return VersionRef(path) if is_before_first_commit else VersionRef(path, stat.S_IFREG, outdated=True)
 
     def _is_result_since(self, first: Stored, version: VersionRef) -> bool:
-        """Has this entry, or a later one of the same second, left the file as ``version``?"""
+        """Return true if the entry ``first``, or a later entry in the same second, left the file as ``version``."""
         latest = self._store.latest_entries_of(first.worktree, first.path, MAX_HEAD_MOVES)
         later = (stored for stored in latest if stored.id > first.id and stored.entry.at < int(first.entry.at) + 1)
         results = (stored.entry.after for stored in (first, *later) if not stored.entry.clean)
@@ -186,10 +214,13 @@ class FileVersions:
 
 
 class Write(NamedTuple):
-    """One writer's change of a file, for a replay.
+    """One writer's change of a file, as the input of a replay.
 
-    ``result``: None if it was not kept. ``undoes``: for an undo, whose changes it took.
-    ``places``, ``moved``: see `Entry`.
+    Attributes:
+        result: the file after the change, or None if that content was not kept.
+        undoes: if the change is an undo, the writers whose changes it removed.
+        places: the changed line ranges, if the history recorded them. See `Entry`.
+        moved: how Git moved the lines, such as into the stash. Empty for an ordinary edit.
     """
 
     writer: Writer
@@ -202,34 +233,46 @@ class Write(NamedTuple):
 def without_detours(
     first: Blob, writes: Iterable[Write], chosen: Writers = NOBODY, *, final: Blob | None = None
 ) -> list[Write]:
-    """The writes that have led to the last content.
+    """Return the writes that led from ``first`` to the last content, without those that were taken back.
 
-    A content that returns, as after `undo` and `recover` or a stash, is the work of those who first wrote it. But an
-    agent that writes again what the person has taken out is its writer. And if one of ``chosen`` discards another
-    writer's work, both writes stay, so that its undo brings that work back. With ``final``, the last content, a cut
-    of lines that were pasted again stays too.
+    A file can return to an earlier content, for example by `undo` and then `recover`, or by a stash and its pop. The
+    writes in between are a "detour". They are dropped, so that the lines still belong to whoever first wrote them. A
+    detour is kept in three cases:
+
+    - An agent writes again what the user has just removed. That agent is then the writer.
+    - One of the ``chosen`` writers discards another writer's changes. Undoing the discard must bring those changes
+      back.
+    - A write cuts lines that are later pasted again. This is only checked if ``final``, the last content, is given.
     """
-    leading_to: dict[Blob, list[Write]] = {first: []}
+    chain_by_content: dict[Blob, list[Write]] = {first: []}
     chain: list[Write] = []
-    follows_person = is_stashed = False
+    follows_user = is_stashed = False
     for write in writes:
         # While changes are in the stash, the file only looks as it did before they were made.
-        is_stashed = write.moved == "stash" or (is_stashed and write.moved != "pop" and not _is_typed(write))
-        earlier = leading_to.get(write.result) if write.result and not is_stashed else None
-        is_redone = follows_person and _is_typed(write) and earlier != chain[: len(earlier or ())]
-        is_move = earlier is not None and _is_first_half_of_move(chain, write, final)
-        if earlier is None or is_redone or is_move or _discards_work(first, chain[len(earlier) :], write, chosen):
+        is_stashed = write.moved == "stash" or (is_stashed and write.moved != "pop" and not _is_agent_edit(write))
+        earlier_chain = chain_by_content.get(write.result) if write.result and not is_stashed else None
+        is_written_again = follows_user and _is_agent_edit(write) and earlier_chain != chain[: len(earlier_chain or ())]
+        is_move = earlier_chain is not None and _is_first_half_of_move(chain, write, final)
+        if (
+            earlier_chain is None
+            or is_written_again
+            or is_move
+            or _discards_work(first, chain[len(earlier_chain) :], write, chosen)
+        ):
             chain = [*chain, write]
         else:
-            chain = earlier
+            chain = earlier_chain
         if write.result and not is_stashed:
-            leading_to[write.result] = chain
-        follows_person = not write.writer.agents
+            chain_by_content[write.result] = chain
+        follows_user = not write.writer.agents
     return chain
 
 
 def _is_first_half_of_move(chain: Sequence[Write], write: Write, final: Blob | None) -> bool:
-    """Does ``write`` cut lines that are back in ``final``? That can restore an earlier content by chance."""
+    """Return true if ``write`` cuts lines that are back in ``final``.
+
+    Such a cut can restore an earlier content by chance, although nothing was taken back.
+    """
     if final is None or not chain or write.undoes or write.writer.how == "git":
         return False
     removed = _significant_lines(chain[-1].result) - _significant_lines(write.result)
@@ -241,7 +284,11 @@ def _significant_lines(blob: Blob | None) -> set[bytes]:
 
 
 def _discards_work(first: Blob, detour: Sequence[Write], write: Write, chosen: Writers) -> bool:
-    """Does ``write`` take back others' edits in ``detour``, which had left the lines since ``first`` alone?"""
+    """Return true if ``write`` is by a chosen writer, and discards edits that other writers made in ``detour``.
+
+    The result of ``write`` may only have lines that were in ``first`` or are still there at the end of the detour.
+    Otherwise the detour has removed lines, and ``write`` is bringing them back.
+    """
     if write.writer not in chosen or write.undoes:
         return False
     if all(other.writer in chosen or other.undoes or other.writer.how == "git" for other in detour):
@@ -250,42 +297,50 @@ def _discards_work(first: Blob, detour: Sequence[Write], write: Write, chosen: W
     return added.issubset(_text_of(detour[-1].result) or ())
 
 
-def _is_typed(write: Write) -> bool:
+def _is_agent_edit(write: Write) -> bool:
     return bool(write.writer.agents) and write.writer.how != "git"
 
 
 def replayed(first: Blob, writes: Sequence[Write]) -> list[Line] | None:
-    """The owners of what has changed since ``first``; None unless every version is a text that was kept."""
+    """Apply the writes to ``first``, and return the lines with who added and removed each.
+
+    Return None if any version is not text, or was not kept.
+    """
     start = _text_of(first)
     if start is None:
         return None
     lines = line_owners.from_head(start)
     undone = NOBODY
-    before: dict[Writer, list[Line]] = {}
+    lines_before_writer: dict[Writer, list[Line]] = {}
     put_aside = PutAside()
     for write in writes:
         if (texts := _text_of(write.result)) is None:
             return None
-        before.setdefault(write.writer, lines)
+        lines_before_writer.setdefault(write.writer, lines)
         undone |= write.undoes
-        rest = after_undo(lines, write.undoes, texts)
-        if not rest and (earlier := [before[writer] for writer in before if writer in write.undoes]):
-            rest = after_undo(earlier[0], undone, texts)  # it went back to the version before them
-        result = rest or _apply(lines, write, texts)
+        undone_lines = after_undo(lines, write.undoes, texts)
+        if not undone_lines and (
+            earlier := [lines_before_writer[writer] for writer in lines_before_writer if writer in write.undoes]
+        ):
+            # The undo may have restored the version from before the first write of the undone writers.
+            undone_lines = after_undo(earlier[0], undone, texts)
+        result = undone_lines or _apply(lines, write, texts)
         lines = put_aside.follow(lines, result) if write.writer.how == "git" else result
     return lines
 
 
 def _apply(lines: Sequence[Line], write: Write, texts: Sequence[bytes]) -> list[Line]:
-    """A turn that types a line again, after somebody has removed it from an earlier turn, is its new writer."""
-    if not _is_typed(write) or write.undoes:
+    """Return the lines with their owners after one write."""
+    if not _is_agent_edit(write) or write.undoes:
         return written(lines, write.writer, texts, write.places)
-    # A write revives a removed line that has the same text, so that text is masked meanwhile.
-    typed, masked = set(texts).difference(line_owners.current(lines)), list(lines)
+    # Say an agent adds a line in turn 1, somebody removes it, and turn 3 writes the same line again. The line should
+    # belong to turn 3. But `written` would revive the removed line, with turn 1 as its writer. So the text of the
+    # removed line is masked during the write.
+    new_texts, masked = set(texts).difference(line_owners.current(lines)), list(lines)
     for row, line in enumerate(lines):
-        if line.text in typed and line_matching.is_significant(line.text):
-            is_agents = any(writer.agents for writer in line.added_by)
-            if is_agents and write.writer not in line.added_by | line.removed_by:
+        if line.text in new_texts and line_matching.is_significant(line.text):
+            was_added_by_agent = any(writer.agents for writer in line.added_by)
+            if was_added_by_agent and write.writer not in line.added_by | line.removed_by:
                 masked[row] = line._replace(text=_MASK + line.text)
     result = written(masked, write.writer, texts, write.places)
     for row, line in enumerate(result):
@@ -295,27 +350,32 @@ def _apply(lines: Sequence[Line], write: Write, texts: Sequence[bytes]) -> list[
 
 
 def since_clean(newest_first: Iterable[Entry]) -> int:
-    """How many of a file's latest entries were made since it was last as in HEAD. Time in a stash does not count."""
-    count = waiting_pops = first_clean = 0
+    """Count the entries that were made since the file last matched HEAD.
+
+    A file also matches HEAD while its changes are in the stash. That does not count, so the entries from before the
+    stash are included.
+    """
+    count = unmatched_pops = count_at_latest_clean = 0
     was_from_head = False
     for entry in newest_first:
-        # Entries of earlier releases do not say how Git moved lines. There a pop directly follows its stash.
-        if was_from_head and not waiting_pops and not entry.stashed:
+        # Entries from earlier releases have no ``moved`` field. In those, a stash is recognised by ``stashed``, and its
+        # pop directly follows it.
+        if was_from_head and not unmatched_pops and not entry.stashed:
             return count
         count += 1
         if entry.moved == "pop":
-            waiting_pops += 1
+            unmatched_pops += 1
         elif entry.moved == "stash":
-            waiting_pops = max(waiting_pops - 1, 0)
+            unmatched_pops = max(unmatched_pops - 1, 0)
         was_from_head = entry.is_from_head
-        if was_from_head and not first_clean:
-            first_clean = count
-    # A pop without a stash has come from another worktree, or from before the history.
-    return first_clean if waiting_pops and first_clean else count
+        if was_from_head and not count_at_latest_clean:
+            count_at_latest_clean = count
+    # If a pop has no matching stash, the stash was made in another worktree or before the history began.
+    return count_at_latest_clean if unmatched_pops and count_at_latest_clean else count
 
 
 def after_undo(lines: Sequence[Line], undone: Writers, texts: Sequence[bytes]) -> list[Line] | None:
-    """The lines as if the ``undone`` writers had never written. None if that does not give ``texts``."""
+    """Return the lines as if the ``undone`` writers had never written, or None if that does not give ``texts``."""
     if not undone:
         return None
     rest = separation.without(lines, lambda owners: owners - undone).lines
@@ -323,14 +383,20 @@ def after_undo(lines: Sequence[Line], undone: Writers, texts: Sequence[bytes]) -
 
 
 def written(lines: Sequence[Line], writer: Writer, texts: Sequence[bytes], places: Sequence[Place]) -> list[Line]:
-    """The owners after an exact write. It is located by a diff, unless ``places`` fit."""
+    """Return the lines with their owners after ``writer`` has changed the file to ``texts``.
+
+    ``places`` says which line ranges changed. If it is empty or does not fit, a diff finds the ranges.
+    """
     hunks = hunks_at(places, line_owners.current(lines), texts)
     result = line_owners.write(lines, writer, texts, exact=True, hunks=hunks)
     return line_owners.assign_fresh(result.lines, frozenset({writer}))
 
 
 def hunks_at(places: Sequence[Place], old: Sequence[bytes], new: Sequence[bytes]) -> list[Hunk] | None:
-    """The change from ``old`` to ``new``; None if ``places`` do not fit it."""
+    """Return the hunks that turn ``old`` into ``new`` at the given places, or None if ``places`` do not fit.
+
+    Each place is the start and end of a range in ``old``, and the number of lines that replace the range.
+    """
     hunks, rebuilt, done = [], list[bytes](), 0
     for start, end, count in places:
         rebuilt += old[done:start]

@@ -1,4 +1,7 @@
-"""Tell how much of a change another version of its file has, by counting lines. Pure."""
+"""Estimate how much of a change is present in another version of its file, by counting lines. Pure.
+
+This shows, for example, whether an undo removed all of a change or only some of its hunks.
+"""
 
 from __future__ import annotations
 
@@ -9,7 +12,10 @@ from synapse_git.history.lines import line_matching
 
 
 class Footprint:
-    """The hunks from ``old`` to ``new``. ``size``: their number. Lines without a word do not count."""
+    """The lines that each hunk of the change from ``old`` to ``new`` adds and removes.
+
+    ``size`` is the number of hunks. Lines without a word, such as blank lines and lone brackets, are ignored.
+    """
 
     def __init__(self, old: Blob, new: Blob) -> None:
         old_lines, new_lines = _lines(old), _lines(new)
@@ -22,7 +28,7 @@ class Footprint:
         self.size = len(self._hunks)
 
     def count_in(self, version: Blob) -> int:
-        """Count the hunks that are in effect in ``version``. In doubt, a hunk is."""
+        """Count the hunks that are applied in ``version``. In doubt, a hunk counts as applied."""
         present = Counter(_lines(version))
         count = 0
         for added, removed in self._hunks:
@@ -30,12 +36,12 @@ class Footprint:
                 count += any(present[line] > self._in_old[line] for line in added)
             elif removed:
                 count += any(present[line] < self._in_old[line] for line in removed)
-            else:  # it only moves lines
+            else:  # the hunk only moves lines, which counting cannot detect
                 count += 1
         return count
 
 
 def _lines(blob: Blob) -> list[bytes]:
-    """The lines with a word, with uniform ends."""
+    """Return the lines that contain a word, all with the same line ending."""
     lines = filter(line_matching.is_significant, line_matching.split(blob.content or b""))
     return [line_matching.without_end(line) + b"\n" for line in lines]

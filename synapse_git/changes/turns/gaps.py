@@ -1,4 +1,11 @@
-"""Find what a commit of some turns would lack, because a later change has moved it or taken it out."""
+"""Find what a commit of selected turns would lack, because a later change has moved or removed their lines.
+
+A "turn" is all that an agent does for one prompt. Say turn 1 adds a function to a.py, and turn 2 moves it to b.py. The
+function now counts as a change of turn 2, so a commit of turn 1 alone would not contain it. Start at `find`.
+
+An "entry" is the edit history's record of one change to one file. A line's "fingerprint" is its text without what a
+formatter changes.
+"""
 
 from __future__ import annotations
 
@@ -17,12 +24,16 @@ from synapse_git.history.lines.writers import NOBODY, Writers
 from synapse_git.history.storage.store import Stored
 from synapse_git.repo import refs
 
-# So many equal lines in another file are no chance. Fewer count if they are half of what is missing.
+# If another file has gained this many of the missing lines, they were moved there. Fewer lines count as a move only if
+# they are at least half of the missing lines.
 _SURELY_MOVED_LINES = 3
 
 
 class Moved(NamedTuple):
-    """What the turns wrote in ``path`` is in ``destination`` now, where it counts as a change of ``movers``."""
+    """Lines that the selected turns wrote in ``path``, and that ``movers`` have since moved to ``destination``.
+
+    The lines now count as a change of the movers.
+    """
 
     path: str
     destination: str
@@ -30,14 +41,17 @@ class Moved(NamedTuple):
 
 
 class Gaps(NamedTuple):
-    """What a commit of the turns would lack. ``gone``: the files in which nothing of their change is left."""
+    """What a commit of the selected turns would lack.
+
+    ``gone`` lists the files in which nothing is left of those turns' changes.
+    """
 
     moved: list[Moved]
     gone: list[str]
 
 
 def find(work: TurnWork, pathspecs: Collection[str]) -> Gaps:
-    """Find the turns' changes that have left their files. Raises: CheckoutError."""
+    """Find the selected turns' changes that are no longer in their files. Raises: CheckoutError."""
     search = _Search(work)
     gaps = Gaps([], [])
     for path, entries in sorted(_entries_by_path(work, pathspecs).items()):
@@ -52,7 +66,9 @@ def find(work: TurnWork, pathspecs: Collection[str]) -> Gaps:
 
 
 def moves_within_files(work: TurnWork, pathspecs: Collection[str], planned: Mapping[str, bytes]) -> list[Moved]:
-    """Find the turns' lines that the ``planned`` contents lack, because another turn has cut and pasted them.
+    """Find the selected turns' lines that a commit would lack, because another turn moved them within their file.
+
+    ``planned`` has the content that the commit would have, by path.
 
     Raises: CheckoutError.
     """
@@ -73,7 +89,10 @@ def _entries_by_path(work: TurnWork, pathspecs: Collection[str]) -> dict[str, li
 
 
 class _Search:
-    """Its methods take the entries that the chosen turns made in one file, oldest first."""
+    """A search for the lines that the selected turns wrote.
+
+    In each method, ``entries`` are the changes that those turns made to one file, oldest first.
+    """
 
     def __init__(self, work: TurnWork) -> None:
         self._work = work
@@ -82,7 +101,10 @@ class _Search:
         self._head = refs.head(work.tree.git_dir)
 
     def moves(self, entries: Sequence[Stored]) -> Iterator[Moved]:
-        """Where their content is now. A move has no ``movers`` if the commit has the content there."""
+        """Yield each other file to which the content of these changes has moved.
+
+        A move has no ``movers`` if the selected turns made it themselves, so that the commit includes the destination.
+        """
         path, last = entries[-1].path, entries[-1].entry
         missing = self._missing_lines(entries)
         is_gone = self.is_gone(entries)
@@ -92,25 +114,29 @@ class _Search:
             if file.path == path or file.state.copy.at < last.at:
                 continue
             if is_gone and not file.base and last.after.blob and file.state.copy.blob == last.after.blob:
+                # A new file has exactly the content that the turns left, so their file was renamed.
                 yield Moved(path, file.path, file.others(self._chosen))
             elif adders := _adders(file, missing):
-                yield Moved(path, file.path, frozenset(one for one in adders if not self._chosen(one)))
+                yield Moved(path, file.path, frozenset(adder for adder in adders if not self._chosen(adder)))
 
     def pasting_turns(self, entries: Sequence[Stored], planned: bytes) -> Writers:
-        """The later turns that now own their lines in the same file, where neither ``planned`` nor HEAD has those."""
+        """Return the later turns that have cut and pasted these changes' lines within the file.
+
+        Only lines that are in neither ``planned`` nor HEAD count.
+        """
         work, last = self._work, entries[-1]
         file = work.file(last.path)
         if file is None or not file.others(self._chosen):
             return NOBODY
-        # What is typed again after an undo is new work.
+        # Lines that are written again after an undo are new work, and not a move.
         if any(stored.entry.undone for stored in work.store.entries_from(work.worktree, last.path, last.id)):
             return NOBODY
-        missing = set(self._added_lines(entries)).difference(self._code(self._committed(last.path)))
+        missing = set(self._added_lines(entries)).difference(self._fingerprint_counts(self._committed(last.path)))
         missing.difference_update(map(fingerprint, line_matching.split(planned)))
         return frozenset(adder for adder in _adders(file, missing) if turn_number(adder.name) > min(work.numbers))
 
     def is_gone(self, entries: Sequence[Stored]) -> bool:
-        """Is their change neither in the file nor committed?"""
+        """Return true if these changes are neither in the file nor committed."""
         path, versions = entries[0].path, self._versions
         file = self._work.file(path)
         if file and any(map(self._chosen, file.owners)):
@@ -120,25 +146,29 @@ class _Search:
         return not versions.is_same(versions.change(entries[0]).before, versions.change(entries[-1]).after)
 
     def _missing_lines(self, entries: Sequence[Stored]) -> set[bytes]:
-        """The fingerprints of the lines that they added, and that neither the file nor HEAD's version has as often."""
+        """Return the fingerprints of the lines that these changes added, and that have since left the file.
+
+        A line has left if both the present file and HEAD's version have it less often than the last of these changes
+        did.
+        """
         path = entries[0].path
-        present = self._code(self._committed(path))
+        present = self._fingerprint_counts(self._committed(path))
         if file := self._work.file(path):
-            present |= self._code(VersionRef.of_copy(path, file.state.copy))
-        left = self._code(self._versions.change(entries[-1]).after)
-        return set(self._added_lines(entries) & (left - present))
+            present |= self._fingerprint_counts(VersionRef.of_copy(path, file.state.copy))
+        after_last_change = self._fingerprint_counts(self._versions.change(entries[-1]).after)
+        return set(self._added_lines(entries) & (after_last_change - present))
 
     def _added_lines(self, entries: Sequence[Stored]) -> Counter[bytes]:
         added = Counter[bytes]()
         for change in map(self._versions.change, entries):
-            added.update(self._code(change.after))
-            added.subtract(self._code(change.before))
+            added.update(self._fingerprint_counts(change.after))
+            added.subtract(self._fingerprint_counts(change.before))
         return +added
 
     def _committed(self, path: str) -> VersionRef:
         return VersionRef.of_git(path, self._work.tree.objects.entry(self._head, path))
 
-    def _code(self, version: VersionRef) -> Counter[bytes]:
+    def _fingerprint_counts(self, version: VersionRef) -> Counter[bytes]:
         lines = line_matching.split((self._versions.load(version) or MISSING).content or b"")
         return Counter(map(fingerprint, filter(is_significant, lines)))
 
@@ -148,11 +178,11 @@ class _Search:
 
 
 def _adders(file: FileWork, missing: Collection[bytes]) -> Writers:
-    """Who has added the ``missing`` lines to this file. Nobody, if it has too few of them."""
-    adders, found = NOBODY, set()
+    """Return the writers who added the ``missing`` lines to this file, or nobody if it has too few for a move."""
+    adders, matched = NOBODY, set()
     for line in file.owned.lines or ():
         if line.added_by and (text := fingerprint(line.text)) in missing:
             adders |= line.added_by
-            found.add(text)
-    is_move = len(found) >= _SURELY_MOVED_LINES or 2 * len(found) >= len(missing)
+            matched.add(text)
+    is_move = len(matched) >= _SURELY_MOVED_LINES or 2 * len(matched) >= len(missing)
     return adders if is_move else NOBODY

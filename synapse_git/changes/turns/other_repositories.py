@@ -1,4 +1,8 @@
-"""Find the other repositories in which a turn has written. Each numbers the turn in its own way."""
+"""Find the other repositories in which an agent changed files during one turn.
+
+A "turn" is all that an agent does for one prompt. Each repository has its own edit history, which numbers the turns
+independently. So a turn is matched across repositories by its start time.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +20,9 @@ from synapse_git.history.storage.turns import Turn
 class TurnElsewhere(NamedTuple):
     """A checkout of another repository that a turn has changed.
 
-    ``number``: the turn's in that repository. ``history``: the folder of that repository's history.
+    Attributes:
+        number: the number of the turn in that repository.
+        history: the folder of that repository's edit history.
     """
 
     root: str
@@ -25,19 +31,25 @@ class TurnElsewhere(NamedTuple):
 
 
 def find(store: Store, agent: str, first: Turn, *, and_later: bool = False) -> list[TurnElsewhere]:
-    """List the checkouts that still exist, and whose history can be read. Raises: HistoryError."""
-    names = set(first.histories)
+    """List the checkouts of other repositories that the turn ``first`` has changed.
+
+    With ``and_later``, include the agent's later turns. Checkouts that no longer exist, or whose history cannot be
+    read, are left out.
+
+    Raises: HistoryError.
+    """
+    history_names = set(first.histories)
     if and_later:
         for turn in turns.of(store, agent):
             if turn.number > first.number:
-                names.update(turn.histories)
-    top, own_name = os.path.split(store.folder)
-    found = []
-    for name in names - {own_name}:
-        if location.exists(f"{top}/{name}"):
-            with suppress(HistoryError), closing(Store(f"{top}/{name}")) as other:
-                found += _find_in(other, agent, first.start, and_later=and_later)
-    return sorted(found)
+                history_names.update(turn.histories)
+    histories_folder, own_name = os.path.split(store.folder)
+    checkouts = []
+    for name in history_names - {own_name}:
+        if location.exists(f"{histories_folder}/{name}"):
+            with suppress(HistoryError), closing(Store(f"{histories_folder}/{name}")) as other:
+                checkouts += _find_in(other, agent, first.start, and_later=and_later)
+    return sorted(checkouts)
 
 
 def _find_in(store: Store, agent: str, start: float, *, and_later: bool) -> list[TurnElsewhere]:

@@ -1,4 +1,8 @@
-"""In a replay, a change that Git takes out and brings back, as by a stash and its pop, keeps its writer. Pure."""
+"""Keep the original writer of a change that Git removes and later brings back. Pure.
+
+Say Ana adds a line, and somebody runs `git stash` and `git stash pop`. A plain replay of the file's recorded changes
+would credit the line to Git, which added it last. `PutAside` gives the line back to Ana.
+"""
 
 from __future__ import annotations
 
@@ -16,13 +20,17 @@ class _LineChange(NamedTuple):
 
 
 class PutAside:
-    """For one replay. It remembers the writers of what Git has taken out."""
+    """The writers of the changes that Git has removed so far, during one replay of a file's history."""
 
     def __init__(self) -> None:
         self._writers = defaultdict[_LineChange, list[Writers]](list)
 
     def follow(self, before: Sequence[Line], after: Sequence[Line]) -> list[Line]:
-        """Git has made ``after`` of ``before``. Returns ``after`` with the writers of the changes that are back."""
+        """Process a step in which Git turned the lines ``before`` into ``after``.
+
+        Remember the writers of the changes that disappeared. Return ``after``, with the original writers on the changes
+        that came back.
+        """
         for change, writers in (_changes(before) - _changes(after)).elements():
             self._writers[change].append(writers)
         lines = [*map(self._with_writer, after)]
@@ -30,16 +38,16 @@ class PutAside:
 
     def _with_writer(self, line: Line) -> Line:
         is_added = not line.removed_by
-        waiting = self._writers.get(_LineChange(line.text, is_added))
-        if not waiting or not _is_git(line.removed_by or line.added_by):
+        original_writers = self._writers.get(_LineChange(line.text, is_added))
+        if not original_writers or not _is_git(line.removed_by or line.added_by):
             return line
         if is_added:
-            return line._replace(added_by=waiting.pop(0))
-        return line._replace(removed_by=waiting.pop(0))
+            return line._replace(added_by=original_writers.pop(0))
+        return line._replace(removed_by=original_writers.pop(0))
 
 
 def _changes(lines: Sequence[Line]) -> Counter[tuple[_LineChange, Writers]]:
-    """The lines that anybody but Git has added or removed, each with those writers."""
+    """Count the lines that anybody but Git has added or removed, by change and writers."""
     changes = Counter[tuple[_LineChange, Writers]]()
     for line in lines:
         writers = line.removed_by or line.added_by

@@ -1,4 +1,8 @@
-"""Divide an agent's changes into patches, each of which leads from one version that existed to another."""
+"""Divide an agent's changes into patches, each of which leads from one real version of a file to another.
+
+Say Ana edits a.py, then Ben does, and then Ana again. A single diff from before Ana's first edit to after her last
+would include Ben's edit. So her changes are shown as two "stretches", in two patches.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +17,10 @@ from synapse_git.history.storage.store import Status
 
 
 class Stretch(NamedTuple):
-    """Changes to one file that one patch shows. ``position``: the id of the entry by which it is sorted."""
+    """Consecutive changes to one file, which one patch shows.
+
+    ``position`` is the id of an entry in the edit history. Stretches are sorted by it.
+    """
 
     position: int
     old: Blob
@@ -21,9 +28,9 @@ class Stretch(NamedTuple):
 
 
 def unbroken_runs(versions: FileVersions, changes: Sequence[FileStep]) -> list[list[FileStep]]:
-    """Join the changes to one file, oldest first, while each starts where the last one ended.
+    """Group one file's changes, oldest first, into runs in which each change starts from the previous result.
 
-    A change that only brings lines back is left out, unless it cancels a discard of its run.
+    A change that only brings lines back, such as a stash pop, is left out, unless it cancels a discard in the same run.
     """
     runs: list[list[FileStep]] = []
     for change in changes:
@@ -39,29 +46,32 @@ def unbroken_runs(versions: FileVersions, changes: Sequence[FileStep]) -> list[l
 
 
 def _has_discard_to_cancel(run: Sequence[FileStep]) -> bool:
-    """Has the run discarded others' lines that are back by now, more often than it has brought some back?"""
-    waiting = 0
+    """Return true if the run has a discard that no later change in the run has cancelled yet.
+
+    Only a discard of other writers' lines counts, and only if those lines have come back by now.
+    """
+    open_discards = 0
     for change in run:
         if change.moved:
-            waiting -= 1
+            open_discards -= 1
         elif change.stored and change.stored.entry.victims and change.stored.status is Status.CLOSED:
-            waiting += 1
-    return waiting > 0
+            open_discards += 1
+    return open_discards > 0
 
 
 def position(changes: Sequence[FileStep]) -> int:
-    """The id of the first entry, or of the last if the file ends up deleted."""
+    """Return the sort key of a stretch: the id of its first entry, or of its last if the file ends up deleted."""
     stored = changes[0].stored if changes[-1].after.mode else changes[-1].stored
     return stored.id if stored else 0
 
 
 def in_patches(by_path: Mapping[str, Sequence[Stretch]]) -> list[Sides]:
-    """Oldest first. A new patch begins where a file would occur twice."""
+    """Arrange the stretches into patches, oldest first. A new patch begins where a file would occur twice."""
     ordered = [(stretch, path) for path, stretches in by_path.items() for stretch in stretches]
     deletions = sorted(stretch.position for stretch, _ in ordered if not stretch.new.mode)
 
     def sort_key(stretch: Stretch, path: str) -> tuple[int, bool]:
-        # A new file follows the nearest deletion, since Git finds a rename only within one patch.
+        # Git detects a rename only within one patch. So a new file is sorted right after the nearest deletion.
         if deletions and not stretch.old.mode and len(by_path[path]) == 1:
             return _nearest(deletions, stretch.position), True
         return stretch.position, False

@@ -1,4 +1,8 @@
-"""Find the undos that still stand. An undo stands in a file until the lines that it took out have returned."""
+"""Find the undos that are still in effect.
+
+An undo "stands" in a file until the lines that it removed come back, for example by `redo` or `recover`. The change
+that brings them back is its "reversal". An "entry" is the edit history's record of one change to one file.
+"""
 
 from __future__ import annotations
 
@@ -13,41 +17,51 @@ from synapse_git.history.storage.store import Store, Stored
 
 
 def standing(store: Store, versions: FileVersions, worktree: int, since: float) -> list[Stored]:
-    """Their entries from that Unix time on, oldest first. Raises: CheckoutError."""
+    """Return the entries of the undos that still stand, from the Unix time ``since`` on, oldest first.
+
+    Raises: CheckoutError.
+    """
     first_ids: dict[str, int] = {}
     for stored in store.undo_entries(worktree, since):
         first_ids.setdefault(stored.path, stored.id)
     if not first_ids:
         return []
-    # A redo closes the entries that it reverses, also if it has written their files under a new name.
+    # A redo may write a file under a new name, and then the old path has no reversal. But the redo still closes the
+    # undo's entries, which leaves their ``status`` empty.
     redone = store.redone_calls(worktree, since)
-    found = []
+    standing_undos = []
     for path, first_id in first_ids.items():
         entries = store.entries_from(worktree, path, first_id)
         reversed_ids = reversals(versions, entries)
         for stored in entries:
             is_reversed = stored.id in reversed_ids or (stored.entry.call in redone and not stored.status)
             if stored.entry.kind is EntryKind.UNDO and not is_reversed:
-                found.append(stored)
-    return sorted(found, key=lambda stored: stored.id)
+                standing_undos.append(stored)
+    return sorted(standing_undos, key=lambda stored: stored.id)
 
 
 def reversals(versions: FileVersions, entries: Iterable[Stored]) -> dict[int, Stored]:
-    """By the id of an undo, the change that brought its lines back. ``entries``: of one file, oldest first."""
+    """Map the id of each reversed undo to the change that brought its lines back.
+
+    ``entries`` are the changes of one file, oldest first.
+    """
     undos: list[Stored] = []
-    found = {}
+    reversal_by_id = {}
     for stored in entries:
         if stored.entry.kind is EntryKind.UNDO:
             undos.append(stored)
         elif undos and _may_bring_lines_back(stored.entry):
             for undo in list(_reversed_by(versions, undos, versions.change(stored))):
                 undos.remove(undo)
-                found[undo.id] = stored
-    return found
+                reversal_by_id[undo.id] = stored
+    return reversal_by_id
 
 
 def with_redos_as_pops(newest_first: Iterable[Entry]) -> Iterator[Entry]:
-    """Show an undo and its redo as a stash and its pop. The lines were only put aside, and keep their turns."""
+    """Yield the entries, with each redone undo relabelled as a stash, and its redo as a pop.
+
+    The lines were only put aside for a while, so they still belong to the turns that wrote them.
+    """
     redone = set()
     for entry in newest_first:
         if entry.call.startswith(REDO_CALL):
@@ -61,27 +75,32 @@ def with_redos_as_pops(newest_first: Iterable[Entry]) -> Iterator[Entry]:
 
 def _may_bring_lines_back(entry: Entry) -> bool:
     if entry.kind is EntryKind.EDIT:
-        # Lines that an agent types again are a new turn's. A reset to HEAD brings back those of a committed turn.
+        # If an agent writes the lines again, they belong to its new turn, and the undo stands. But a reset to HEAD does
+        # bring back the lines of an undone turn that was committed.
         is_reset = entry.clean and bool(entry.after.mode) and not entry.rebased
         return is_reset or not entry.writer.agents
     return entry.kind is EntryKind.RECOVERY
 
 
 def _reversed_by(versions: FileVersions, undos: Sequence[Stored], later: FileStep) -> Iterator[Stored]:
+    """Yield those of the ``undos`` (oldest first) that the change ``later`` reverses."""
     call = later.stored.entry.call if later.stored else ""
-    if call.startswith(REDO_CALL):  # a redo names its undo
+    # The call id of a redo contains the id of its undo.
+    if call.startswith(REDO_CALL):
         yield from (undo for undo in undos if undo.entry.call == UNDO_CALL + call.removeprefix(REDO_CALL))
         return
     for stored in reversed(undos):
         undo = versions.change(stored)
         if versions.is_same(later.after, undo.before):
             yield stored
-            return  # this version is from after the older undos, so those stand
+            # The restored version dates from after the older undos, so those undos still stand.
+            return
         if _brings_back(versions, undo, later):
             yield stored
 
 
 def _brings_back(versions: FileVersions, undo: FileStep, later: FileStep) -> bool:
+    """Return true if the change ``later`` completes the return of all hunks that ``undo`` removed."""
     with_lines, without_lines = versions.load(undo.before), versions.load(undo.after)
     before, after = versions.load(later.before), versions.load(later.after)
     if not (with_lines and without_lines and before and after and after.mode):

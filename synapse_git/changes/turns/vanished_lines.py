@@ -1,6 +1,10 @@
-"""Find the person's lines that a turn put into a commit, and that are now in no file and on no branch.
+"""Find the user's lines that an agent put into a commit, and that are now in no file and on no branch.
 
-The recorder cannot see such a loss: a rebase or a reset takes the lines while the file is as HEAD has it.
+Say an agent makes a temporary commit that includes the user's uncommitted lines. Such lines are called "parked". If a
+rebase or a reset then drops that commit, the lines are lost. The edit history does not notice the loss, because the
+file matches HEAD both before and after.
+
+Lines are compared by "fingerprint": their text without what a formatter changes.
 """
 
 from __future__ import annotations
@@ -24,9 +28,12 @@ _MAX_OTHER_NAMES = 200
 
 
 def find(recorder: Recorder, parked: Parked, known_tips: Sequence[str]) -> list[Undone]:
-    """Those of the parked lines that nobody meant to remove, and that no other report covers.
+    """Return the parked lines that have vanished, unless they were removed on purpose or another report covers them.
 
-    ``known_tips``: dropped commits that the person has approved or heard of. Raises: CheckoutError.
+    ``known_tips`` are dropped commits whose loss the user has approved or already knows about. Lines in those commits
+    are not returned.
+
+    Raises: CheckoutError.
     """
     search = _Search(recorder, parked)
     for version in search.places(known_tips):
@@ -44,7 +51,7 @@ def find(recorder: Recorder, parked: Parked, known_tips: Sequence[str]) -> list[
 
 
 class _Search:
-    """``missing``: the fingerprints of the lines that are not found yet."""
+    """A search for one file's parked lines. ``missing`` has the fingerprints of the lines not found so far."""
 
     def __init__(self, recorder: Recorder, parked: Parked) -> None:
         self.missing = {text for hunk in parked.hunks for text in hunk.added if is_significant(text)}
@@ -53,7 +60,7 @@ class _Search:
         self._versions = FileVersions(recorder.store, recorder.tree, HISTORY_MAX_FILE_BYTES)
 
     def places(self, known_tips: Sequence[str]) -> Iterator[VersionRef]:
-        """The versions that may have the lines, the likeliest first."""
+        """Yield the file versions that may contain the lines, the likeliest first."""
         store, tree, head = self._recorder.store, self._recorder.tree, self._recorder.head
         path, old_head = self._parked.path, self._parked.head
         in_head = self._at(head, path)
@@ -83,7 +90,11 @@ class _Search:
         self.missing -= self._found_in(version)
 
     def explained_by(self, stored: Stored) -> set[bytes]:
-        """The lines that this change has on record as lost or stashed, or has replaced outside of a conflict."""
+        """Return the fingerprints of the lines whose absence this recorded change explains.
+
+        The change explains a line if it is on record as having lost or stashed the line. It also explains a line that
+        the user removed, or that an agent edited away outside of a merge conflict.
+        """
         entry = stored.entry
         on_record = set[bytes]()
         for hunk in (*entry.lost, *entry.stashed) if stored.status else ():
@@ -96,12 +107,14 @@ class _Search:
         if entry.author.how == "git" or entry.clean:
             return on_record
         before = line_matching.split(self._content(change.before))
-        if entry.writer.is_guess:  # such as `git checkout COMMIT -- FILE`, which is no edit
+        # If the writer is only a guess, the command may not have been an edit: `git checkout COMMIT -- FILE` just
+        # replaces the file. So a removed line counts only if a similar line took its place.
+        if entry.writer.is_guess:
             removed = _edited(removed, before, line_matching.split(self._content(change.after)))
         return on_record | (removed - conflict_markers.scaffolding(before, with_sides=True))
 
     def _found_in(self, version: VersionRef) -> set[bytes]:
-        """A line that was reformatted or wrapped is still there."""
+        """Return the missing lines that ``version`` contains, even if they were reformatted or wrapped."""
         content = self._content(version)
         found = self.missing.intersection(map(line_matching.fingerprint, line_matching.split(content)))
         code = unwrapped(content)
@@ -115,7 +128,7 @@ class _Search:
 
 
 def _edited(removed: set[bytes], before: Sequence[bytes], after: Sequence[bytes]) -> set[bytes]:
-    """Those of the fingerprints ``removed`` for which ``after`` has gained a similar line."""
+    """Return the fingerprints in ``removed`` for which ``after`` has gained a similar line."""
     old = sorted(removed)
     gained = sorted(map(line_matching.fingerprint, set(after) - set(before)))
     return {old[index] for index, _ in line_matching.similar_pairs(old, gained)}

@@ -1,4 +1,7 @@
-"""In which worktrees of a repository a writer's work is, as last recorded. Functions may raise `HistoryError`."""
+"""Find the worktrees of a repository in which an agent or the user has made changes.
+
+The answers come from what the edit history has recorded so far. Functions may raise `HistoryError`.
+"""
 
 from __future__ import annotations
 
@@ -16,14 +19,19 @@ from synapse_git.repo import checkout
 
 
 class LastPlace(NamedTuple):
-    """``root``: of a worktree that may be gone. ``branch``: what it had checked out then, '' if unknown."""
+    """A worktree in which an agent has worked.
+
+    Attributes:
+        root: the root of the worktree, which may have been removed since.
+        branch: the branch that was checked out at the time, or '' if it is unknown.
+    """
 
     root: str
     branch: str
 
 
 def is_worktree_of(common_dir: str, root: str) -> bool:
-    """False for a submodule, and for a worktree that was removed."""
+    """Return true if ``root`` is an existing worktree of the repository at ``common_dir``. A submodule is not."""
     try:
         return os.path.lexists(f"{root}/.git") and os.path.samefile(checkout.shared(checkout.at(root)), common_dir)
     except (OSError, CheckoutError):
@@ -31,7 +39,7 @@ def is_worktree_of(common_dir: str, root: str) -> bool:
 
 
 def with_lines(store: Store, common_dir: str, chosen: Chosen) -> list[str]:
-    """The sorted roots of the worktrees in which the chosen writers have uncommitted changes."""
+    """Return the sorted roots of the worktrees in which the chosen writers have uncommitted changes."""
     roots = []
     for worktree in store.worktrees():
         states = store.files(worktree.id, FileSet.NOT_IGNORED).values()
@@ -41,7 +49,10 @@ def with_lines(store: Store, common_dir: str, chosen: Chosen) -> list[str]:
 
 
 def last_places(store: Store, agent: str) -> Iterator[LastPlace]:
-    """Where the agent's last session has written, the latest first; then where its last turn began."""
+    """Yield the worktree of each change in the agent's last session, newest first.
+
+    Finally, yield the worktree in which the agent's last turn (its work on one prompt) began.
+    """
     roots = {worktree.id: worktree.root for worktree in store.worktrees()}
     recorded = turns.of(store, agent)
     for turn in takewhile(lambda turn: turn.session == recorded[-1].session, reversed(recorded)):

@@ -1,1 +1,1 @@
-"""A checkout's uncommitted work, by writer."""
+"""Read a checkout's uncommitted changes, and separate them by who wrote them. Start at `checkout_work`."""

@@ -1,4 +1,4 @@
-"""What `adopt` is asked, and what it answers."""
+"""The request and the results of `adopt`, which hands one writer's uncommitted lines or task to somebody else."""
 
 from __future__ import annotations
 
@@ -11,7 +11,12 @@ from synapse_git.history.lines.writers import YOU
 
 @dataclass(frozen=True)
 class AdoptRequest:
-    """``actor``: the agent that asks, '' for the person. ``to``: who gets the lines, '' for whoever asks."""
+    """A request to give the uncommitted lines of ``writer`` to somebody else.
+
+    Attributes:
+        actor: the agent that makes the request, or '' for the user.
+        to: who gets the lines, or '' for whoever makes the request.
+    """
 
     writer: str
     actor: str = ""
@@ -25,7 +30,12 @@ class AdoptRequest:
 
 @dataclass(frozen=True)
 class AdoptResult:
-    """``adopted``: the files in which lines have a new writer. ``left``: those with lines that may not be taken."""
+    """The outcome of an `AdoptRequest`.
+
+    Attributes:
+        adopted: the files in which lines have a new writer.
+        left: the files with lines that could not be adopted, because that is not allowed.
+    """
 
     adopted: Sequence[str]
     left: Sequence[str]
@@ -33,9 +43,15 @@ class AdoptResult:
 
 @dataclass(frozen=True)
 class TakenOver:
-    """What a successor gets. ``tasks``: the documents of its new explicit claims. ``freed``: of those that have ended.
+    """What an agent gets when it takes over another agent's task.
 
-    ``expired``: the tasks whose leases had run out before, in words. ``stashed``: the files with work in the stash.
+    Attributes:
+        files: the files in which it got uncommitted lines.
+        requests: the previous agent's open requests from the user.
+        tasks: the explicit claims that it now holds, as JSON data.
+        freed: the explicit claims that have ended instead, as JSON data.
+        expired: descriptions of the tasks whose leases had run out before the takeover.
+        stashed: the files for which the previous agent has changes in the stash.
     """
 
     files: Sequence[str]

@@ -1,4 +1,8 @@
-"""Tell a command whether the person has approved that it takes another writer's changes. The guard has asked."""
+"""Check whether the user has approved that a command takes another writer's uncommitted changes.
+
+The guard (the hook that checks an agent's tool calls) asks the user before the call runs. The command then looks the
+answer up here.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +17,10 @@ from synapse_git.agents.running_calls import RunningCall
 def is_approved(
     env: Mapping[str, str], call: RunningCall | None, writer: str, degree: Degree, root: str, paths: Iterable[str]
 ) -> bool:
-    """Has the running ``call`` an approval for these files? An ended session's work counts as the person's."""
+    """Return true if the running tool ``call`` has the user's approval to take the changes of ``writer`` in ``paths``.
+
+    ``degree`` is how much harm the command would do. The changes of a session that has ended count as the user's.
+    """
     is_open = writer != PERSON and KnownActors(env).state(writer) is ActorState.OPEN
     holder = agent_names.session_of(writer) if is_open else PERSON
     return pending_calls.has_yes(env, call, consent.about_work(holder, degree, root, paths))

@@ -1,4 +1,17 @@
-"""The uncommitted work in one checkout, by writer, as the edit history has it. Reading it changes nothing."""
+"""Read the uncommitted changes in one checkout from the edit history, and separate them by who wrote them.
+
+Say Ana and Ben have both edited a.py, and Ana wants to commit only her lines. `Work` lists the changed files. Each is a
+`FileWork`, which can build the version with only Ana's changes. Nothing here writes to the checkout or the history.
+
+Terms:
+
+- A "writer" is an agent, the user, or Git. The "owners" of a line or file are the writers who changed it.
+- ``chosen`` is a predicate that selects writers. See `written_by`.
+- A change is "uncertain" if several candidates may have made it, and "doubtful" if one of those is the user.
+- A "correction" is the user's edit of an agent's uncommitted lines.
+- A "touch-up" is a rename or reformatting within another writer's uncommitted line, which keeps its owner.
+- A file is "hidden" if it is marked assume-unchanged or skip-worktree.
+"""
 
 from __future__ import annotations
 
@@ -42,15 +55,16 @@ if TYPE_CHECKING:
     from synapse_git.history.recording.recorder import Recorder
 
 GIT = "git"
-"""The name for the untouched result of a merge, pick or rebase in progress."""
+"""The writer name for the untouched result of a merge, cherry-pick or rebase in progress."""
 REGULAR = 0o100644
 EXECUTABLE = 0o100755
 
 
 def written_by(*names: str) -> Chosen:
-    """Selects the changes of these writers: `YOU`, `GIT`, or an agent with its subagents.
+    """Return a predicate that selects the named writers. A name is `YOU`, `GIT`, or an agent with its subagents.
 
-    An uncertain change is selected only with all of its candidates, or by its name from `names_of`.
+    An uncertain change is selected only if all of its candidates are named, or if its combined name from `names_of` is
+    given.
     """
 
     def chosen(writer: Writer) -> bool:
@@ -68,9 +82,10 @@ def is_called(agent: str, name: str) -> bool:
 
 
 def names_of(writers: Iterable[Writer]) -> list[str]:
-    """The names that `written_by` takes, sorted, with the person last. A subagent counts as its session.
+    """Return the writers' names as `written_by` accepts them, sorted, with the user last.
 
-    An uncertain writer has a name of its own: ``claude-1 or claude-2``, or ``claude-1 or you``.
+    A subagent gets the name of its session. An uncertain writer gets a combined name, such as ``claude-1 or claude-2``
+    or ``claude-1 or you``.
     """
     return sorted({*map(_name_of, writers)}, key=lambda name: (name == YOU, len(name), name))
 
@@ -81,8 +96,8 @@ def _name_of(writer: Writer) -> str:
     return replace(writer, agents=tuple(sessions_of(writer.agents))).name
 
 
-def _taken(writer: Writer, names: Sequence[str]) -> Writer:
-    """An uncertain ``writer`` as its first candidate among ``names``, if it has one."""
+def _resolved(writer: Writer, names: Sequence[str]) -> Writer:
+    """Resolve an uncertain writer to its first candidate that is among ``names``. Return any other writer unchanged."""
     candidates = [agent for agent in writer.candidates if any(is_called(agent, name) for name in names)]
     if not candidates or not writer.is_uncertain:
         return writer
@@ -90,26 +105,34 @@ def _taken(writer: Writer, names: Sequence[str]) -> Writer:
 
 
 def matches(path: str, pathspecs: Collection[str]) -> bool:
-    """Is ``path`` one of these, below one, or matched by one's wildcards? An empty list stands for all."""
+    """Return true if ``path`` equals a pathspec, is below one, or matches its wildcards. An empty list matches all."""
     return not pathspecs or any(repo_paths.covers(one, path) or fnmatchcase(path, one) for one in pathspecs)
 
 
 class Blob(NamedTuple):
-    """A version of a file. ``mode``: Git's, 0 for none. ``content``: None if it has to be read from the worktree."""
+    """A version of a file.
+
+    Attributes:
+        mode: Git's file mode, or 0 if there is no file.
+        content: None if the content has to be read from the worktree.
+    """
 
     mode: int
     content: bytes | None
 
 
 class TakenDoubt(NamedTuple):
-    """A file's doubtful changes count as those of ``agent``. ``only_adjacent``: only where they touch its own."""
+    """A decision to count a file's doubtful changes as changes of ``agent``.
+
+    With ``only_adjacent``, this applies only within runs of changed lines that also have a change by that agent.
+    """
 
     agent: str
     only_adjacent: bool
 
     def applied_to(self, ownership: Ownership) -> Ownership:
-        """Give the agent its doubtful lines; with ``only_adjacent``, just those in a block with its own changes."""
-        taken = ownership.relabelled(lambda writer: _taken(writer, [self.agent]) if writer.is_doubtful else writer)
+        """Return ``ownership`` with the doubtful lines assigned to the agent."""
+        taken = ownership.relabelled(lambda writer: _resolved(writer, [self.agent]) if writer.is_doubtful else writer)
         if not self.only_adjacent or ownership.runs is None or taken.runs is None:
             return taken
         runs: list[Run] = []
@@ -130,16 +153,18 @@ class Counts(NamedTuple):
 
 
 class Origin(NamedTuple):
-    """The deleted ``file`` that a new one was renamed from. ``head``: its lines in HEAD."""
+    """The deleted ``file`` that a new file was renamed from. ``head`` has the deleted file's lines in HEAD."""
 
     file: FileWork
     head: Sequence[bytes]
 
 
 class OwnLines(NamedTuple):
-    """Some writers' part of a text file. ``imports``: the names of others that go along, each with its writers.
+    """The lines of a text file that a commit of the chosen writers would contain.
 
-    ``is_earlier``: it is a lock file as their install left it.
+    Attributes:
+        imports: the names that other writers imported and that the commit must include, each with those writers.
+        is_earlier: true if the selection is an earlier version of a lock file, as the chosen writers' install left it.
     """
 
     selection: separation.KeptLines
@@ -148,11 +173,15 @@ class OwnLines(NamedTuple):
 
 
 class FileWork:
-    """A file that differs from HEAD. ``mode``: the one that Git would record, 0 if the file is deleted.
+    """A file that differs from HEAD, with the owners of its changes.
 
-    ``load`` gives a blob of the history, ``deleted`` the deleted text files of the checkout, and ``filtered`` the
-    paths that have a clean filter. ``removed`` gives the lines of HEAD that each changed file has lost, by path.
-    ``other_files``: as `Work.other_files`.
+    Args:
+        mode: the mode that Git would record, or 0 if the file is deleted.
+        load: returns the content of a blob in the edit history.
+        deleted: returns the checkout's deleted text files.
+        filtered: returns the paths that have a clean filter.
+        removed: returns the lines of HEAD that were removed from each changed file, by path.
+        other_files: returns all changed files, like `Work.other_files`.
     """
 
     def __init__(
@@ -179,21 +208,22 @@ class FileWork:
 
     @cached_property
     def base(self) -> TreeEntry | None:
-        """What HEAD has."""
+        """The file's entry in HEAD, or None for a new file."""
         return _base(self.state)
 
     @cached_property
     def content(self) -> bytes | None:
-        """As Git would store it. None if the file is deleted or large, or the history has no copy."""
+        """The content as Git would store it. None if the file is deleted or too large, or the history has no copy."""
         copy = self.state.copy
         is_readable = copy.blob and not self.state.pending and copy.size <= HISTORY_MAX_FILE_BYTES
         return self.load(self.state.stored or copy.blob) if is_readable else None
 
     @cached_property
     def is_filtered(self) -> bool:
-        """Does Git store something else than the user sees, line ends aside? Then the file is one piece.
+        """True if Git stores other content than the user sees, apart from line endings.
 
-        That is so with a clean filter, and where ``ident`` or ``working-tree-encoding`` change the content.
+        That happens with a clean filter, and where ``ident`` or ``working-tree-encoding`` change the content. The
+        changes of such a file cannot be separated by line.
         """
         if not stat.S_ISREG(self.mode):
             return False
@@ -205,17 +235,21 @@ class FileWork:
 
     @property
     def divisible_lines(self) -> list[Line] | None:
-        """The file's lines with their owners. None for a file that is one piece."""
+        """The file's lines with their owners, or None if its changes cannot be separated by line."""
         return None if self.owned.lines is None or self.is_filtered else self.owned.lines
 
     @property
     def original(self) -> TreeEntry | None:
-        """What HEAD has, for a renamed file under its old name."""
+        """The file's entry in HEAD. If the file has an `origin`, this is the entry under its old name."""
         return self.origin.file.base if self.origin else self.base
 
     @cached_property
     def owned(self) -> Owned:
-        """Against HEAD's version of its `origin`, if it has one. The rename is then a change to the whole."""
+        """The owners of the file's changes.
+
+        If the file has an `origin`, the changes are relative to HEAD's version of that file. The rename itself then
+        counts as a change to the whole file, in `Owned.whole`.
+        """
         return self.against(self.origin) if self.origin else self._recorded
 
     def against(self, origin: Origin) -> Owned:
@@ -225,20 +259,23 @@ class FileWork:
 
     @cached_property
     def origin(self) -> Origin | None:
-        """Known only for a renamed text file that several have written. No other needs it to be divided."""
+        """The deleted file that this text file was renamed from, if several writers have changed this file.
+
+        With only one writer there is nothing to separate, so the search is skipped and this is None.
+        """
         return self.renamed_from if not self.base and len(names_of(self.owners)) > 1 else None
 
     @cached_property
     def renamed_from(self) -> Origin | None:
-        """As `origin`, for any number of writers. It reads all deleted files."""
+        """The deleted file that this text file was renamed from, or None. Finding it reads all deleted files."""
         if self.base or (lines := self._recorded.lines) is None:
             return None
 
-        def share(origin: Origin) -> float:
+        def similarity(origin: Origin) -> float:
             return same_file.likeness(origin.head, renames.moved_texts(lines, origin.file.owners))
 
-        best = max(self._deleted(), key=share, default=None)
-        return best if best and share(best) and not self.is_filtered else None
+        best = max(self._deleted(), key=similarity, default=None)
+        return best if best and similarity(best) and not self.is_filtered else None
 
     @cached_property
     def _recorded(self) -> Owned:
@@ -253,7 +290,10 @@ class FileWork:
         return [lines for path, lines in self._removed().items() if path != self.path]
 
     def runs(self, chosen: Chosen) -> Sequence[Run]:
-        """Its line owners as `only` shows them. The content is read only if one writer has replaced another's line."""
+        """Return the runs of lines with equal owners, as they count in the version that `only` builds.
+
+        The file's content is read only if one writer has replaced another's line.
+        """
         runs = self.state.ownership.runs or ()
         if any(run.added_by and run.removed_by for run in runs) and (lines := self._recorded.lines):
             return Ownership.of(Owned(separation.as_shown(lines, chosen))).runs or ()
@@ -261,13 +301,19 @@ class FileWork:
 
     @cached_property
     def owners(self) -> Writers:
-        """A deletion is its writer's alone, also if others had removed lines before."""
+        """The writers who changed the file.
+
+        A deleted file belongs only to whoever deleted it, even if others had removed some of its lines before.
+        """
         ownership = self.state.ownership
         deleters = (hunk.owners for hunk in ownership.removals if EXISTS in hunk.removed)
         return NOBODY.union(*deleters) or ownership.owners
 
     def has_only_retractions(self, chosen: Chosen) -> bool:
-        """Have the chosen writers only deleted others' uncommitted lines? Then their patch lacks this file."""
+        """Return true if the chosen writers have only deleted other writers' uncommitted lines.
+
+        Their patch against HEAD then does not contain this file.
+        """
         if self.base and self.base.mode != self.mode:
             return False
         has_retracted = False
@@ -283,7 +329,7 @@ class FileWork:
         return frozenset(one for one in self.owners if not chosen(one))
 
     def writers_touched_up_by(self, chosen: Chosen) -> Writers:
-        """Return the others in whose added lines the chosen writers have renamed or reformatted something."""
+        """Return the other writers in whose added lines the chosen writers have renamed or reformatted something."""
         writers: Writers = frozenset()
         for run in self.state.ownership.runs or ():
             if run.removed_by or not run.touch_up or any(map(chosen, run.added_by)):
@@ -294,13 +340,16 @@ class FileWork:
         return writers
 
     def only(self, chosen: Chosen) -> Blob:
-        """HEAD's version with the chosen writers' changes, or the whole file if it is one piece."""
+        """Return HEAD's version plus the chosen writers' changes, or the whole file if it cannot be separated."""
         if not self.others(chosen) or (lines := self.divisible_lines) is None:
             return Blob(self.mode, self.content)
         return self.part(chosen, self._with_imports(lines, chosen).selection.texts)
 
     def to_commit(self, lines: Sequence[Line], chosen: Chosen) -> OwnLines:
-        """Select the chosen writers' ``lines`` as they wrote them, with the imports that they need."""
+        """Select the chosen writers' changes from ``lines``, with the imports that those changes need.
+
+        Their lines are taken as they wrote them, without other writers' uncommitted renames.
+        """
         as_written = pending_renames.left_out(lines, chosen, self._other_files)
         if as_written is lines:
             return self._with_imports(lines, chosen)
@@ -320,24 +369,28 @@ class FileWork:
         return OwnLines(separation.to_commit(shared.lines, chosen, {*needed, *shared.restored}), shared.taken)
 
     def renamers_in(self, content: bytes, chosen: Chosen) -> Writers:
-        """The others whose uncommitted renames this version has in the chosen writers' lines."""
+        """Return the other writers whose uncommitted renames appear in the chosen writers' lines in ``content``."""
         lines = self.owned.lines or ()
         renamed = set(pending_renames.left_out(lines, chosen, self._other_files)).difference(lines)
         texts = set(line_matching.split(content))
         return NOBODY.union(*(line.added_by for line in renamed if not line.removed_by and line.text in texts))
 
     def is_shared(self, chosen: Chosen) -> bool:
-        """Have others than the chosen writers changed the file, if only by touching up their lines?"""
+        """Return true if anybody but the chosen writers has changed the file, even if only by a touch-up."""
         return bool(self.others(chosen) or self.writers_touched_up_by(lambda writer: not chosen(writer)))
 
     def part(self, chosen: Chosen, texts: Sequence[bytes]) -> Blob:
-        """A version that has the lines ``texts``, and a new mode if that is a change of the chosen writers."""
+        """Build a version from the lines ``texts``. A changed mode is included if the chosen writers changed it."""
         whole = self.owned.whole
         mode = self.mode if not whole or any(map(chosen, whole)) else self.earlier_mode
         return Blob(mode, separation.join(json_commas.mended(texts, self.content or b"")))
 
     def place_for(self, chosen: Chosen) -> FileWork:
-        """The file that has `only` the chosen writers' changes: the origin, if the rename is not one of them."""
+        """Return the file under whose path the result of `only` belongs.
+
+        That is this file, unless somebody other than the chosen writers renamed it. Then it is the file with the old
+        name.
+        """
         return self.origin.file if self.origin and not any(map(chosen, self.owned.whole)) else self
 
     @property
@@ -346,7 +399,10 @@ class FileWork:
         return self.original.mode if self.original else REGULAR
 
     def others_in(self, mode: int, content: bytes | None, chosen: Chosen) -> Writers:
-        """The other writers whose changes are in this version, such as a staged one. In doubt, all of them."""
+        """Return the other writers whose changes are in the given version, such as a staged one.
+
+        In doubt, return all other writers of the file.
+        """
         others = self.others(chosen)
         lines, whole = self.owned.lines, self.owned.whole
         if not others or lines is None or content is None:
@@ -361,41 +417,45 @@ class FileWork:
 
 
 class Work:
-    """Ignored and hidden files are left out. Every method may raise `CheckoutError`."""
+    """The uncommitted changes of one checkout, without ignored and hidden files.
+
+    Several methods adjust who counts as the owner of some lines. Those adjustments only affect this object, and are
+    never stored. Every method may raise `CheckoutError`.
+    """
 
     def __init__(self, store: Store, worktree: int, tree: WorkingTree) -> None:
         self.store = store
         self.worktree = worktree
         self.tree = tree
-        self._takers: dict[str, Sequence[str]] = {}
-        self._takes_doubtful = True
+        self._resolvers_by_path: dict[str, Sequence[str]] = {}
+        self._resolves_doubtful = True
         self.taken_doubts: dict[str, TakenDoubt] = {}
         self.corrected_agents: Chosen | None = None
         self._uncorrected_agents: Chosen | None = None
         self.corrected_paths: set[str] = set()
-        self._handed: Viewpoint | None = None
+        self._viewpoint: Viewpoint | None = None
 
     @classmethod
     def of(cls, recorder: Recorder) -> Work:
-        """Open the work in the recorder's checkout."""
+        """Return the uncommitted changes in the recorder's checkout."""
         return cls(recorder.store, recorder.id, recorder.tree)
 
     def files(self, pathspecs: Collection[str] = ()) -> list[FileWork]:
-        """Sorted by path. ``pathspecs``: see `matches`."""
+        """Return the changed files that match ``pathspecs`` (see `matches`), sorted by path."""
         states = self.store.files(self.worktree, FileSet.NOT_IGNORED)
         return self._visible({path: states[path] for path in sorted(states) if matches(path, pathspecs)})
 
     def file(self, path: str) -> FileWork | None:
-        """Return the uncommitted work in a file. None if it is unchanged, ignored or hidden."""
+        """Return one changed file, or None if it is unchanged, ignored or hidden."""
         state = self.store.file(self.worktree, path)
         return next(iter(self._visible({path: state})), None) if state and not state.ignored else None
 
     def lines(self) -> dict[str, Sequence[Line]]:
-        """The line owners of all text files, by path."""
+        """Return the lines of each changed text file with their owners, by path."""
         return {file.path: file.owned.lines for file in self.files() if file.owned.lines}
 
     def other_files(self) -> list[OtherFile]:
-        """List all changed files, as the division of one of them sees the rest."""
+        """List all changed files, in the form that is needed as context for separating the changes in one of them."""
 
         def lines_of(file: FileWork) -> Sequence[Line]:
             if file.mode:
@@ -405,36 +465,46 @@ class Work:
         return [OtherFile(file.path, file.owners, not file.base, partial(lines_of, file)) for file in self.files()]
 
     def take_uncertain(self, names: Sequence[str], paths: Iterable[str], *, with_doubtful: bool = True) -> None:
-        """These writers have named ``paths``, which gives them the uncertain lines there. Nothing is stored."""
-        self._takers |= dict.fromkeys(paths, names)
-        self._takes_doubtful = with_doubtful
+        """Count the uncertain changes in ``paths`` as changes of the writers ``names``, where those are candidates.
+
+        This is for paths that a command names explicitly. Without ``with_doubtful``, changes that may be the user's
+        stay uncertain.
+        """
+        self._resolvers_by_path |= dict.fromkeys(paths, names)
+        self._resolves_doubtful = with_doubtful
 
     def set_viewpoint(self, handed: Viewpoint) -> None:
-        """Count passed lines as their successor's. Nothing is stored."""
-        self._handed = handed
+        """Count lines that were handed over to another agent, as in a handoff or takeover, as that agent's lines."""
+        self._viewpoint = handed
 
     def take_corrections(self, chosen: Chosen) -> None:
-        """Count the person's corrections of the chosen agents' lines as theirs. Nothing is stored.
+        """Count the user's corrections of the chosen agents' lines as changes of those agents.
 
-        `corrected_paths` collects the files in which that has made a difference, as they are read.
+        As files are read, `corrected_paths` collects the paths in which this made a difference.
         """
         self.corrected_agents = chosen
 
     def leave_corrections(self, chosen: Chosen) -> None:
-        """Count the lines that the person has replaced among the chosen agents' changes again. Nothing is stored."""
+        """Count the chosen agents' lines that the user has replaced as part of those agents' changes again.
+
+        This is for a commit without the user's corrections.
+        """
         self._uncorrected_agents = chosen
 
     def uncertain(self, names: Sequence[str], pathspecs: Collection[str] = ()) -> dict[str, list[str]]:
-        """The paths with changes that `written_by` leaves out although they may be theirs, by uncertain writer."""
+        """Find the uncertain changes that may be by ``names``, but that `written_by` does not select.
+
+        Return their paths by the combined name of the uncertain writer, such as ``claude-1 or you``.
+        """
         chosen = written_by(*names)
         paths: dict[str, list[str]] = {}
         for file in self.files(pathspecs):
-            for name in names_of(owner for owner in file.others(chosen) if _taken(owner, names) != owner):
+            for name in names_of(owner for owner in file.others(chosen) if _resolved(owner, names) != owner):
                 paths.setdefault(name, []).append(file.path)
         return paths
 
     def count(self, file: FileWork, chosen: Chosen) -> tuple[int, int]:
-        """The lines that the chosen writers have added and removed. A binary file has none."""
+        """Return how many lines the chosen writers have added and removed. Both are 0 for a binary file."""
         if not file.mode:
             return 0, len(self.lines_in_head(file))
         added = removed = 0
@@ -446,18 +516,26 @@ class Work:
         return added, removed
 
     def submodules_with(self, chosen: Chosen) -> list[str]:
-        """The paths of the submodules in which the chosen writers have changes."""
-        roots = {one.root: one.id for one in self.store.worktrees_with_files()}
-        found = []
+        """Return the paths of the submodules in which the chosen writers have changes."""
+        ids_by_root = {worktree.root: worktree.id for worktree in self.store.worktrees_with_files()}
+        paths = []
         for path in self.tree.submodules():
-            inner = (number for root, number in roots.items() if repo_paths.covers(self.tree.full(path), root))
-            states = (state for number in inner for state in self.store.files(number, FileSet.NOT_IGNORED).values())
+            inner_ids = (
+                worktree_id
+                for root, worktree_id in ids_by_root.items()
+                if repo_paths.covers(self.tree.full(path), root)
+            )
+            states = (
+                state
+                for worktree_id in inner_ids
+                for state in self.store.files(worktree_id, FileSet.NOT_IGNORED).values()
+            )
             if any(chosen(owner) for state in states for owner in state.ownership.owners):
-                found.append(path)
-        return found
+                paths.append(path)
+        return paths
 
     def lines_in_head(self, file: FileWork) -> list[bytes]:
-        """HEAD's version of the file. Empty for a file that is binary or large."""
+        """Return the lines of HEAD's version of the file, or an empty list if that version is binary or too large."""
         if not file.base or not stat.S_ISREG(file.base.mode):
             return []
         content = self.tree.objects.read(file.base.id, HISTORY_MAX_FILE_BYTES) or b""
@@ -468,19 +546,19 @@ class Work:
         return path in self.tree.hidden_paths()
 
     def is_as_recorded(self, path: str, state: FileState | None) -> bool:
-        """Has nobody written the file since it had this state? Without a state there is nothing to compare."""
+        """Return true if nobody has written the file since ``state`` was recorded, or if there is no state."""
         if state is None or state.copy.mode == GITLINK:
             return True
         if self.tree.is_alias(path):
             return not state.copy.mode
         try:
-            found = os.lstat(self.tree.full(path))
+            status = os.lstat(self.tree.full(path))
         except OSError:
             return not state.copy.mode
         if not state.copy.mode:
-            return stat.S_ISDIR(found.st_mode)
+            return stat.S_ISDIR(status.st_mode)
         stamp = state.stamp
-        return (found.st_mtime_ns, found.st_ctime_ns, found.st_ino) == (
+        return (status.st_mtime_ns, status.st_ctime_ns, status.st_ino) == (
             stamp.modified_ns,
             stamp.changed_ns,
             stamp.inode,
@@ -488,10 +566,11 @@ class Work:
 
     @property
     def records_modes(self) -> bool:
-        """Does Git take the executable bit from the file system?"""
+        """True if Git takes the executable bit from the file system (``core.filemode``)."""
         return self._supports["filemode"]
 
     def _visible(self, states: dict[str, FileState]) -> list[FileWork]:
+        """Build a `FileWork` for each of these files, except hidden and excluded ones."""
         hidden = self.tree.hidden_paths() if any(state.base for state in states.values()) else frozenset()
         deleted = cache(self._deleted)
         others = cache(self.other_files)
@@ -501,20 +580,29 @@ class Work:
         locks = LockVersions(self.store, self.worktree, others)
         return [
             FileWork(
-                path, self._as_taken(path, state), self._mode(state), load, deleted, filtered, removed, others, locks
+                path,
+                self._with_adjusted_owners(path, state),
+                self._mode(state),
+                load,
+                deleted,
+                filtered,
+                removed,
+                others,
+                locks,
             )
             for path, state in states.items()
-            if path not in hidden and not self._is_nobodys(path, state)
+            if path not in hidden and not self._is_excluded(path, state)
         ]
 
-    def _as_taken(self, path: str, state: FileState) -> FileState:
+    def _with_adjusted_owners(self, path: str, state: FileState) -> FileState:
+        """Apply the adjustments that were requested on this object, such as `take_corrections`, to a file's owners."""
         if self._uncorrected_agents:
             entries = self.store.entries_of(self.worktree, path)
             ownership = replaced_lines.added_to(state, self._uncorrected_agents, self.store, entries)
             state = replace(state, ownership=ownership)
-        if self._handed and any(map(self._handed.successor, state.ownership.owners)):
-            state = replace(state, ownership=state.ownership.relabelled(self._handed.writer))
-        state = self._relabelled(path, state)
+        if self._viewpoint and any(map(self._viewpoint.successor, state.ownership.owners)):
+            state = replace(state, ownership=state.ownership.relabelled(self._viewpoint.writer))
+        state = self._with_uncertain_resolved(path, state)
         if doubt := self.taken_doubts.get(path):
             state = replace(state, ownership=doubt.applied_to(state.ownership))
         if self.corrected_agents is None:
@@ -524,13 +612,13 @@ class Work:
             self.corrected_paths.add(path)
         return replace(state, ownership=ownership)
 
-    def _relabelled(self, path: str, state: FileState) -> FileState:
-        names = self._takers.get(path) or self._takers.get(glob.escape(path))
+    def _with_uncertain_resolved(self, path: str, state: FileState) -> FileState:
+        names = self._resolvers_by_path.get(path) or self._resolvers_by_path.get(glob.escape(path))
         if not names:
             return state
 
         def taken(writer: Writer) -> Writer:
-            return _taken(writer, names) if self._takes_doubtful or not writer.is_doubtful else writer
+            return _resolved(writer, names) if self._resolves_doubtful or not writer.is_doubtful else writer
 
         return replace(state, ownership=state.ownership.relabelled(taken))
 
@@ -548,8 +636,12 @@ class Work:
                 removed[file.path] = [Line(text, NOBODY, file.owners) for text in self.lines_in_head(file)]
         return removed
 
-    def _is_nobodys(self, path: str, state: FileState) -> bool:
-        """Is it a sandbox's placeholder, or a repository such as a worktree inside this one?"""
+    def _is_excluded(self, path: str, state: FileState) -> bool:
+        """Return true for a new path that is not anybody's change.
+
+        Examples are a placeholder file that a sandbox creates, and a nested repository such as a worktree inside this
+        one.
+        """
         if state.base:
             return False
         # Git does not see a file in a submodule that is not checked out. Committing it would delete the submodule.
@@ -558,6 +650,7 @@ class Work:
         return state.copy.is_mount_point or (state.copy.mode == GITLINK and path not in self.tree.submodules())
 
     def _mode(self, state: FileState) -> int:
+        """Return the mode that Git would record, given ``core.filemode`` and ``core.symlinks``."""
         mode, base = git_mode(state.copy.mode), _base(state)
         earlier = base.mode if base else REGULAR
         if mode == earlier or not stat.S_ISREG(mode):

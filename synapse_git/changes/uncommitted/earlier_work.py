@@ -1,6 +1,9 @@
-"""What was uncommitted when ``session run`` started an agent. Without hooks, nothing else tells its work from that.
+"""Remember which changes were already uncommitted when ``session run`` started an agent.
 
-There is one private file for each session, named by the digest of its secret. It holds checksums of lines, not text.
+If the agent has no hooks, nothing else can distinguish its own changes from those earlier ones.
+
+Each session has one private file, named by the digest of the session's secret. That digest is the ``session`` argument
+of the functions here. The file holds checksums of lines, and not their text.
 """
 
 from __future__ import annotations
@@ -28,14 +31,19 @@ FORMAT = Format(version=1, max_bytes=256 << 20)
 
 # The file of a killed session is deleted after this time.
 _KEPT_S = 30 * 86_400.0
-# Files beyond this total are not compared by lines.
+# Once this many bytes have been read, the remaining files are not compared line by line.
 _MAX_READ_BYTES = 16 << 20
 
 
 class EarlierChange(msgspec.Struct, frozen=True, omit_defaults=True):
-    """``base``: the id of HEAD's version then, '' for none. ``added``, ``removed``: empty if it is not by lines.
+    """The uncommitted change that one file had when the session started.
 
-    They give for the checksum of each changed line how often the file had that line.
+    ``added`` and ``removed`` are both empty if the file was not compared line by line.
+
+    Attributes:
+        base: the id of HEAD's version at that time, or '' if HEAD did not have the file.
+        added: for the checksum of each added line, how often the changed file had that line.
+        removed: the same for each removed line.
     """
 
     base: str
@@ -44,7 +52,10 @@ class EarlierChange(msgspec.Struct, frozen=True, omit_defaults=True):
     removed: dict[int, int] = {}
 
     def is_in(self, objects: GitObjects, head: TreeEntry | None, staged: TreeEntry | None) -> bool:
-        """Would a commit that replaces ``head`` by ``staged`` have a part of it? Raises: CheckoutError."""
+        """Return true if a commit that replaces ``head`` by ``staged`` would include part of this change.
+
+        Raises: CheckoutError.
+        """
         old, new = _checksums(_content(objects, head)), _checksums(_content(objects, staged))
         if not (self.added or self.removed) or old is None or new is None:
             return self.base == (head.id if head else "") and self.is_deletion == (staged is None)
@@ -53,14 +64,17 @@ class EarlierChange(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class EarlierWork(NamedTuple):
-    """``changes``: by path in the checkout at ``root``."""
+    """The changes that were uncommitted in the checkout at ``root`` when a session started, by path."""
 
     root: str
     changes: dict[str, EarlierChange]
 
 
 def record(env: Mapping[str, str], session: str, here: Checkout) -> None:
-    """``session``: the digest of its secret. Raises: CheckoutError, OSError."""
+    """Store the checkout's present uncommitted changes for a session that is starting.
+
+    Raises: CheckoutError, OSError.
+    """
     with closing(GitObjects(here.common_dir)) as objects:
         changes = _changes(WorkingTree(here.root, here.git_dir, objects))
     if changes:
@@ -74,7 +88,7 @@ def record(env: Mapping[str, str], session: str, here: Checkout) -> None:
 
 
 def of(env: Mapping[str, str], session: str) -> EarlierWork | None:
-    """None if nothing was uncommitted, or the file is damaged. Raises: NewerFile."""
+    """Return what `record` stored, or None if nothing was uncommitted or the file is damaged. Raises: NewerFile."""
     document = FORMAT.read(_path(env, session))
     try:
         stored = document["changes"].items()
@@ -90,7 +104,7 @@ def forget(env: Mapping[str, str], session: str) -> None:
 
 
 def _is_session_running(path: str) -> bool:
-    """Does the process still run that wrote this file? Raises: NewerFile."""
+    """Return true if the process that wrote this file is still running. Raises: NewerFile."""
     match FORMAT.read(path):
         case {"pid": int(pid), "start": str(start)}:
             return processes.is_running(pid, start)
@@ -114,7 +128,7 @@ def _changes(tree: WorkingTree) -> dict[str, EarlierChange]:
 
 
 def _read_files(tree: WorkingTree, paths: list[str]) -> dict[str, bytes]:
-    """The regular files of moderate size."""
+    """Read those of the paths that are regular files, within the size limits."""
     contents, read_bytes = {}, 0
     for path in paths:
         with suppress(OSError):
@@ -128,14 +142,14 @@ def _read_files(tree: WorkingTree, paths: list[str]) -> dict[str, bytes]:
 
 
 def _content(objects: GitObjects, entry: TreeEntry | None) -> bytes | None:
-    """Empty for a missing file, None for one that is too large or no file."""
+    """Return the entry's content: empty for a missing file, and None for a submodule or a file that is too large."""
     if entry is None:
         return b""
     return None if entry.mode == GITLINK else objects.read(entry.id, HISTORY_MAX_FILE_BYTES)
 
 
 def _checksums(content: bytes | None) -> Counter[int] | None:
-    """Of the significant lines. None unless it is text."""
+    """Count the checksums of the lines that contain a word. Return None if the content is not text."""
     if content is None or b"\0" in content:
         return None
     return Counter(zlib.crc32(line) for line in content.splitlines() if is_significant(line))
