@@ -1,7 +1,10 @@
-"""Find the lines that need an import although they do not name it, such as a wildcard or a trait of Rust. Pure.
+"""Find the lines that need an import without naming it, as with a wildcard import or a Rust trait. Pure.
 
-We do not read the imported module, so this is an estimate. In doubt the import goes along: an unused one draws a
-warning, but a missing one breaks the commit.
+When Ana commits only her lines, the commit must include any of Ben's new imports that her lines need. We do not read
+the imported module, so the answer is an estimate. In doubt the import is included: an unused import causes a warning,
+but a missing one breaks the commit.
+
+Throughout, ``lines`` is the file with all writers' changes, and ``result`` has only the changes that are being kept.
 """
 
 from __future__ import annotations
@@ -16,31 +19,32 @@ from synapse_git.history.lines.line_owners import Line
 from synapse_git.languages import parsers
 from synapse_git.languages.families import FAMILIES
 
-# By module and entry, the syntax that an import enables.
+# Imports that enable a syntax. The key is the module and the imported entry, and the value matches a line that uses the
+# syntax: a type annotation, a `//go:embed` directive, or a JSX tag.
 _ENABLED_SYNTAX = {
     (b"__future__", b"annotations"): rb"\) *->|\bdef .*\w *: *\w|^\s*[\w.*]+: *\w",
     (b"", b'_ "embed"'): rb"^\s*//go:embed ",
     (b"react", b"React"): rb"</|/>",
     (b"react", b"* as React"): rb"</|/>",
 }
-# `write!` and `writeln!` call a method too.
+# Matches a method call, such as `.flush(` or `::parse::<`. The macros `write!` and `writeln!` call a method too.
 _RUST_METHOD = rb"(?:\.|::)([a-z_]\w*)(?:\(|::<)|\b(write)(?:ln)?!"
 
 
 def users(path: str, entry: Imported, result: Sequence[Line], lines: Sequence[Line]) -> list[Line]:
-    """Find the new lines of ``result`` that may need ``entry``. ``lines``: those of all writers."""
+    """Return the added lines of ``result`` that may need the import ``entry``."""
     family = parsers.family(path)
     if syntax := _ENABLED_SYNTAX.get((entry.module, entry.path)):
         return [line for line in result if line.added_by and re.search(syntax, line.text)]
     if entry.alias == b"*" and FAMILIES[family].predefined:
-        return _with_unknown_names(path, result)
+        return _lines_with_unknown_names(path, result)
     if family == "Rust" and _may_be_trait(entry, lines):
-        return _with_trait_methods(entry, result, lines)
+        return _lines_with_trait_methods(entry, result, lines)
     return []
 
 
-def _with_unknown_names(path: str, result: Sequence[Line]) -> list[Line]:
-    """The lines that use a name which the file neither defines nor has had before."""
+def _lines_with_unknown_names(path: str, result: Sequence[Line]) -> list[Line]:
+    """Return the added lines that use a name which the file neither defines nor has in its committed lines."""
     names = words(b" ".join(line.text for line in result if line.added_by))
     names -= words(b" ".join(line.text for line in result if not line.added_by))
     names -= words(FAMILIES[parsers.family(path)].predefined)
@@ -51,7 +55,10 @@ def _with_unknown_names(path: str, result: Sequence[Line]) -> list[Line]:
 
 
 def _may_be_trait(entry: Imported, lines: Sequence[Line]) -> bool:
-    """Does the code name it as a trait, or not at all?"""
+    """Return true if this Rust import may be a trait.
+
+    That is so if the code uses the name as a trait, as in `dyn Write`, or never mentions the name outside of imports.
+    """
     if entry.alias == b"_":
         return True
     if entry.kind or not entry.alias[:1].isupper():
@@ -64,14 +71,18 @@ def _may_be_trait(entry: Imported, lines: Sequence[Line]) -> bool:
     return entry.alias not in words(code) or bool(re.search(as_trait, code))
 
 
-def _with_trait_methods(trait: Imported, result: Sequence[Line], lines: Sequence[Line]) -> list[Line]:
-    """The lines that call a method which is new to the file, and which the importer calls or the trait's name fits."""
-    committed = _methods(line for line in lines if not line.added_by)
-    importers = _methods(set(lines).difference(result))
-    name = trait.path.partition(b" as ")[0].rpartition(b"::")[2].lower()
+def _lines_with_trait_methods(trait: Imported, result: Sequence[Line], lines: Sequence[Line]) -> list[Line]:
+    """Return the added lines that may call a method of ``trait``.
+
+    A method counts only if no committed line calls it. In addition, either the left-out lines must call it too, or its
+    first word must be part of the trait's name, as with `write_all` and `Write`.
+    """
+    committed_methods = _methods(line for line in lines if not line.added_by)
+    left_out_methods = _methods(set(lines).difference(result))
+    trait_name = trait.path.partition(b" as ")[0].rpartition(b"::")[2].lower()
     methods = set()
-    for method in _methods(result) - committed:
-        if method in importers or method.partition(b"_")[0] in name:
+    for method in _methods(result) - committed_methods:
+        if method in left_out_methods or method.partition(b"_")[0] in trait_name:
             methods.add(method)
     return [line for line in result if line.added_by and methods & _methods([line])]
 

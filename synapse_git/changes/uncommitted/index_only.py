@@ -1,6 +1,8 @@
-"""Changes that only the index has, and which agent has staged each: ``git rm --cached``, ``add -f``, ``add --chmod``.
+"""Track which agent staged a change that exists only in the index.
 
-No file changes, so the edit history does not see them. The hub compares the index before and after an agent's call.
+Such changes come from ``git rm --cached``, ``git add -f`` and ``git add --chmod``. No file changes, so the edit history
+does not see them. Instead, the hub (the background process) compares the index before and after an agent's tool call,
+with `begin_call` and `end_call`.
 """
 
 from __future__ import annotations
@@ -16,15 +18,19 @@ from synapse_git.changes.uncommitted.checkout_work import Work
 from synapse_git.repo import uncommitted
 from synapse_git.repo.git_objects import GITLINK
 
+# The key under which the history's store keeps a `_Record` for each worktree.
 _FACT = "index-only-1"
-# Nobody ends a call that was open when the hub was killed.
+# If the hub is killed during a call, that call is never ended. So an open call is forgotten after this time.
 _LONGEST_CALL_S = 3600.0
 
 
 class IndexChange(NamedTuple):
-    """``mode``: in the index, 0 for a file that is no longer tracked. ``base``: as in `FileState`.
+    """A change of one file that exists only in the index.
 
-    ``blob``: the id of an added file's staged version.
+    Attributes:
+        mode: the mode in the index, or 0 if the file is no longer tracked.
+        base: the file's mode and object id in HEAD, or '' if HEAD lacks the file.
+        blob: for an added file, the id of its staged version.
     """
 
     mode: int
@@ -33,7 +39,7 @@ class IndexChange(NamedTuple):
 
 
 class _OpenCall(msgspec.Struct):
-    """``earlier``: the paths that had such a change when the call began."""
+    """A tool call that is still running. ``earlier`` has the paths that had an index-only change when it began."""
 
     agent: str
     id: str
@@ -42,7 +48,14 @@ class _OpenCall(msgspec.Struct):
 
 
 class _Record(msgspec.Struct):
-    """``changes``: as they were then. Somebody else may stage another change of the same file."""
+    """What is stored for one worktree.
+
+    Attributes:
+        agents: the agent that staged each change, by path.
+        calls: the running calls, in the order in which they began.
+        changes: the changes at the time of storing. This shows whether somebody has since staged a different change of
+            the same file.
+    """
 
     agents: dict[bytes, str] = {}
     calls: list[_OpenCall] = []
@@ -50,17 +63,22 @@ class _Record(msgspec.Struct):
 
 
 def begin_call(work: Work, agent: str, call_id: str) -> None:
-    """Count such changes as the agent's from now on: the same command line may commit. Raises: CheckoutError."""
+    """Count new index-only changes as the agent's from now on.
+
+    This cannot wait for the end of the call, because the same command line may stage a change and commit it.
+
+    Raises: CheckoutError.
+    """
     _update(work, agent, call_id, is_open=True)
 
 
 def end_call(work: Work, agent: str, call_id: str) -> None:
-    """Store what the call has staged. Raises: CheckoutError."""
+    """Record the index-only changes that the call has staged. Raises: CheckoutError."""
     _update(work, agent, call_id, is_open=False)
 
 
 def by_agents(work: Work) -> dict[str, tuple[str, IndexChange]]:
-    """List the changes that agents have staged, each with its agent. Raises: CheckoutError."""
+    """Return each index-only change that an agent has staged, with that agent, by path. Raises: CheckoutError."""
     record = _read(work)
     if not record.agents and not record.calls:
         return {}
@@ -81,31 +99,37 @@ def _update(work: Work, agent: str, call_id: str, *, is_open: bool) -> None:
 
 
 def _agents_of(changes: dict[bytes, IndexChange], record: _Record) -> dict[bytes, str]:
-    """A new change belongs to the call that has begun last."""
+    """Return the agent that staged each change. A new change belongs to the running call that began last."""
     agents: dict[bytes, str] = {}
     for call in record.calls:
         agents |= dict.fromkeys(changes.keys() - call.earlier, call.agent)
     for path in changes.keys() & record.agents.keys():
         agent = record.agents[path]
         is_unchanged = changes[path] == record.changes.get(path, changes[path])
+        # A known change stays with its agent, unless it was altered while that agent had no call running.
         if is_unchanged or any(call.agent == agent for call in record.calls):
             agents[path] = agent
     return agents
 
 
 def _list_changes(work: Work) -> dict[bytes, IndexChange]:
+    """Return the staged changes that the edit history cannot see, by path.
+
+    These are an untracked file that still exists, an added file that is ignored, and a mode change while
+    ``core.filemode`` is off.
+    """
     tree = work.tree
     options = ("--cached", "--raw", "-z", "--no-abbrev", "--no-renames", "--no-relative", "--diff-filter=ADM")
     fields = uncommitted.ask(tree.root, ["diff", *options]).split(b"\0")
     changes, added = {}, {}
-    for facts, name in zip(fields[::2], fields[1::2], strict=False):
-        old_mode, mode, old_id, new_id, letter = facts.decode("ascii").removeprefix(":").split()
+    for header, name in zip(fields[::2], fields[1::2], strict=False):
+        old_mode, mode, old_id, new_id, status = header.decode("ascii").removeprefix(":").split()
         path = repo_paths.from_bytes(name)
         if not os.path.lexists(tree.full(path)) or tree.is_beyond_link(path) or int(mode, 8) == GITLINK:
             continue
-        if letter == "A":
+        if status == "A":
             added[path] = IndexChange(int(mode, 8), "", new_id)
-        elif letter == "D" or (old_id == new_id and not work.records_modes):
+        elif status == "D" or (old_id == new_id and not work.records_modes):
             changes[name] = IndexChange(int(mode, 8), f"{old_mode} {old_id}")
     return changes | {repo_paths.to_bytes(path): added[path] for path in tree.ignored(added)}
 

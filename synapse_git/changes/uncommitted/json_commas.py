@@ -1,6 +1,7 @@
 """Keep a JSON file valid when some writers' lines are taken out of it. Pure.
 
-Whoever appends an entry to `package.json` adds a comma to the line before, which may be another writer's.
+Whoever appends an entry to `package.json` also adds a comma to the line before, which may be another writer's line. If
+only one of the two changes is kept, a comma is missing or left over.
 """
 
 from __future__ import annotations
@@ -10,24 +11,30 @@ import re
 from collections.abc import Sequence
 from itertools import pairwise
 
+# Splits a line into its content and its trailing whitespace, and drops a comma between the two.
 _LINE = re.compile(rb"(.*?),?(\s*)", re.DOTALL)
+# Matches the start of a JSON object or array, after an optional byte order mark.
 _START = re.compile(rb"(\xef\xbb\xbf)?\s*[{\[]")
 
 
 def mended(texts: Sequence[bytes], whole: bytes) -> list[bytes]:
-    """The lines ``texts``, taken from the file ``whole``, with the commas at their ends that make them valid JSON.
+    """Return the lines ``texts`` with trailing commas added or removed, so that they form valid JSON.
 
-    They stay as they are unless ``whole`` is valid JSON, and commas alone are what they lack.
+    ``whole`` is the file from which the lines were selected. The lines are returned unchanged if ``whole`` is not valid
+    JSON, or if commas alone cannot repair them.
+
+    >>> mended([b"[", b"1,", b"]"], whole=b"[1, 2]")
+    [b'[', b'1', b']']
     """
     result = list(texts)
     if not is_json(whole) or _is_valid(b"".join(texts)):
         return result
-    filled = [index for index, text in enumerate(texts) if text.strip()]
-    for index, following in pairwise(filled):
+    non_blank = [index for index, text in enumerate(texts) if text.strip()]
+    for index, following in pairwise(non_blank):
         if line := _LINE.fullmatch(texts[index]):
-            is_open = line[1].endswith((b"{", b"[", b":"))
-            is_closed = texts[following].lstrip().startswith((b"}", b"]", b","))
-            result[index] = line[1] + (b"" if is_open or is_closed else b",") + line[2]
+            opens_value = line[1].endswith((b"{", b"[", b":"))
+            next_needs_no_comma = texts[following].lstrip().startswith((b"}", b"]", b","))
+            result[index] = line[1] + (b"" if opens_value or next_needs_no_comma else b",") + line[2]
     return result if _is_valid(b"".join(result)) else list(texts)
 
 
@@ -36,7 +43,7 @@ def is_json(content: bytes) -> bool:
 
 
 def stripped(texts: Sequence[bytes], whole: bytes) -> list[bytes]:
-    """The lines ``texts`` without the commas that `mended` may change."""
+    """Return the lines ``texts`` without the trailing commas that `mended` may change."""
     if not _START.match(whole):
         return list(texts)
     return [text.rstrip().removesuffix(b",") for text in texts]

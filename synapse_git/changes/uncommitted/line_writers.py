@@ -1,4 +1,8 @@
-"""Who wrote some lines of a file: their uncommitted owners, or else whoever made the commits that added them."""
+"""Find out who wrote a range of lines in a file. Start at `of`.
+
+For uncommitted lines, the edit history has the answer. For committed lines, `git blame` gives the commits, and the
+history knows which agent made each commit.
+"""
 
 from __future__ import annotations
 
@@ -18,9 +22,12 @@ _BLAMED_COMMIT = re.compile(r"^([0-9a-f]{40,64}) \d+ \d+", re.MULTILINE)
 
 
 class LineWriter(NamedTuple):
-    """``agents``: sessions or chosen names; none for the person, several if it is uncertain.
+    """Who wrote some lines.
 
-    ``commit``: the one that added the line, '' if it is uncommitted. ``session``: the id of the session that made it.
+    Attributes:
+        agents: the agents' names. Empty for the user. There are several if the writer is uncertain.
+        commit: the commit that added the lines, or '' if they are uncommitted.
+        session: the id of the session that made that commit.
     """
 
     agents: list[str]
@@ -29,7 +36,10 @@ class LineWriter(NamedTuple):
 
 
 def lines_of(full: str) -> list[str]:
-    """The lines of a text file, without their ends and a byte order mark. Raises: UsageError."""
+    """Read the text file at the path ``full``, and return its lines without line endings or a byte order mark.
+
+    Raises: UsageError.
+    """
     try:
         content = files.read(full, HISTORY_MAX_FILE_BYTES + 1)
     except OSError as error:
@@ -41,7 +51,10 @@ def lines_of(full: str) -> list[str]:
 
 
 def content_of(full: str, first: int, last: int) -> str:
-    """The text of line ``first``. Raises: UsageError, unless the file has all lines up to ``last``."""
+    """Return the text of line number ``first``.
+
+    Raises: UsageError, unless the file has all lines from ``first`` to ``last``.
+    """
     lines = lines_of(full)
     for number in (first, last):
         if not 1 <= number <= len(lines):
@@ -51,10 +64,12 @@ def content_of(full: str, first: int, last: int) -> str:
 
 
 def of(work: Work, path: str, first: int, last: int) -> LineWriter:
-    """The agents that wrote these lines, which count from 1 in the file as it is now.
+    """Return who wrote the lines ``first`` to ``last``, counted from 1 in the present file.
 
-    A range often includes older lines around a change, so agents' uncommitted lines decide if it has any, and
-    otherwise the newest commit that an agent made. Raises: CheckoutError.
+    A range often includes older lines around a change. So if agents have uncommitted lines in the range, those agents
+    are the answer. Otherwise the answer comes from the newest commit that an agent made in the range.
+
+    Raises: CheckoutError.
     """
     file = work.file(path)
     owners = _uncommitted(file, first, last) if file else []
@@ -63,19 +78,21 @@ def of(work: Work, path: str, first: int, last: int) -> LineWriter:
         return LineWriter(writers.sessions_of(names))
     blamed = git.output(work.tree.root, "blame", "--porcelain", f"-L{first},{last}", "--", path, ok=(0, 128))
     commits = [commit for commit in dict.fromkeys(_BLAMED_COMMIT.findall(blamed)) if commit.strip("0")]
-    made = {}
+    maker_by_commit = {}
     for commit in commits:
         maker = makers.of(work.store, "commit", commit)
         if maker and maker.agent:
-            made[commit] = maker
-    if not made:
+            maker_by_commit[commit] = maker
+    if not maker_by_commit:
         return LineWriter([], commits[0] if len(commits) == 1 else "")
-    newest = ancestry.independent(work.tree.root, made)
-    return LineWriter(sorted({made[commit].agent for commit in newest}), newest[0], made[newest[0]].session)
+    newest = ancestry.independent(work.tree.root, maker_by_commit)
+    return LineWriter(
+        sorted({maker_by_commit[commit].agent for commit in newest}), newest[0], maker_by_commit[newest[0]].session
+    )
 
 
 def _uncommitted(file: FileWork, first: int, last: int) -> list[Writers]:
-    """The owners of each line. A file that is one piece has the same for all."""
+    """Return who added each line of the range, or just the file's owners if it is not tracked by line."""
     if file.owned.lines is None:
         return [file.owners]
     present = [line.added_by for line in file.owned.lines if not line.removed_by]

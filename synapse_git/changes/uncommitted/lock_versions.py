@@ -1,7 +1,11 @@
-"""Find the version of a lock file that some writers' installs have left, before others installed on top of it.
+"""Recover a lock file as one writer's install left it, before other writers installed more packages.
 
-A later install rewrites and deletes earlier lines, such as a hash or a ``dev`` flag. So the line owners do not always
-add up to that version, and it is taken from the edit history.
+Say Ana and then Ben each run `npm install`, and Ana commits only her changes. Ben's install may have rewritten or
+deleted some of her lines in the lock file, such as a hash or a ``dev`` flag. Selecting her lines then does not always
+give the file that her install produced. So `LockVersions.as_left` takes that version from the edit history.
+
+An "entry" is the history's record of one change to one file. A "manifest" is the file that declares the dependencies,
+such as package.json. ``chosen`` selects the writers whose version is wanted.
 """
 
 from __future__ import annotations
@@ -25,14 +29,18 @@ _MAX_ENTRIES = 100
 
 
 class LockVersions(NamedTuple):
-    """The earlier versions of one checkout's lock files."""
+    """A reader for the earlier versions of one checkout's lock files."""
 
     store: Store
     worktree: int
     other_files: OtherFiles
 
     def as_left(self, path: str, state: FileState, lines: Sequence[Line], chosen: Chosen) -> KeptLines | None:
-        """Select the chosen writers' version. None unless this is a lock file, and they wrote before all others."""
+        """Return the lock file as the chosen writers left it, as a selection of lines.
+
+        Return None if ``path`` is not a lock file, if the chosen writers did not write before all others, or if their
+        version cannot safely be used.
+        """
         if not package_managers.is_lock_file(path):
             return None
         owners = line_owners.owners(lines)
@@ -46,30 +54,42 @@ class LockVersions(NamedTuple):
             return None
         head = head_texts(lines)
         earlier = self._since_head(entries[len(later) :], state, head)
-        left = self._before(later[-1], state)
-        if not earlier or left is None or self._has_lost_a_declaration(path, chosen, since=earlier[0].at):
+        own_version = self._before(later[-1], state)
+        if not earlier or own_version is None or self._has_lost_a_declaration(path, chosen, since=earlier[0].at):
             return None
-        strangers = {entry.writer for entry in earlier if not chosen(entry.writer)}
-        # A writer that has no lines any more has handed them over, perhaps to one of the others.
-        if strangers and (overlap(frozenset(strangers), others) or _has_others_lines(left, lines, chosen)):
+        earlier_others = {entry.writer for entry in earlier if not chosen(entry.writer)}
+        # Somebody else also wrote the file before the chosen writers finished. Even if that writer owns no lines now,
+        # it may have handed them over to one of the others. So the version itself is checked for others' lines.
+        if earlier_others and (
+            overlap(frozenset(earlier_others), others) or _has_others_lines(own_version, lines, chosen)
+        ):
             return None
-        replayed = _written([Line(text) for text in head], own, left)
+        # Rebuild the line owners in two steps: from HEAD to the chosen writers' version, and from there to the present
+        # file.
+        replayed = _written([Line(text) for text in head], own, own_version)
         replayed = _written(replayed, others, line_owners.current(lines))
         return KeptLines(replayed, [line.added_by != others and line.removed_by != own for line in replayed])
 
     def _are_installs(self, path: str, later: Sequence[Entry], others: Writers) -> bool:
-        """Are these entries all that ``others`` did, and none of them a correction by hand, as of a secret?"""
+        """Return true if the entries ``later`` account for all of ``others``, and all look like installs.
+
+        An edit by hand, such as the removal of a secret, must not be reverted by going back to an earlier version.
+        """
         writers = {entry.writer for entry in later}
         if not _are_among(others, writers):
             return False  # lines have changed hands, or were undone
         if any(entry.kind is not EntryKind.EDIT or entry.rebased or entry.lost for entry in later):
             return False
-        # We see no command for the person's changes. But an install mostly changes a manifest too.
-        declarers = NOBODY.union(*(file.owners for file in self._manifests(path)))
-        return _are_among((writer for writer in writers if not writer.is_guess), declarers)
+        # We do not see which commands the user runs. But an install usually changes a manifest too, so that serves as
+        # the evidence.
+        manifest_writers = NOBODY.union(*(file.owners for file in self._manifests(path)))
+        return _are_among((writer for writer in writers if not writer.is_guess), manifest_writers)
 
     def _has_lost_a_declaration(self, path: str, chosen: Chosen, since: float) -> bool:
-        """Has somebody changed the writers' lines in a manifest? Then their version does not fit it any more."""
+        """Return true if somebody else has changed the chosen writers' lines in a manifest.
+
+        The chosen writers' version of the lock file then no longer matches the manifest.
+        """
         changed = {file.path: file.lines() for file in self._manifests(path)}
         for manifest in {*changed, *package_managers.manifests_beside(path)}:
             own = [line for line in changed.get(manifest, ()) if any(map(chosen, line.added_by))]
@@ -79,19 +99,25 @@ class LockVersions(NamedTuple):
         return False
 
     def _alters(self, entry: Entry, own: Sequence[Line], chosen: Chosen) -> bool:
-        """Has this change of a manifest removed a line of the chosen writers, or given one of ``own`` its text?"""
+        """Return true if this change of a manifest removed or rewrote a line of the chosen writers.
+
+        ``own`` are their present lines. One of those was rewritten if its text first appeared in this change.
+        """
         if any(chosen(owner) for hunk in entry.lost for owner in hunk.owners):
             return True
         if entry.before is None or not any(map(chosen, entry.owners)):
             return False
-        before, after = _words(self._content(entry.before)), _words(self._content(entry.after))
-        return any(_words(line.text) in after and _words(line.text) not in before for line in own)
+        before, after = _normalized(self._content(entry.before)), _normalized(self._content(entry.after))
+        return any(_normalized(line.text) in after and _normalized(line.text) not in before for line in own)
 
     def _manifests(self, path: str) -> list[OtherFile]:
         return [file for file in self.other_files() if package_managers.is_manifest_of(file.path, path)]
 
     def _since_head(self, entries: Sequence[Entry], state: FileState, head: list[bytes]) -> Sequence[Entry]:
-        """Cut ``entries`` off where the file was as HEAD has it now. Empty if it never was."""
+        """Return the ``entries`` (newest first) back to the last time that the file matched the present HEAD.
+
+        The result is empty if the file never matched it.
+        """
         for count, entry in enumerate(entries, 1):
             if entry.is_from_head:
                 return entries[:count] if entry.at_head == state.base else ()
@@ -121,17 +147,21 @@ def _are_among(writers: Iterable[Writer], others: Collection[Writer]) -> bool:
 
 
 def _has_others_lines(version: Sequence[bytes], lines: Sequence[Line], chosen: Chosen) -> bool:
-    expected = {_words(line.text) for line in lines if not line.added_by or any(map(chosen, line.added_by))}
-    return not expected.issuperset(map(_words, version))
+    """Return true if ``version`` has a line that is neither in HEAD nor added by the chosen writers."""
+    expected = {_normalized(line.text) for line in lines if not line.added_by or any(map(chosen, line.added_by))}
+    return not expected.issuperset(map(_normalized, version))
 
 
-def _words(text: bytes) -> bytes:
-    """Remove what an installer may change around a declaration or an entry."""
+def _normalized(text: bytes) -> bytes:
+    """Remove the whitespace, commas and quotes, which an installer may change without changing the meaning."""
     return text.translate(None, b" \t\r\n,'\"")
 
 
 def _written(lines: Sequence[Line], writers: Writers, texts: Sequence[bytes]) -> list[Line]:
-    """Apply a plain diff to the line owners, with no search for moves, renames or formatting."""
+    """Return the lines with their owners after ``writers`` have changed the file to ``texts``.
+
+    This uses a plain diff, and does not look for moves, renames or reformatting.
+    """
     present = [index for index, line in enumerate(lines) if not line.removed_by]
     present.append(len(lines))
     result: list[Line] = []

@@ -1,7 +1,13 @@
-"""Recognise the committed lines that one writer has moved, and that another has replaced or deleted. Pure.
+"""Recognise committed lines that one writer has moved, and that another has then replaced or deleted. Pure.
 
-On record they look like a writer's new lines that were rewritten, which must not be committed. But a pure move needs
-them. They are looked up at each reading: once the deletion is committed, the move must not bring the line back.
+Say Ana moves a committed function, and Ben deletes one of its lines at the new place. In the edit history, that line
+looks like a new line of Ana's that Ben rejected, and such a line must not be committed. But a commit of Ana's move
+alone needs the line. `marked` sets `Line.is_moved` on such lines.
+
+The mark is computed on every read and never stored. Once Ben's deletion is committed, Ana's move must not bring the
+line back.
+
+``lines`` always includes the removed lines, and says who added and who removed each line.
 """
 
 from __future__ import annotations
@@ -17,7 +23,7 @@ from synapse_git.history.storage.file_owners import Ownership
 
 
 def removed_from_head(ownership: Ownership) -> list[Line]:
-    """List the lines of HEAD that a text file has lost, without reading the file."""
+    """List the lines of HEAD that were removed from a text file, without reading the file."""
     removed = []
     for run in ownership.runs or ():
         if run.removed_by and not run.added_by:
@@ -26,20 +32,24 @@ def removed_from_head(ownership: Ownership) -> list[Line]:
 
 
 def marked(lines: list[Line], other_files: Callable[[], Sequence[Sequence[Line]]]) -> list[Line]:
-    """Set `Line.is_moved`. ``other_files``: gives the lines of HEAD that each other file has lost."""
+    """Return ``lines`` with `Line.is_moved` set on the moved lines that another writer has removed.
+
+    ``other_files`` returns, for each other changed file, the lines of HEAD that were removed from it.
+    """
     possible_movers = {line.added_by for line in lines if line.added_by and line.removed_by}
     if not possible_movers:
         return lines
     result = list(lines)
     for movers in possible_movers:
         moved = list(_moved_and_removed(lines, movers, other_files()))
-        moved += _carried(lines, movers, other_files())
+        moved += _recorded_as_moved(lines, movers, other_files())
         for index in (*moved, *_imports_for(moved, lines, movers)):
             result[index] = lines[index]._replace(is_moved=True)
     return result
 
 
 def _moved_and_removed(lines: Sequence[Line], movers: Writers, other_files: Sequence[Sequence[Line]]) -> Iterator[int]:
+    """Yield the indexes of the removed lines within blocks that ``movers`` cut elsewhere and pasted here."""
     pasted = [index for index, line in enumerate(lines) if overlap(line.added_by, movers)]
     removed_code = {fingerprint(lines[index].text) for index in pasted if lines[index].removed_by}
     cut_here = _cut_by(movers, lines)
@@ -54,13 +64,17 @@ def _moved_and_removed(lines: Sequence[Line], movers: Writers, other_files: Sequ
         index = pasted[target.row]
         if not lines[index].removed_by:
             continue
+        # ``source.run`` is 0 if the line was cut from this file. A cut and a paste within one hunk are not a move.
         is_only_reformatted = source.run == 0 and _are_in_one_hunk(lines, cut_here[source.row], index)
         if not is_only_reformatted:
             yield index
 
 
-def _carried(lines: Sequence[Line], movers: Writers, other_files: Sequence[Sequence[Line]]) -> Iterator[int]:
-    """Find the removed lines whose move is on record, however short: at the old place, both have removed them."""
+def _recorded_as_moved(lines: Sequence[Line], movers: Writers, other_files: Sequence[Sequence[Line]]) -> Iterator[int]:
+    """Yield the indexes of the removed lines whose move the history has recorded, however short the moved block is.
+
+    The sign of such a move is that the line at the old place counts as removed by both the mover and the other writer.
+    """
     removers = {}
     for file in (lines, *other_files):
         for line in file:
@@ -73,7 +87,7 @@ def _carried(lines: Sequence[Line], movers: Writers, other_files: Sequence[Seque
 
 
 def _imports_for(moved: Sequence[int], lines: Sequence[Line], movers: Writers) -> Iterator[int]:
-    """Find the imports that came with the ``moved`` lines, and were removed along with their last use."""
+    """Yield the indexes of the imports that came with the ``moved`` lines, and were removed with their last use."""
     if not moved:
         return
     needed = line_touch_ups.names_in(b" ".join(lines[index].text for index in moved))

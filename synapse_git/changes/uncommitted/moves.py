@@ -1,6 +1,12 @@
-"""Moves of committed code, and the other writers' changes that they have carried along. Pure.
+"""Find moves of committed code, and the other writers' changes that are entangled with those moves. Pure.
 
-The history has such a move as a removal and an addition that are not related.
+Say Ben edits a function, and Ana moves it to another file. The edit history has the move only as a removal and an
+unrelated addition. `shared_moves` pairs the two, so that callers can tell whether Ana's and Ben's changes can be
+committed separately.
+
+The lines of a file include its removed lines, and say who added and who removed each. A line's "code" or "fingerprint"
+is the part of its text that survives a move (see `code_of`). A "significant" line is one that contains a word. A line
+is "carried" if it was moved and another writer has also removed it.
 """
 
 from __future__ import annotations
@@ -17,12 +23,12 @@ from synapse_git.history.lines.line_order import overlap
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import NOBODY, Chosen, Writer, Writers
 
-# One equal line in two places may be chance.
+# A move needs this many equal lines, because a single line may be in two places by chance.
 _MIN_MOVED_LINES = 2
 
 
 class Block(NamedTuple):
-    """A run of changed lines, from the index ``start`` on."""
+    """A run of changed lines in the file ``path``. ``start`` is the index of its first line."""
 
     path: str
     start: int
@@ -30,7 +36,13 @@ class Block(NamedTuple):
 
 
 class _Edit(NamedTuple):
-    """Others have replaced the source's line ``original`` by the one ``at`` this index of the destination's file."""
+    """Another writer's edit of a line in moved code.
+
+    Attributes:
+        original: HEAD's line, at the source of the move.
+        at: the index of the edited line in the destination's file.
+        writers: who made the edit.
+    """
 
     original: Line
     at: int
@@ -38,10 +50,11 @@ class _Edit(NamedTuple):
 
 
 class MovedBlock(NamedTuple):
-    """A block of HEAD that ``movers`` have taken to another place.
+    """A block of committed code that ``movers`` have moved to another place.
 
-    ``code``: the fingerprints of the lines that have left ``source`` and are in ``destination``.
-    ``carried``: those of the lines that have moved, here or elsewhere, although others have removed them.
+    Attributes:
+        code: the fingerprints of the lines that have left ``source`` and are now in ``destination``.
+        carried: the fingerprints of all carried lines, in this move or any other.
     """
 
     movers: Writers
@@ -51,20 +64,29 @@ class MovedBlock(NamedTuple):
     carried: frozenset[bytes]
 
     def edits(self) -> Writers:
-        """The others who had edited a line of the code. The old text is at the source, the new at the destination."""
+        """Return the other writers who edited a line of the moved code.
+
+        The old text of such a line is at the source, and the new text is at the destination.
+        """
         return NOBODY.union(*(edit.writers for edit in self._edits()))
 
     def removals(self) -> Writers:
-        """The others whose removed lines would stay behind at the source without their changes."""
-        behind = [line for line in self.source.lines if not line.added_by and not self._is_carried(line)]
+        """Return the other writers who removed lines from the moved code that the move did not carry.
+
+        Without those writers' changes, the removed lines would stay behind at the source.
+        """
+        left_behind = [line for line in self.source.lines if not line.added_by and not self._is_carried(line)]
         removers = NOBODY.union(*(edit.writers for edit in self._edits() if not self._is_carried(edit.original)))
-        for index in self._inside(behind):
-            removers |= self._others(behind[index].removed_by)
+        for index in self._inside(left_behind):
+            removers |= self._others(left_behind[index].removed_by)
         return removers
 
     def inner_changes(self) -> dict[int, Writers]:
-        """Find the others' changes that need the move. Returns their writers, by index in the destination's file."""
-        # Such a deletion was made before the move, and so can be committed at the old place.
+        """Find the other writers' changes that depend on the move.
+
+        Return the writers of each, by line index in the destination's file.
+        """
+        # These lines were deleted before the move. Their deletion can be committed at the old place, without the move.
         removed_at_source = {code_of(line.first_text) for line in self.source.lines if self._is_carried(line)}
         changes = {edit.at: edit.writers for edit in self._edits()}
         for index in self._inside(self.destination.lines):
@@ -76,7 +98,11 @@ class MovedBlock(NamedTuple):
         return changes
 
     def is_pure(self, stays: Callable[[Writers], bool]) -> bool:
-        """Do the changes that stay have the moved code as HEAD has it, and all that was added around it?"""
+        """Return true if the kept changes reproduce the moved code exactly as HEAD has it.
+
+        All changes around the moved code in the destination block must be kept too. ``stays`` returns true for the
+        writers of a change that is kept.
+        """
         inside = set(self._inside(self.destination.lines))
         # `in` consumes this iterator, so the lines must come in their committed order.
         committed = (code_of(line.text) for line in self.source.lines if not line.added_by)
@@ -106,7 +132,11 @@ class MovedBlock(NamedTuple):
                 yield _Edit(old[at_old], index, line.added_by)
 
     def _inside(self, lines: Sequence[Line]) -> list[int]:
-        """List the indexes of the significant lines among the moved ones, and of those nested in their last block."""
+        """Return the indexes of the significant lines that lie within the moved code.
+
+        That range runs from the first moved line to the last, and on through the following lines that are indented more
+        deeply than the outermost moved line.
+        """
         moved = []
         for index, line in enumerate(lines):
             if overlap(line.added_by | line.removed_by, self.movers) and code_of(line.first_text) in self.code:
@@ -135,23 +165,31 @@ class MovedBlock(NamedTuple):
 
 
 def shared_moves(files: Mapping[str, Sequence[Line]]) -> Iterator[MovedBlock]:
-    """The moves that have a change of another writer at one of their ends. ``files``: the lines, by path."""
+    """Yield the moves that have another writer's change at their source or their destination.
+
+    ``files`` has the lines of each changed file, by path.
+    """
     blocks = []
     for path, lines in files.items():
         blocks += [Block(path, span.start, lines[span.start : span.stop]) for span in separation.blocks(lines)]
     is_shared = [len(line_owners.owners(block.lines)) > 1 for block in blocks]
     if not any(is_shared):
         return
-    arrivals = _Arrivals(blocks)
+    added_lines = _AddedLines(blocks)
     for number, source in enumerate(blocks):
-        for mover, cut in arrivals.removed_code(source).items():
-            for found, code in arrivals.destinations(mover, cut, number).items():
-                if is_shared[number] or is_shared[found]:
-                    yield MovedBlock(frozenset({mover}), source, blocks[found], code, frozenset(arrivals.carriers))
+        for mover, cut in added_lines.removed_code(source).items():
+            for destination, code in added_lines.destinations(mover, cut, number).items():
+                if is_shared[number] or is_shared[destination]:
+                    yield MovedBlock(
+                        frozenset({mover}), source, blocks[destination], code, frozenset(added_lines.carriers)
+                    )
 
 
-class _Arrivals:
-    """An index of the added lines. ``carriers``: by fingerprint, who has moved a line that another has removed."""
+class _AddedLines:
+    """An index of the added lines, for finding where removed code has gone.
+
+    ``carriers`` has the writers who moved each carried line, by fingerprint.
+    """
 
     def __init__(self, blocks: Sequence[Block]) -> None:
         self.carriers: dict[bytes, Writers] = {}
@@ -174,7 +212,8 @@ class _Arrivals:
             if line.added_by or not is_significant(line.text):
                 continue
             code = code_of(line.first_text)
-            # Whoever had reformatted a line before it moved has removed and added it too, but is no mover.
+            # A writer who reformatted a line before it was moved has also removed and added that line, but did not move
+            # it. So if the line's mover is known, only that writer counts.
             carriers = self.carriers.get(code, NOBODY)
             movers = [remover for remover in line.removed_by if any(map(remover.overlaps, carriers))]
             for remover in movers or line.removed_by:
@@ -182,32 +221,40 @@ class _Arrivals:
         return removed
 
     def destinations(self, mover: Writer, cut: set[bytes], source: int) -> dict[int, frozenset[bytes]]:
-        """Find the blocks over which the code ``cut`` from the block ``source`` is spread, with each one's share."""
-        found = defaultdict[int, set[bytes]](set)
+        """Find the blocks into which ``mover`` pasted the code ``cut`` from the block number ``source``.
+
+        Return the fingerprints that each block received, by block number. The result is empty if those blocks together
+        have less than half of the cut code.
+        """
+        code_by_block = defaultdict[int, set[bytes]](set)
         for code in cut:
             for number in self._block_numbers.get((_identity(mover), code), ()):
-                found[number].add(code)
-        stayed = found.pop(source, set())
-        shares = {}
+                code_by_block[number].add(code)
+        still_at_source = code_by_block.pop(source, set())
+        destinations = {}
         moved: set[bytes] = set()
-        for number in sorted(found, key=lambda number: (-len(found[number]), number)):
-            share = found[number] - moved
-            is_no_chance = len(share) >= _MIN_MOVED_LINES or not share.isdisjoint(self._carried_to[number])
-            if is_no_chance and len(found[number]) > len(stayed):
-                shares[number] = frozenset(found[number])
-                moved |= found[number]
-        return shares if 2 * len(moved) >= len(cut) else {}
+        for number in sorted(code_by_block, key=lambda number: (-len(code_by_block[number]), number)):
+            new_code = code_by_block[number] - moved
+            is_enough_evidence = len(new_code) >= _MIN_MOVED_LINES or not new_code.isdisjoint(self._carried_to[number])
+            if is_enough_evidence and len(code_by_block[number]) > len(still_at_source):
+                destinations[number] = frozenset(code_by_block[number])
+                moved |= code_by_block[number]
+        return destinations if 2 * len(moved) >= len(cut) else {}
 
 
 def _identity(writer: Writer) -> str:
-    """Name a writer however sure we are of it. A script may be sure for one file, and only probable for another."""
+    """Return a name for the writer that does not depend on how certain the attribution is.
+
+    One script can be the certain writer of one file, and only the probable writer of another.
+    """
     return "" if writer.how == "git" else writer.name
 
 
 def joined_files(files: Mapping[str, Sequence[Line]], chosen: Chosen) -> dict[str, Writers]:
-    """By path, the other writers whose changes there can only be committed together with those of the chosen ones.
+    """Return the other writers whose changes can only be committed together with the chosen writers', by path.
 
-    That is so where one has corrected a line of the other, and at both ends of a move of code that the other edited.
+    This happens where one writer has rewritten another's uncommitted line. It also happens at both ends of a move, if
+    another writer edited the moved code.
     """
     together: list[tuple[str, Writers]] = []
     for path, recorded in files.items():

@@ -1,4 +1,7 @@
-"""What dividing one file needs to know of the checkout's other changes."""
+"""Describe a checkout's changed files, as context for separating the writers' changes in one of them.
+
+For example, whether an import can be committed may depend on an uncommitted change in the imported file.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +13,13 @@ from synapse_git.history.lines.writers import Writers
 
 
 class OtherFile(NamedTuple):
-    """A changed file. ``lines``: reads them; none unless it is text. ``is_new``: HEAD lacks its path."""
+    """A changed file.
+
+    Attributes:
+        owners: the writers who have uncommitted changes in the file.
+        is_new: true if HEAD has no file at this path.
+        lines: a function that reads the file's lines. It returns no lines unless the file is text.
+    """
 
     path: str
     owners: Writers
@@ -19,4 +28,4 @@ class OtherFile(NamedTuple):
 
 
 OtherFiles = Callable[[], Sequence[OtherFile]]
-"""Lists all changed files. Most divisions never ask."""
+"""A function that lists all changed files. It is lazy, because most files can be separated without that list."""

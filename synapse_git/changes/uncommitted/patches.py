@@ -1,4 +1,8 @@
-"""Patches of one writer's changes, or between any versions. Git makes them from small trees in a temporary place."""
+"""Make patches of selected writers' uncommitted changes (`patch`), or between any versions of files (`between`).
+
+The versions are written as small Git trees into a temporary object directory, and `git diff-tree` compares the trees. A
+"writer" is an agent, the user or Git, and ``chosen`` is a predicate that selects writers.
+"""
 
 from __future__ import annotations
 
@@ -24,9 +28,9 @@ from synapse_git.repo.git_objects import GITLINK, TreeEntry
 TO_APPLY = ("--patch", "--binary")
 """Options for a patch that `git apply` takes."""
 TO_READ = ("--patch",)
-"""The same without the content of binary files."""
+"""Options for a patch that omits the content of binary files."""
 TO_COUNT = ("--raw", "--numstat", "-z")
-"""For `parsed_stats`."""
+"""Options for output that `parsed_stats` can read."""
 
 Sides = Mapping[str, tuple[Blob, Blob]]
 """The old and the new version of each file, by path."""
@@ -36,7 +40,10 @@ _STATUSES = {b"A": "added", b"D": "deleted", b"R": "renamed"}
 
 
 class FileStat(NamedTuple):
-    """``status``: ``added``, ``deleted``, ``renamed`` or ``modified``. A binary file has no lines."""
+    """The size of one file's change.
+
+    ``status`` is ``added``, ``deleted``, ``renamed`` or ``modified``. Both line counts are 0 for a binary file.
+    """
 
     path: str
     status: str
@@ -55,10 +62,16 @@ def patch(
     *,
     after: Sequence[str] = (),
 ) -> bytes:
-    """The chosen writers' changes to ``files``, against HEAD. ``options``: those of `git diff-tree`.
+    """Return a patch of the chosen writers' changes to ``files``, against HEAD.
 
-    ``after``: the writers whose patches come before this one. A file that one of them has created is shown as a
-    change to their version. Nothing is written into the repository. Raises: CheckoutError.
+    Nothing is written into the repository.
+
+    Args:
+        options: passed to `git diff-tree`.
+        after: the names of the writers whose patches come before this one. If one of them created a file, this patch
+            shows a change to their version instead of creating the file again.
+
+    Raises: CheckoutError.
     """
     own = [file for file in files if any(map(chosen, file.owners))]
     if not own:
@@ -75,7 +88,7 @@ def patch(
 
 
 def counts(work: Work, files: Iterable[FileWork], chosen: Chosen, *, after: Sequence[str] = ()) -> Counts:
-    """The files and lines in `patch`. Raises: CheckoutError."""
+    """Count the files and lines in the result of `patch`. Raises: CheckoutError."""
     own = [file for file in files if any(map(chosen, file.owners)) and not file.has_only_retractions(chosen)]
     earlier = _by_any(after)
     counted: list[tuple[int, int]] = []
@@ -91,12 +104,15 @@ def counts(work: Work, files: Iterable[FileWork], chosen: Chosen, *, after: Sequ
 
 
 def _by_any(names: Sequence[str]) -> Chosen:
-    """Select each name's changes. `written_by` with two names would also select what is uncertain between them."""
+    """Return a predicate that selects the changes of each name.
+
+    Unlike `written_by` with several names, it does not select a change that may be by either of two of them.
+    """
     return lambda writer: any(written_by(name)(writer) for name in names)
 
 
 def _is_created_by(work: Work, file: FileWork, chosen: Chosen) -> bool:
-    """Is it a new text file that one of these writers has begun, and in which they still have lines?"""
+    """Return true if a chosen writer created this new text file, and the chosen writers still have lines in it."""
     if not any(map(chosen, file.owners)) or file.original or file.divisible_lines is None:
         return False
     for stored in work.store.latest_entries_of(work.worktree, file.path, _MAX_SEARCHED_ENTRIES):
@@ -112,7 +128,10 @@ def onto(
     files: Sequence[FileWork],
     options: Sequence[str],
 ) -> bytes:
-    """From ``old`` to ``committed`` with everybody's changes to ``files``. Raises: CheckoutError."""
+    """Return a patch from ``old`` to ``committed`` plus everybody's uncommitted changes to ``files``.
+
+    Raises: CheckoutError.
+    """
     changed = {file.path for file in files}
     with _scratch(work.tree) as scratch:
         new = {path: entry for path, entry in committed.items() if path not in changed}
@@ -120,7 +139,7 @@ def onto(
 
 
 def between(tree: WorkingTree, sides: Sides, options: Sequence[str]) -> bytes:
-    """Raises: CheckoutError."""
+    """Return a patch from the old to the new version of each file in ``sides``. Raises: CheckoutError."""
     if not sides:
         return b""
     with _scratch(tree) as scratch:
@@ -128,7 +147,7 @@ def between(tree: WorkingTree, sides: Sides, options: Sequence[str]) -> bytes:
 
 
 def stats(tree: WorkingTree, several: Sequence[Sides]) -> list[list[FileStat]]:
-    """For each of ``several``, from one run of Git. Raises: CheckoutError."""
+    """Return the file statistics for each item of ``several``, using a single Git command. Raises: CheckoutError."""
     if not any(several):
         return [[] for _ in several]
     trimmed = [{path: _trimmed(*pair) for path, pair in sides.items()} for sides in several if sides]
@@ -138,14 +157,19 @@ def stats(tree: WorkingTree, several: Sequence[Sides]) -> list[list[FileStat]]:
 
 
 def parsed_stats(output: bytes) -> list[list[FileStat]]:
-    """Git's output for `TO_COUNT`, for each pair of trees that differ. It has the statuses, then the numbers."""
+    """Parse Git's output for the options `TO_COUNT`. Return one list for each pair of trees that differ.
+
+    For each pair, Git prints the statuses of all files first, and then the line counts of all files.
+    """
     listings: list[list[FileStat]] = []
     statuses: deque[str] = deque()
     fields = iter(output.split(b"\0")[:-1])
     for field in fields:
         if field.partition(b"\t")[0].isdigit() or field.startswith(b"-\t"):
             added, removed, path = field.split(b"\t", 2)
-            path = path or [next(fields), next(fields)][1]
+            if not path:  # for a rename, the old and the new path follow as separate fields
+                next(fields)
+                path = next(fields)
             counts = (int(count) if count.isdigit() else 0 for count in (added, removed))
             listings[-1].append(FileStat(repo_paths.from_bytes(path), statuses.popleft(), *counts))
             continue
@@ -159,7 +183,7 @@ def parsed_stats(output: bytes) -> list[list[FileStat]]:
 
 
 def _trimmed(old: Blob, new: Blob) -> tuple[Blob, Blob]:
-    """Two texts without the lines that both begin and end with, which Git need not be given to count the others."""
+    """Remove the lines with which both texts begin and end. Git does not need those to count the changed lines."""
     if not old.content or not new.content or b"\0" in old.content or b"\0" in new.content:
         return old, new
     start = old.content.rfind(b"\n", 0, _common_length(old.content, new.content)) + 1
@@ -170,7 +194,7 @@ def _trimmed(old: Blob, new: Blob) -> tuple[Blob, Blob]:
 
 
 def _common_length(first: bytes, second: bytes) -> int:
-    """Of their beginning."""
+    """Return the length of the common prefix."""
     return bisect_left(range(1, len(second) + 1), True, key=lambda length: not first.startswith(second[:length]))
 
 
@@ -184,6 +208,7 @@ def _scratch(tree: WorkingTree) -> Iterator[_Scratch]:
 
 
 def _entries(scratch: _Scratch, files: Iterable[FileWork], chosen: Chosen) -> dict[str, TreeEntry]:
+    """Store each file's version with only the chosen writers' changes, and return the tree entries by path."""
     entries, unread = {}, {}
     for file in (file for file in files if file.mode):
         mode, content = file.only(chosen)
@@ -198,12 +223,17 @@ def _entries(scratch: _Scratch, files: Iterable[FileWork], chosen: Chosen) -> di
             entries[file.place_for(chosen).path] = TreeEntry(mode, scratch.pack.add("blob", content))
     for paths in index.batches(unread):
         ids = scratch.git("-c", "core.safecrlf=false", "hash-object", "-w", "--", *map(index.argument, paths)).split()
-        entries |= {path: TreeEntry(unread[path], one.decode()) for path, one in zip(paths, ids, strict=True)}
+        entries |= {
+            path: TreeEntry(unread[path], object_id.decode()) for path, object_id in zip(paths, ids, strict=True)
+        }
     return entries
 
 
 class _Scratch:
-    """An object directory that borrows from the repository's. ``pack``: the objects to write into it."""
+    """A temporary object directory that can also read the repository's objects.
+
+    ``pack`` collects the new objects, which `diff` writes into the directory.
+    """
 
     def __init__(self, tree: WorkingTree, folder: str) -> None:
         self.checkout = tree
@@ -213,7 +243,10 @@ class _Scratch:
     def diff(
         self, pairs: Sequence[tuple[Mapping[str, TreeEntry], Mapping[str, TreeEntry]]], options: Sequence[str]
     ) -> bytes:
-        """Call it once. With several pairs, Git starts each one's output with a line that names the two trees."""
+        """Write the collected objects, and return the diff of each pair of trees. Call this only once.
+
+        With several pairs, Git starts the output for each pair with a line that names its two trees.
+        """
         trees = [(self.tree(old), self.tree(new)) for old, new in pairs]
         self.pack.write(self._folder)
         command = ("diff-tree", "-r", "--find-renames", *options)
@@ -236,14 +269,14 @@ class _Scratch:
         env = {
             "GIT_OBJECT_DIRECTORY": self._folder,
             "GIT_ALTERNATE_OBJECT_DIRECTORIES": f'"{objects}"',
-            "GIT_INDEX_FILE": f"{self._folder}/no-index",  # reading a large one would take longer than the diff
+            "GIT_INDEX_FILE": f"{self._folder}/no-index",  # a large index takes longer to read than the diff
         }
         return git.GitProcess(
             ["-C", self.checkout.root, *arguments], git.scrubbed(os.environ) | env, stdin=stdin
         ).result()
 
     def tree(self, entries: Mapping[str, TreeEntry]) -> str:
-        """The id of a tree with just these files."""
+        """Build a tree with just these files, and return its id."""
         rows: dict[bytes, TreeEntry] = {}
         directories = defaultdict[str, dict[str, TreeEntry]](dict)
         for path, entry in entries.items():

@@ -1,6 +1,10 @@
-"""Find the lines that another writer has indented for its uncommitted block, or wrapped for its new item. Pure.
+"""Find layout changes to one writer's lines that only make sense with another writer's uncommitted code. Pure.
 
-Such a line stays its first writer's, so either can commit first. It then goes in as it was written.
+Say Ana adds a line, and Ben indents it to put it inside his new `if`. Or Ben wraps her list over several lines to add
+an item. Such a change is a "touch-up": the line stays Ana's, so that either of them can commit first. If Ana commits
+first, her line must be committed as she wrote it.
+
+``lines`` always includes the removed lines, and says who added and who removed each line.
 """
 
 from __future__ import annotations
@@ -16,7 +20,10 @@ from synapse_git.history.lines.writers import Chosen
 
 
 def find(lines: Sequence[Line], chosen: Chosen) -> set[TouchUp]:
-    """Find those touch-ups in the chosen writers' lines. An indentation that no changed block explains is a fix."""
+    """Return the touch-ups in the chosen writers' lines that serve another writer's new block or list item.
+
+    An indentation change that no changed block explains is taken to be a fix, and is not returned.
+    """
     by_others: dict[int, list[TouchUp]] = {}
     for index, line in enumerate(lines):
         if line.touch_up and any(map(chosen, line.added_by)):
@@ -26,13 +33,13 @@ def find(lines: Sequence[Line], chosen: Chosen) -> set[TouchUp]:
         for touch_up in touch_ups:
             if touch_up.committed:
                 continue
-            if _follows_a_block(lines, index, touch_up) or _makes_room(lines, index, touch_up):
+            if _indents_for_block(lines, index, touch_up) or _wraps_for_new_item(lines, index, touch_up):
                 found.add(touch_up)
     return found
 
 
-def _makes_room(lines: Sequence[Line], index: int, touch_up: TouchUp) -> bool:
-    """Has it given each item of a list a line, and is an item of its own writer next to those?"""
+def _wraps_for_new_item(lines: Sequence[Line], index: int, touch_up: TouchUp) -> bool:
+    """Return true if the touch-up wrapped a list over several lines, and its writer added an item next to them."""
     if not touch_up.wraps:
         return False
     end = index + len(touch_up.after)
@@ -45,7 +52,8 @@ def _is_item(text: bytes) -> bool:
     return not opens_list(text) and not text.lstrip().startswith((b")", b"]"))
 
 
-def _follows_a_block(lines: Sequence[Line], index: int, touch_up: TouchUp) -> bool:
+def _indents_for_block(lines: Sequence[Line], index: int, touch_up: TouchUp) -> bool:
+    """Return true if the touch-up changed the indentation, and its writer added or removed an enclosing line."""
     if not touch_up.indents:
         return False
     depth = max(len(indentation(texts[0])) for texts in (touch_up.before, touch_up.after))
@@ -55,11 +63,12 @@ def _follows_a_block(lines: Sequence[Line], index: int, touch_up: TouchUp) -> bo
 
 
 def _changed_outer_lines(lines: Sequence[Line], index: int, depth: int) -> Iterator[Line]:
-    """Yield the lines above ``index`` that are less deep than ``depth``, up to the first that is unchanged."""
+    """Yield the lines above ``index`` that are indented less than ``depth``, going up until one is unchanged."""
     for above in reversed(range(index)):
         line = lines[above]
         if line.text.strip() and len(indentation(line.text)) < depth:
             if not line_owners.is_changed(line):
                 return
-            if not opens_list(line.text):  # a new call around a line corrects it
+            # Wrapping a line in a new call is a correction of that line, and not a new block.
+            if not opens_list(line.text):
                 yield line

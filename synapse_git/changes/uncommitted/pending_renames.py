@@ -1,4 +1,11 @@
-"""Keep another writer's uncommitted rename out of a commit, also where it has reached the committed lines. Pure."""
+"""Keep another writer's uncommitted rename out of a commit, even where it has changed the lines being committed. Pure.
+
+Say Ana adds a call of `load()`, and Ben then renames `load` to `read` everywhere, including in her line. If Ana commits
+first, HEAD still defines `load`. So her line must be committed with the old name. Start at `left_out`.
+
+Ben's change to Ana's line is a "touch-up". A "swap" is the replacement of one name by another. ``chosen`` selects the
+writers whose changes are being committed.
+"""
 
 from __future__ import annotations
 
@@ -14,10 +21,13 @@ from synapse_git.history.lines.writers import Chosen, Writers
 
 
 def left_out(lines: Sequence[Line], chosen: Chosen, files: OtherFiles) -> Sequence[Line]:
-    """``lines``, in which the chosen writers have their texts from before the pending renames and layouts of others.
+    """Return ``lines`` with other writers' pending renames and layout changes split off from the chosen writers' lines.
 
-    A rename is pending while it has an uncommitted change to a line of HEAD. Any other is committed already, or
-    concerns only uncommitted code, and so is whole with the new name.
+    The chosen writers then own their earlier texts, and each rename is a separate change by its own writer. For layout
+    changes, see `pending_layouts`.
+
+    A rename is "pending" while it includes an uncommitted change to a line of HEAD. Any other rename is either
+    committed already or only concerns uncommitted code, so the new name works.
     """
     layouts = pending_layouts.find(lines, chosen)
     if not layouts and not _renames_by_others(lines, chosen):
@@ -49,23 +59,28 @@ def _renames_by_others(lines: Sequence[Line], chosen: Chosen) -> list[TouchUp]:
 
 
 def _pending(touch_ups: Sequence[TouchUp], files: Sequence[OtherFile]) -> set[Swap]:
+    """Return the swaps in ``touch_ups`` that belong to a pending rename, and so must stay out of the commit."""
     changed_names = {renamers: _changed_names(renamers, files) for renamers in {one.by for one in touch_ups}}
     pending: set[Swap] = set()
     for renamers, (removed, added) in changed_names.items():
-        made: set[Swap] = set()
+        swaps_made: set[Swap] = set()
         for touch_up in touch_ups:
             if overlap(touch_up.by, renamers):
-                made.update(touch_up.renames())
-        pending |= _leading(made, removed, added)
-    # A line goes back as a whole. So its other renames have to stay out of every line.
+                swaps_made.update(touch_up.renames())
+        pending |= _connecting_swaps(swaps_made, removed, added)
+    # A line can only be reverted as a whole. If it has a pending swap, its other swaps are reverted too. For
+    # consistency, those other swaps must then stay out of every line.
     by_line = [set(touch_up.renames()) for touch_up in touch_ups]
     while mixed := [swaps for swaps in by_line if swaps & pending and swaps - pending]:
         pending.update(*mixed)
     return pending
 
 
-def _leading(swaps: set[Swap], old_names: set[bytes], new_names: set[bytes]) -> set[Swap]:
-    """Select the swaps that lead from an old name to a new one, also by way of names that were given up again."""
+def _connecting_swaps(swaps: set[Swap], old_names: set[bytes], new_names: set[bytes]) -> set[Swap]:
+    """Return the swaps that lead from one of ``old_names`` to one of ``new_names``.
+
+    The path may go through intermediate names, as when `load` was renamed to `fetch` and then to `read`.
+    """
     starts, ends = set(old_names), set(new_names)
     while further := {swap.new for swap in swaps if swap.old in starts} - starts:
         starts |= further
@@ -75,7 +90,10 @@ def _leading(swaps: set[Swap], old_names: set[bytes], new_names: set[bytes]) -> 
 
 
 def _changed_names(writers: Writers, files: Sequence[OtherFile]) -> tuple[set[bytes], set[bytes]]:
-    """The names that ``writers`` have taken out of HEAD, and those that they have added. A module's name counts."""
+    """Return the names in the lines of HEAD that ``writers`` removed, and the names in the lines that they added.
+
+    The path of a deleted or new file counts too, because it is the name of a module.
+    """
     removed, added = [], []
     for file in files:
         if not overlap(file.owners, writers):

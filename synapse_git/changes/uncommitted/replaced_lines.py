@@ -1,6 +1,7 @@
-"""Find the lines of an agent that the person has replaced, for a commit without corrections.
+"""Recover an agent's uncommitted lines that the user has replaced, for a commit without the user's corrections.
 
-Line owners keep the earlier text only after a small edit. Otherwise it is in the copy from before the save.
+A "correction" is the user's edit of an agent's uncommitted lines. After a small edit, the stored line owners still have
+the agent's text. After a larger edit, that text is only in the edit history's copy from before the user saved the file.
 """
 
 from __future__ import annotations
@@ -17,7 +18,13 @@ from synapse_git.history.storage.store import Store, Stored
 
 
 def added_to(state: FileState, chosen: Chosen, store: Store, newest_first: Iterable[Stored]) -> Ownership:
-    """The file's owners, with each such line as a removed one above its correction. Raises: CheckoutError."""
+    """Return the file's line owners, with the chosen agents' replaced lines added back.
+
+    Each such line is inserted above its correction, and is marked as removed. ``newest_first`` are the recorded changes
+    of the file.
+
+    Raises: CheckoutError.
+    """
     if not any(run.corrects for run in state.ownership.runs or ()):
         return state.ownership
     content = store.blobs.get(state.stored or state.copy.blob) or b""
@@ -42,9 +49,13 @@ def added_to(state: FileState, chosen: Chosen, store: Store, newest_first: Itera
 
 
 def _with_lost(lines: Sequence[Line], before: Sequence[bytes], lost: Mapping[bytes, Writers]) -> list[Line]:
+    """Insert the ``lost`` lines of the earlier version ``before`` above the corrections that replaced them.
+
+    ``lost`` maps the fingerprint of each such line to its writers.
+    """
     present = [index for index, line in enumerate(lines) if not line.removed_by]
     result = list(lines)
-    # Backwards, so that an insertion moves no place that is still to come.
+    # Go backwards, so that an insertion does not shift the indexes of the hunks still to come.
     for hunk in reversed(line_matching.hunks(line_owners.current(lines), before)):
         corrections = [index for index in present[hunk.start : hunk.end] if lines[index].corrects]
         if not corrections:
@@ -52,12 +63,12 @@ def _with_lost(lines: Sequence[Line], before: Sequence[bytes], lost: Mapping[byt
         start = present[hunk.start - 1] + 1 if hunk.start else 0
         end = present[hunk.end] if hunk.end < len(present) else len(lines)
         block = list(lines[start:end])
-        at = corrections[0] - start
+        insert_at = corrections[0] - start
         for text in reversed(hunk.new):
-            known = [line.text for line in block]
-            if text in known[:at]:
-                at = known.index(text)
+            block_texts = [line.text for line in block]
+            if text in block_texts[:insert_at]:
+                insert_at = block_texts.index(text)
             elif fingerprint(text) in lost:
-                block.insert(at, Line(text, lost[fingerprint(text)], lines[corrections[0]].added_by))
+                block.insert(insert_at, Line(text, lost[fingerprint(text)], lines[corrections[0]].added_by))
         result[start:end] = block
     return result

@@ -1,4 +1,19 @@
-"""Select some writers' lines of a file. Whether the result may stand alone is decided in `separability`. Pure."""
+"""Build a version of a file that has only some writers' uncommitted changes. Pure.
+
+`to_commit` keeps the chosen writers' changes, and `without` removes changes for an undo. `align` finds out which
+changes another version has, such as the staged one. Whether a result works on its own is decided in `separability`.
+
+``lines`` is always the file's full line history. It includes removed lines, and says who added and who removed each
+line. A line that nobody added is a line of HEAD. The writers of a change are its "owners".
+
+Terms:
+
+- A "refactored" line is a line of HEAD that a writer has only reformatted, or in which it has only renamed something.
+  HEAD's version directly precedes it in ``lines``.
+- A "touch-up" is the same kind of change to another writer's uncommitted line. That line keeps its owner.
+- A "crossing" is a line that was never in the file. If Ana replaces a line of HEAD and Ben touches up her version, the
+  crossing is HEAD's line with Ben's touch-up.
+"""
 
 from __future__ import annotations
 
@@ -21,11 +36,11 @@ from synapse_git.history.lines.line_owners import Line, is_changed
 from synapse_git.history.lines.writers import NOBODY, Chosen, Writers
 
 OwnerFilter = Callable[[Writers], Writers]
-"""Gives the owners that a change keeps in an undo. The change goes if there are none."""
+"""Takes the owners of a change, and returns those that remain after an undo. If none remain, the change is removed."""
 
 
 class KeptLines(NamedTuple):
-    """``kept``: for each of ``lines``, whether the result has it."""
+    """A selection of lines. ``kept`` says for each of ``lines`` whether the result has it."""
 
     lines: Sequence[Line]
     kept: Sequence[bool]
@@ -36,7 +51,13 @@ class KeptLines(NamedTuple):
 
 
 class Remainder(NamedTuple):
-    """``lines``: the file after an undo. In ``selection``, each touch-up that goes is a replacement by its writer."""
+    """What is left of a file after an undo.
+
+    Attributes:
+        lines: the line history after the undo.
+        selection: the same result as a selection from the lines before the undo. Each undone touch-up is spelled out
+            there as a replacement by its writer.
+    """
 
     lines: list[Line]
     selection: KeptLines
@@ -47,12 +68,12 @@ class Remainder(NamedTuple):
 
 
 def join(texts: Sequence[bytes]) -> bytes:
-    """A file's content. A line that was the last one gets a line end if another follows it now."""
+    """Join lines into a file's content. A former last line gets a line ending if another line now follows it."""
     return b"".join(line_matching.with_ends(texts))
 
 
 def blocks(lines: Sequence[Line]) -> Iterator[range]:
-    """The indexes of each run of changed lines."""
+    """Yield the range of indexes of each run of changed lines."""
     for is_block, group in groupby(range(len(lines)), lambda index: is_changed(lines[index])):
         if is_block:
             indexes = list(group)
@@ -60,40 +81,42 @@ def blocks(lines: Sequence[Line]) -> Iterator[range]:
 
 
 def rewritten(block: Sequence[Line]) -> set[Line]:
-    """The uncommitted lines in whose place another writer has put its own.
+    """Return the uncommitted lines that another writer has replaced with lines of its own, and not just deleted.
 
-    A replacement stands below the removed line, or directly above it if the two were joined.
-    It does not stand beyond the next line of the removed line's own writer.
+    A replacement is below the removed line, but before the next line by the removed line's own writer. It can also be
+    directly above the removed line, if two lines were joined.
     """
-    with_adders_above, above = [], NOBODY
+    with_adders_above, adders_above = [], NOBODY
     for line in block:
-        with_adders_above.append((line, above))
+        with_adders_above.append((line, adders_above))
         if not line.removed_by:
-            above = line.added_by
-    gone = set()
-    # For each writer of a removed line, who has lines between here and its own next one.
-    below = {line.added_by: NOBODY for line in block if line.added_by and line.removed_by}
-    for line, above in reversed(with_adders_above):
+            adders_above = line.added_by
+    replaced = set()
+    # Walk upwards. For each writer of a removed line, track who has added lines between the current position and that
+    # writer's next line below.
+    adders_below = {line.added_by: NOBODY for line in block if line.added_by and line.removed_by}
+    for line, adders_above in reversed(with_adders_above):
         if line.removed_by:
             if not line.added_by or line.is_only_deleted:
                 continue
-            if not line_order.overlap(line.removed_by, above | below[line.added_by]):
+            if not line_order.overlap(line.removed_by, adders_above | adders_below[line.added_by]):
                 continue
-            gone.add(line)
-        elif line.added_by in below and is_significant(line.text):
-            below[line.added_by] = NOBODY
-        for writers in below:
-            below[writers] |= line.added_by
-    return gone
+            replaced.add(line)
+        elif line.added_by in adders_below and is_significant(line.text):
+            adders_below[line.added_by] = NOBODY
+        for writers in adders_below:
+            adders_below[writers] |= line.added_by
+    return replaced
 
 
 # ---- commit ----
 
 
 def to_commit(lines: Sequence[Line], chosen: Chosen, needed: Collection[Line] = ()) -> KeptLines:
-    """The chosen writers' changes. A line of theirs that another has only deleted stays out.
+    """Select HEAD's lines plus the chosen writers' changes.
 
-    ``needed``: lines of theirs that go in, whatever another has done to them.
+    A line of the chosen writers is left out if another writer has deleted it without a replacement. The lines in
+    ``needed`` are exempt: they are included whatever another writer has done to them.
     """
     lines = as_committed(lines, chosen, needed)
     deleted = {index for index in _only_deleted(lines) if lines[index] not in needed}
@@ -105,14 +128,14 @@ def to_commit(lines: Sequence[Line], chosen: Chosen, needed: Collection[Line] = 
 
 
 def as_shown(lines: Sequence[Line], chosen: Chosen) -> list[Line]:
-    """`as_committed`, without the lines that `to_commit` leaves out for every writer."""
+    """Return the result of `as_committed`, without the lines that `to_commit` leaves out for every writer."""
     lines = as_committed(lines, chosen)
     deleted = _only_deleted(lines)
     return [line for index, line in enumerate(lines) if index not in deleted]
 
 
 def _only_deleted(lines: Sequence[Line]) -> set[int]:
-    """The indexes of the uncommitted lines that another writer has removed, and put nothing in their place."""
+    """Return the indexes of the uncommitted lines that another writer has removed without a replacement."""
     deleted = set()
     for block in blocks(lines):
         replaced = rewritten(lines[block.start : block.stop])
@@ -120,7 +143,8 @@ def _only_deleted(lines: Sequence[Line]) -> set[int]:
             line = lines[index]
             if line.added_by and line.removed_by and not line.is_moved and line not in replaced:
                 deleted.add(index)
-    # Without a renamed line of HEAD, the renamer's commit would have the other's deletion.
+    # Say Ana renames something in a line of HEAD, and Ben deletes that line. Ana's commit removes HEAD's version of the
+    # line. If her version were left out too, her commit would contain Ben's deletion.
     for index in line_refactorings.replaced(lines) if deleted else ():
         if lines[index].added_by != lines[index].removed_by:
             deleted.discard(index)
@@ -128,10 +152,11 @@ def _only_deleted(lines: Sequence[Line]) -> set[int]:
 
 
 def as_committed(lines: Sequence[Line], chosen: Chosen, needed: Collection[Line] = ()) -> list[Line]:
-    """``lines`` with the owners that a commit of the chosen writers goes by.
+    """Return ``lines`` with the owners adjusted for a commit of the chosen writers.
 
-    Whoever has replaced a refactored line counts as having replaced HEAD's, so the refactoring goes along with it.
-    But a commit of the renamer alone has its whole rename. ``needed``: as in `to_commit`.
+    Say Ana refactors a line, and Ben then replaces it. Ben counts as having replaced HEAD's line directly, so the
+    refactoring of that line becomes part of his change. But if Ana commits without Ben, her rename must be complete, so
+    the line stays hers. The lines in ``needed`` are never adjusted.
     """
     result = list(lines)
     for index in line_refactorings.replaced(lines):
@@ -143,7 +168,10 @@ def as_committed(lines: Sequence[Line], chosen: Chosen, needed: Collection[Line]
 
 
 def _is_needed_alone(lines: Sequence[Line], index: int) -> bool:
-    """Is this replaced line part of a change of nesting, or of a rename whose new name the file still has?"""
+    """Return true if the writer who refactored this replaced line needs it in a commit of its own.
+
+    That is so for a crossing, as after a change of nesting, and for a rename whose new name is still in the file.
+    """
     original, line = lines[index - 1 : index + 1]
     if line.is_crossing:
         return True
@@ -153,6 +181,7 @@ def _is_needed_alone(lines: Sequence[Line], index: int) -> bool:
 
 
 def _skip_refactoring(lines: list[Line], index: int) -> None:
+    """Credit the refactoring at ``index`` to the writers who later replaced the refactored line."""
     replacers = lines[index].removed_by
     lines[index - 1] = lines[index - 1]._replace(removed_by=replacers)
     lines[index] = lines[index]._replace(added_by=replacers)
@@ -162,25 +191,27 @@ def _skip_refactoring(lines: list[Line], index: int) -> None:
 
 
 def without(lines: Sequence[Line], strip: OwnerFilter) -> Remainder:
-    """Take changes out, whatever has been built on them."""
+    """Remove the changes for which ``strip`` leaves no owner, even if other changes depend on them."""
     lines = list(lines)
     for index in [*line_refactorings.replaced(lines)]:
         original, line = lines[index - 1 : index + 1]
-        # Nothing is built on a layout, or on a touch-up that came later than the line's replacement.
-        is_loose = line.is_crossing or line_owners.is_reformatted(original, line)
-        if is_loose and not strip(line.added_by):
+        # The line's replacement depends neither on a reformatting nor on a crossing, whose touch-up came after the
+        # replacement. So undoing those leaves the replacement as it is.
+        is_independent = line.is_crossing or line_owners.is_reformatted(original, line)
+        if is_independent and not strip(line.added_by):
             _skip_refactoring(lines, index)
-    apart = _touch_ups_apart(lines, strip)
-    rest, kept = [], []
-    for line in apart:
+    expanded = _expand_touch_ups(lines, strip)
+    remaining, kept = [], []
+    for line in expanded:
         stripped = _stripped(line, strip)
         if stripped and not (stripped.added_by and stripped.added_by == stripped.removed_by):
-            rest.append(stripped)
+            remaining.append(stripped)
         kept.append(stripped is not None and not stripped.removed_by)
-    return Remainder(_mended(rest, b"".join(line_owners.current(lines))), KeptLines(apart, kept))
+    return Remainder(_mended(remaining, b"".join(line_owners.current(lines))), KeptLines(expanded, kept))
 
 
 def _stripped(line: Line, strip: OwnerFilter) -> Line | None:
+    """Return the line with only the owners that ``strip`` leaves, or None if its addition is undone."""
     if not is_changed(line):
         return line
     adders = strip(line.added_by)
@@ -191,42 +222,54 @@ def _stripped(line: Line, strip: OwnerFilter) -> Line | None:
     return line._replace(added_by=adders, removed_by=removers, is_only_deleted=is_only_deleted)
 
 
-def _touch_ups_apart(block: Sequence[Line], strip: OwnerFilter) -> list[Line]:
-    """``block`` with the touch-ups that go written out: the earlier lines as removed, the present ones as added."""
+def _expand_touch_ups(block: Sequence[Line], strip: OwnerFilter) -> list[Line]:
+    """Spell out each touch-up that is being undone as an ordinary replacement by its writer.
+
+    The lines from before the touch-up are inserted as removed, and the present lines are marked as added.
+    """
     result: list[Line] = []
     at = 0
     while at < len(block):
         line, touch_up = block[at], block[at].touch_up
         if touch_up is None or touch_up.committed or strip(touch_up.by) or line.removed_by:
-            result.append(_as_it_returns(line, strip))
+            result.append(_revert_touch_ups_of_restored(line, strip))
             at += 1
             continue
         group = block[at : at + len(touch_up.after)]
-        if not line_renames.reads_as(group, touch_up.after):  # its owner has changed a part of it since
+        # The line's owner has changed part of the touched-up text since, so the touch-up cannot be reverted.
+        if not line_renames.reads_as(group, touch_up.after):
             result.append(line._replace(touch_up=None))
             at += 1
             continue
         texts_with_touch_ups = zip(touch_up.before, touch_up.earlier, strict=True)
         earlier = [Line(text, line.added_by, NOBODY, older) for text, older in texts_with_touch_ups]
-        restored = (old for old in _touch_ups_apart(earlier, strip) if old.added_by == line.added_by)
+        restored = (old for old in _expand_touch_ups(earlier, strip) if old.added_by == line.added_by)
         result += [old._replace(removed_by=touch_up.by) for old in restored]
         result += [Line(new.text, touch_up.by) for new in group]
         at += len(group)
     return result
 
 
-def _as_it_returns(line: Line, strip: OwnerFilter) -> Line:
-    """A replaced line comes back without the touch-ups that go, as when it was first renamed and then extended."""
+def _revert_touch_ups_of_restored(line: Line, strip: OwnerFilter) -> Line:
+    """If the undo brings this removed line back, revert those of its touch-ups that are also being undone.
+
+    For example, Ben renames something in Ana's line, and later extends the line. Undoing Ben's changes must restore her
+    line with the old name.
+    """
     touch_up = line.touch_up
     if not touch_up or not line.removed_by or line.is_crossing or touch_up.committed:
         return line
     if strip(line.removed_by) or strip(touch_up.by) or touch_up.after != (line.text,) or len(touch_up.before) > 1:
         return line
-    return _as_it_returns(line._replace(text=touch_up.before[0], touch_up=touch_up.earlier[0]), strip)
+    return _revert_touch_ups_of_restored(line._replace(text=touch_up.before[0], touch_up=touch_up.earlier[0]), strip)
 
 
 def _mended(lines: list[Line], whole: bytes) -> list[Line]:
-    """With the line ends and commas that are due now. On a line of HEAD, they are a change of the next writer below."""
+    """Repair the line endings and JSON commas of ``lines`` after an undo. ``whole`` is the content before the undo.
+
+    A repair counts as a change by the line's own writer. On a line of HEAD, it counts as a change by the writer of the
+    next changed line below.
+    """
     texts = json_commas.mended(line_matching.with_ends(line_owners.current(lines)), whole)
     if _loses_final_newline(lines, whole):
         texts[-1] = without_end(texts[-1])
@@ -238,12 +281,17 @@ def _mended(lines: list[Line], whole: bytes) -> list[Line]:
         if text == line.text or not owners:
             result.append(line)
         else:
-            result += [Line(text, owners), *([] if line.added_by else [line._replace(removed_by=owners)])]
+            result.append(Line(text, owners))
+            if not line.added_by:
+                result.append(line._replace(removed_by=owners))
     return result[::-1]
 
 
 def _loses_final_newline(lines: Sequence[Line], whole: bytes) -> bool:
-    """If the file has none and HEAD has none, an added line that is the last one now gets none either."""
+    """Return true if the last line must lose its newline.
+
+    That is so if an added line has become the last one, and neither the file nor HEAD's version ended with a newline.
+    """
     last = next((line for line in reversed(lines) if not line.removed_by), None)
     last_in_head = next((line.text for line in reversed(lines) if not line.added_by), b"")
     if last is None or not last.added_by or whole.endswith(b"\n") or last_in_head.endswith(b"\n"):
@@ -255,7 +303,13 @@ def _loses_final_newline(lines: Sequence[Line], whole: bytes) -> bool:
 
 
 class VersionLines(NamedTuple):
-    """Lines that another version has; then ``missing`` ones, in whose place it has the ``unknown`` texts."""
+    """One section of a comparison between the line history and another version of the file.
+
+    Attributes:
+        present: lines that the version has.
+        missing: the lines after those, which the version lacks.
+        unknown: the texts that the version has in place of the missing lines. They match no line of the history there.
+    """
 
     present: Sequence[Line]
     missing: Sequence[Line]
@@ -263,28 +317,36 @@ class VersionLines(NamedTuple):
 
 
 def align(lines: Sequence[Line], texts: Sequence[bytes]) -> list[VersionLines]:
-    """Which of ``lines`` the version ``texts`` has."""
-    # Equal lines make a diff ambiguous, so the likely versions are tried first: all, none, or one writer's changes.
+    """Compare ``lines`` with the version ``texts``, and return which lines that version has, in sections."""
+    # Repeated lines make a diff ambiguous. So first try the likely versions, which have all changes, no changes, or the
+    # changes of one writer.
     owners = line_owners.owners(lines)
-    for some in (owners, NOBODY, *({one for one in owners if one.overlaps(owner)} for owner in sorted(owners))):
-        if line_owners.with_only(lines, some.__contains__) == texts:
+    for included in (
+        owners,
+        NOBODY,
+        *({writer for writer in owners if writer.overlaps(owner)} for owner in sorted(owners)),
+    ):
+        if line_owners.with_only(lines, included.__contains__) == texts:
             return [
                 VersionLines([line], (), ())
-                if line_owners.with_only([line], some.__contains__)
+                if line_owners.with_only([line], included.__contains__)
                 else VersionLines((), [line], ())
                 for line in lines
             ]
-    every = [line.text for line in lines]
-    ended = [text if text.endswith(b"\n") else text + b"\0\n" for text in every]
-    hunks = line_matching.hunks(ended, [text if text.endswith(b"\n") else text + b"\0\n" for text in texts])
+    # Otherwise use a diff. A line without a newline can be in the middle of the line history, so it gets a temporary
+    # ending.
+    all_texts = [line.text for line in lines]
+    terminated = [text if text.endswith(b"\n") else text + b"\0\n" for text in all_texts]
+    hunks = line_matching.hunks(terminated, [text if text.endswith(b"\n") else text + b"\0\n" for text in texts])
 
-    def unchanged(hunk: Hunk) -> int:
+    def count_unchanged(hunk: Hunk) -> int:
         return sum(not is_changed(line) for line in lines[hunk.start : hunk.end])
 
     spans, done = [], 0
-    for index, found in enumerate(hunks):
-        high = hunks[index + 1].start if index + 1 < len(hunks) else len(lines)
-        hunk = min(line_matching.equivalent_hunks(found, ended, done, high), key=unchanged)
+    for index, diff_hunk in enumerate(hunks):
+        limit = hunks[index + 1].start if index + 1 < len(hunks) else len(lines)
+        # If a hunk fits in several places, choose the one where the fewest unchanged lines of HEAD are missing.
+        hunk = min(line_matching.equivalent_hunks(diff_hunk, terminated, done, limit), key=count_unchanged)
         unknown = [text.removesuffix(b"\0\n") for text in hunk.new]
         spans.append(VersionLines(lines[done : hunk.start], lines[hunk.start : hunk.end], unknown))
         done = hunk.end
@@ -292,10 +354,13 @@ def align(lines: Sequence[Line], texts: Sequence[bytes]) -> list[VersionLines]:
 
 
 def switched(spans: Sequence[VersionLines], chosen: Callable[[Writers], bool], *, on: bool) -> list[bytes]:
-    """The aligned version with the chosen changes put in (``on``) or taken out. The rest stays as it is."""
+    """Return the lines of an aligned version, with the chosen changes applied (``on``) or reverted.
+
+    ``spans`` comes from `align`. All other changes stay as they are in that version.
+    """
     present = set(writers_in(spans))
 
-    def is_in(line: Line, *, was: bool) -> bool:
+    def is_in_result(line: Line, *, was: bool) -> bool:
         if line.removed_by and chosen(line.removed_by):
             return not on and (was or not line.added_by or line.added_by in present)
         if line.added_by and chosen(line.added_by):
@@ -304,18 +369,21 @@ def switched(spans: Sequence[VersionLines], chosen: Callable[[Writers], bool], *
 
     texts: list[bytes] = []
     for span in spans:
-        texts += [line.text for line in span.present if is_in(line, was=True)]
-        texts += [line.text for line in span.missing if is_in(line, was=False)]
-        # Unknown lines in the place of chosen changes alone are an earlier version of those.
+        texts += [line.text for line in span.present if is_in_result(line, was=True)]
+        texts += [line.text for line in span.missing if is_in_result(line, was=False)]
+        # If the unknown texts stand in for chosen changes only, they are an earlier version of those changes, and are
+        # dropped.
         if not (span.missing and all(chosen(line.added_by or line.removed_by) for line in span.missing)):
             texts += span.unknown
     return texts
 
 
 def writers_in(spans: Iterable[VersionLines]) -> Iterator[Writers]:
-    """The owners of each change that the aligned version has; no owners for a line of which nothing is known."""
+    """Yield the owners of each change that an aligned version has. For a line of unknown origin, yield an empty set."""
     for span in spans:
         yield from (line.added_by for line in span.present if line.added_by)
         yield from (line.removed_by for line in span.missing if not line.added_by)
-        untouched = {text: line.added_by for line, one in line_owners.touch_ups(span.missing) for text in one.before}
-        yield from (untouched.get(text, NOBODY) for text in span.unknown if is_significant(text))
+        owners_by_earlier_text = {
+            text: line.added_by for line, touch_up in line_owners.touch_ups(span.missing) for text in touch_up.before
+        }
+        yield from (owners_by_earlier_text.get(text, NOBODY) for text in span.unknown if is_significant(text))

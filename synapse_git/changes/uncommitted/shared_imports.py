@@ -1,6 +1,17 @@
-"""Divide imports by name. An agent's new import also belongs to whoever needs it: alone, they would have written it.
+"""Separate the changes to import statements name by name, for a commit or an undo of some writers' changes. Pure.
 
-This only proposes line owners, and `divide` judges the result like any other. Pure.
+Say Ben adds `import os`, and Ana then uses `os` in her own new lines. Working alone, she would have written the import
+herself. So a commit of only her changes includes it. Start at `share`. This module only proposes line owners, and
+`divide` checks the result like any other.
+
+Terms:
+
+- The "result" is the file with only the changes of the "staying" writers. All other changes are "left out".
+- ``staying`` takes the writers of a change, and returns those who are staying.
+- An "entry" is one imported item of a statement, and its "alias" is the name that it gets in the file.
+- An entry is "retracted" if one writer added it and another removed it again.
+- To "reorder" a statement is to rewrite its line history as if certain entries had been changed first. The result can
+  then have those entries without the others.
 """
 
 from __future__ import annotations
@@ -21,15 +32,16 @@ from synapse_git.history.lines.line_owners import Line, head_texts
 from synapse_git.history.lines.writers import NOBODY, YOU, Writers
 from synapse_git.languages import parsers
 
-# Several imports of a file can have these aliases.
+# Aliases that bind no particular name, so that several imports in one file can have them.
 _NAMELESS = frozenset({b"*", b"_"})
 
 
 class Shared(NamedTuple):
-    """A file with its imports divided.
+    """A file's lines after its imports have been separated by name.
 
-    ``taken``: the names that the result imports although their writers are left out, each with those.
-    ``restored``: the lines that the result needs although another writer has removed their names.
+    Attributes:
+        taken: the names that the result imports although their writers are left out, each with those writers.
+        restored: the import lines that the result needs, although another writer has removed their names.
     """
 
     lines: Sequence[Line]
@@ -40,10 +52,10 @@ class Shared(NamedTuple):
 def share(
     path: str, lines: Sequence[Line], staying: OwnerFilter, files: OtherFiles, *, is_undo: bool = False
 ) -> Shared:
-    """Give the staying writers their own names of each import, and those that their lines need.
+    """Reassign the import lines, so that the result has the staying writers' entries and those that their lines need.
 
-    ``staying``: gives those of a change's owners whose changes are in the result.
-    ``is_undo``: the lines are to be stored, so a name that another writer has removed must not be forgotten.
+    Set ``is_undo`` if the returned lines will be stored. Statements with a retracted entry are then left alone, because
+    reordering could drop that entry from the history.
     """
     if byte_order_marks.has_moved(lines):
         shared = _share(path, byte_order_marks.removed(lines), staying, files, is_undo=is_undo)
@@ -75,7 +87,10 @@ def _share(path: str, lines: Sequence[Line], staying: OwnerFilter, files: OtherF
 
 
 def keep_committed(lines: Sequence[Line], staying: OwnerFilter, head: bytes, keepers: Writers) -> Sequence[Line]:
-    """Give ``keepers`` the names that ``head`` has got since the version on which ``lines`` were replayed."""
+    """Assign to ``keepers`` the added entries that have since been committed, so that they stay in the result.
+
+    ``lines`` were replayed on an older version of the file, and ``head`` is the content that HEAD has now.
+    """
     statements = import_statements.read([head])
 
     def choose(changed: ChangedImport) -> FirstChanges | None:
@@ -91,16 +106,18 @@ def keep_committed(lines: Sequence[Line], staying: OwnerFilter, head: bytes, kee
 
 
 _Needed = Mapping[Hashable, Mapping[Imported, Writers]]
-"""By the key of a statement, who needs each of its entries."""
+"""The writers who need each entry, by the key of the entry's statement."""
 
 _Offer = tuple[ChangedImport, Imported]
-"""An entry that the result could take along, with its statement."""
+"""An entry that could be included in the result, with its statement."""
 
 
 class _Result(NamedTuple):
     """The file without the left-out changes.
 
-    ``own_text``: the staying writers' lines. ``unbound``: by alias, the lines that use it where nothing binds it.
+    Attributes:
+        own_text: the staying writers' added lines, joined.
+        unbound: for each alias, the lines that use it although nothing in the result defines it.
     """
 
     lines: Sequence[Line]
@@ -109,7 +126,7 @@ class _Result(NamedTuple):
 
 
 class _Division:
-    """One division of the file ``path``."""
+    """The state for separating the changed import statements of one file."""
 
     def __init__(
         self,
@@ -126,7 +143,7 @@ class _Division:
         self._files = files
 
     def reordered(self, needed: _Needed) -> Sequence[Line]:
-        """Put the staying writers' names first, and the ``needed`` ones."""
+        """Return the lines, reordered so that the staying writers' entries and the ``needed`` entries come first."""
         chosen = {}
         for changed in self._statements:
             own = {entry: writers for entry, writers in changed.changes.items() if self._staying(writers)}
@@ -141,11 +158,12 @@ class _Division:
             return True
         if not own or not self._shares_lines(changed):
             return False
-        # A name on another's new statement needs its module just as that writer's names do.
+        # The statement may be new and written by somebody else. If its module is left out, the staying writers' entries
+        # cannot work either, so they are not separated from it.
         return bool(changed.in_head) or not any(self._lacks_origin(changed, entry) for entry in own)
 
     def needed(self, lines: Sequence[Line]) -> _Needed:
-        """Find the left-out entries that the staying lines use, and that may go along."""
+        """Find the left-out entries that the staying lines use, and that can be included in the result."""
         if not parsers.family(self._path):
             return {}
         offers = self._offers()
@@ -154,14 +172,16 @@ class _Division:
         for alias, candidates in offers.items():
             for (changed, entry), uses in self._with_uses(alias, candidates, result):
                 users = next((self._staying(line.added_by) for line in uses if line.added_by), NOBODY)
-                if uses and entry in changed.retracted:  # a line of HEAD may need it too, after a move
+                # After a move, a retracted entry may be needed by a line of HEAD, which has no writer. So the entry
+                # goes to whoever first added it.
+                if uses and entry in changed.retracted:
                     users = changed.retracted[entry].added_by
                 if users and not self._lacks_origin(changed, entry):
                     needed[changed.key][entry] = users
         return needed
 
     def _result(self, lines: Sequence[Line], aliases: Set[bytes]) -> _Result:
-        """Take the left-out changes out of ``lines``, and look for uses of ``aliases`` in the rest."""
+        """Remove the left-out changes from ``lines``, and find the uses of ``aliases`` in what remains."""
         result = [line for line in lines if not (self._is_left_out(line) or self._staying(line.removed_by))]
         own_text = b" ".join(line.text for line in result if line.added_by)
         retracted = {entry.alias for changed in self._statements for entry in changed.retracted}
@@ -172,7 +192,7 @@ class _Division:
         self, alias: bytes, candidates: Sequence[_Offer], result: _Result
     ) -> Iterator[tuple[_Offer, Sequence[Line]]]:
         """Choose among the ``candidates`` that bind ``alias``, and yield each with the lines that use it."""
-        # `import os.path` is needed where it is spelled, even if something else binds `os`.
+        # `import os.path` is needed wherever the code says `os.path`, even if another import already binds `os`.
         spelled = [offer for offer in candidates if _is_submodule(offer[1]) and offer[1].path in result.own_text]
         unbound = result.unbound.get(alias, ())
         if alias not in _NAMELESS:
@@ -184,14 +204,14 @@ class _Division:
                 yield (changed, entry), unbound or self._implied_uses(entry, result.lines)
 
     def _in_scope(self, candidates: Sequence[_Offer], uses: Collection[Line]) -> list[_Offer]:
-        """Choose the imports whose blocks have one of ``uses``, or else the outermost."""
+        """Choose the imports whose enclosing blocks contain one of ``uses``, or else the outermost import."""
         outermost = candidates[0]
         if not indentation(outermost[0].statement.text):
-            return [outermost]  # the one at the top level serves all
+            return [outermost]  # a top-level import is visible to all uses
         return [offer for offer in candidates if self._is_local_to(offer[0], uses)] or [outermost]
 
     def _is_local_to(self, changed: ChangedImport, uses: Collection[Line]) -> bool:
-        """Is the statement indented, with one of ``uses`` in the rest of its block?"""
+        """Return true if the statement is indented, and one of ``uses`` follows it in the same block."""
         indent = indentation(changed.statement.text)
         if not indent:
             return False
@@ -210,9 +230,10 @@ class _Division:
         return uses
 
     def _offers(self) -> dict[bytes, list[_Offer]]:
-        """By alias, the new entries of left-out agents. The outermost comes first.
+        """Return the entries that could be included in the result, by alias, with the least indented first.
 
-        The staying writers' own entries count too, if an agent that is left out has removed them.
+        These are the new entries of left-out agents, and the staying writers' own entries that a left-out agent has
+        removed.
         """
         offers = defaultdict[bytes, list[_Offer]](list)
         for changed in sorted(self._statements, key=lambda one: indentation(one.statement.text)):
@@ -227,18 +248,26 @@ class _Division:
         return offers
 
     def _shares_lines(self, changed: ChangedImport) -> bool:
-        """Are both sides in the statement, other than by adding lines to a committed list?"""
+        """Return true if left-out changes are entangled with this statement's lines.
+
+        They are not if all changes merely add lines to a committed multi-line import list.
+        """
         lines = list(changed.lines.values())
         owners = line_owners.owners(lines).union(*changed.changes.values())
         is_entangled = bool(lines[0].added_by) or any(line.removed_by for line in lines)
         return is_entangled and self._staying(owners) != owners
 
     def _lacks_origin(self, changed: ChangedImport, entry: Imported) -> bool:
+        """Return true if the result may lack the module, export or dependency that ``entry`` imports."""
         importers = line_owners.owners(changed.lines.values())
         return import_origins.is_left_out(self._path, entry, importers, self._staying, self._files())
 
     def _has_left_out_condition(self, changed: ChangedImport) -> bool:
-        """Is the statement in a block that is left out, such as a ``try``, or below such an attribute of Rust?"""
+        """Return true if the statement depends on a left-out line above it.
+
+        That line is either the start of the enclosing block, such as a ``try``, or a Rust attribute such as
+        ``#[cfg(test)]``.
+        """
         above = [line for line in self._lines[: min(changed.lines)] if line.text.strip() and not line.removed_by]
         if above and above[-1].text.lstrip().startswith(b"#["):
             return self._is_left_out(above[-1])
@@ -263,7 +292,10 @@ def _is_submodule(entry: Imported) -> bool:
 
 
 def _with_blank_lines(lines: Sequence[Line], staying: OwnerFilter) -> Sequence[Line]:
-    """The first imports of a file come with the blank lines below them."""
+    """If HEAD's version has no imports, assign the blank lines below the new imports to the staying writers.
+
+    The result would otherwise have the imports without the blank lines that separate them from the code.
+    """
     if import_statements.read(head_texts(lines)):
         return lines
     statements = import_statements.read(line_owners.current(lines))

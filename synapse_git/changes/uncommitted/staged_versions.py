@@ -1,4 +1,7 @@
-"""Whose a version in the index is, and whether it has text that is nowhere else. Functions may raise CheckoutError."""
+"""Find out who wrote a file's staged version, and whether it has text that exists nowhere else.
+
+Functions may raise `CheckoutError`.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +15,7 @@ from synapse_git.repo.git_objects import GITLINK, TreeEntry
 
 
 def writers_of(work: Work, path: str, staged: TreeEntry) -> set[Writer]:
-    """Those who ever left the file with this content."""
+    """Return the writers whose recorded changes ever left the file with the content that is staged."""
     if (blob := worktree_files.checked_out(work.tree, {path: staged}).get(path)) is None:
         return set()
     entries = (stored.entry for stored in work.store.entries_of(work.worktree, path) if stored.entry.after.blob)
@@ -20,7 +23,7 @@ def writers_of(work: Work, path: str, staged: TreeEntry) -> set[Writer]:
 
 
 def has_more(work: Work, file: FileWork, staged: TreeEntry, kept: bytes) -> bool:
-    """Does it have lines that are neither in HEAD, nor in the file, nor in ``kept``?"""
+    """Return true if the staged version has lines that are not in HEAD, in the present file, or in ``kept``."""
     if staged.mode == GITLINK:
         return False
     content = work.tree.objects.read(staged.id, HISTORY_MAX_FILE_BYTES)

@@ -1,4 +1,7 @@
-"""Each writer's uncommitted work in a checkout, as the views show it. Ignored and hidden files are left out."""
+"""Summarise each writer's uncommitted changes in a checkout, for display. A writer is an agent, the user or Git.
+
+Ignored files are left out, and so are files marked assume-unchanged or skip-worktree.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +26,7 @@ _MAX_COMPARISONS = 200
 
 
 class ChangedFile(NamedTuple):
-    """``at``: when anybody last changed it, in Unix seconds."""
+    """One writer's added and removed lines in a file. ``at`` is when anybody last changed the file, in Unix seconds."""
 
     path: str
     added: int
@@ -32,7 +35,7 @@ class ChangedFile(NamedTuple):
 
 
 class Summary(NamedTuple):
-    """``files``: the one that changed last comes first."""
+    """One writer's changed files, with the most recently changed file first."""
 
     files: tuple[ChangedFile, ...] = ()
 
@@ -46,8 +49,13 @@ class Summary(NamedTuple):
 
 
 def by_writer(store: Store, root: str) -> dict[str, Summary]:
-    """As last recorded. ``root``: with links resolved. Raises: CheckoutError."""
-    found = defaultdict[str, list[ChangedFile]](list)
+    """Return a summary for each writer's name, from what the edit history has recorded so far.
+
+    ``root`` is the root of the checkout, with symlinks resolved.
+
+    Raises: CheckoutError.
+    """
+    files_by_writer = defaultdict[str, list[ChangedFile]](list)
     with opened(store, root) as work:
         if work is None:
             return {}
@@ -64,22 +72,25 @@ def by_writer(store: Store, root: str) -> dict[str, Summary]:
                     added, removed = _count(file.against(origin).lines or (), written_by(name))
                 else:
                     added, removed = (0, 0) if file.path in renamed else work.count(file, written_by(name))
-                found[name].append(ChangedFile(file.path, added, removed, file.state.copy.at))
-    return {name: Summary(tuple(files)) for name, files in found.items()}
+                files_by_writer[name].append(ChangedFile(file.path, added, removed, file.state.copy.at))
+    return {name: Summary(tuple(files)) for name, files in files_by_writer.items()}
 
 
 def _renamed(files: Sequence[FileWork]) -> dict[str, str]:
-    """The old path of each file that was moved unchanged, by its new path."""
+    """Map the new path of each file that was renamed without changes to its old path."""
     deleted = {(file.base.id, *names_of(file.owners)): file.path for file in files if file.base and not file.mode}
-    found = {}
+    old_paths = {}
     for file in (file for file in files if not file.base):
         if old := deleted.pop((file.state.stored or file.state.copy.blob, *names_of(file.owners)), None):
-            found[file.path] = old
-    return found
+            old_paths[file.path] = old
+    return old_paths
 
 
 def _renamed_and_edited(files: Sequence[FileWork], besides: Collection[str]) -> dict[str, Origin]:
-    """By their new paths. Each new file is compared with each deleted one, so none is found if those are many."""
+    """Map the new path of each file that was renamed and edited to the deleted file that it came from.
+
+    This compares each new file with each deleted file. If that would take too many comparisons, the result is empty.
+    """
     new = [file for file in files if not file.base and file.path not in besides]
     if not 0 < len(new) * sum(not file.mode for file in files) <= _MAX_COMPARISONS:
         return {}
@@ -92,14 +103,14 @@ def _count(lines: Sequence[Line], chosen: Chosen) -> tuple[int, int]:
 
 
 def patch(store: Store, root: str, writer: str, options: Sequence[str] = patches.TO_READ) -> bytes:
-    """``options``: those of `git diff-tree`. Raises: CheckoutError."""
+    """Return a patch of one writer's changes. ``options`` are passed to `git diff-tree`. Raises: CheckoutError."""
     with opened(store, root) as work:
         return patches.patch(work, work.files(), written_by(writer), options) if work else b""
 
 
 @contextmanager
 def opened(store: Store, root: str) -> Iterator[Work | None]:
-    """Open the work as the person sees it. None if the checkout was never recorded."""
+    """Open the checkout's uncommitted changes from the user's viewpoint. Yield None if it was never recorded."""
     known = store.worktree_at(root)
     git_dir = checkout.at(root)
     if known is None:

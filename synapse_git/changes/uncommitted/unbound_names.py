@@ -12,7 +12,7 @@ from synapse_git.languages.source import Mention, Role
 
 
 def uses(path: str, lines: Sequence[Line], names: Collection[bytes]) -> dict[bytes, list[Line]]:
-    """By name, those of the file's ``lines`` that use it without a definition in the file."""
+    """Return, for each of ``names``, the lines that use the name although the file does not define it for them."""
     if not names:
         return {}
     by_name: dict[str, list[Mention]] = {name.decode(errors="replace"): [] for name in names}
@@ -31,11 +31,12 @@ def uses(path: str, lines: Sequence[Line], names: Collection[bytes]) -> dict[byt
 def _is_unbound(family: str, use: Mention, mentions: Sequence[Mention], line: Line) -> bool:
     name = use.name.encode()
     if family == "Java" and use.role is Role.REACHES:
-        # The call of a statically imported method looks like that of a member, but for the dot.
+        # Apart from the missing dot, a call of a statically imported method looks like a call of a member.
         return line.text.count(name) > line.text.count(b"." + name) and not use.bindings(mentions)
     if use.role is not Role.USES:
         return False
-    if family == "Rust" and name.islower() and name + b"::" in line.text:  # a variable does not hide a module
+    # In Rust, a local variable `io` does not shadow the module in `io::stdin()`.
+    if family == "Rust" and name.islower() and name + b"::" in line.text:
         import_rows = {other.row for other in mentions if other.role is Role.LOADS}
         mentions = [other for other in mentions if not other.scopes or other.row in import_rows]
     elif family == "Go":
@@ -44,7 +45,10 @@ def _is_unbound(family: str, use: Mention, mentions: Sequence[Mention], line: Li
 
 
 def _is_declared_later(variable: Mention, use: Mention, line: Line) -> bool:
-    """A local variable of Go exists only after its declaration, so ``url := url.Parse(text)`` needs the package."""
+    """Return true if ``variable`` is a local Go variable that is not yet in scope at ``use``.
+
+    Such a variable exists only after its declaration. So ``url := url.Parse(text)`` still needs the package ``url``.
+    """
     if not variable.scopes or variable.row < use.row:
         return False
     name = re.escape(use.name.encode())

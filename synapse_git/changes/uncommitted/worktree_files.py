@@ -1,4 +1,4 @@
-"""Convert stored content to the worktree's form, and replace or delete files there."""
+"""Convert content from Git's stored form to its worktree form, and write or delete files in the worktree."""
 
 from __future__ import annotations
 
@@ -26,12 +26,20 @@ __all__ = ["checked_out", "delete", "file_at", "write"]
 def checked_out(
     tree: WorkingTree, versions: Mapping[str, TreeEntry | Blob], models: Mapping[str, bytes] | None = None
 ) -> dict[str, Blob]:
-    """These versions as they stood in the worktree: smudged, and with the file's line ends. Raises: CheckoutError.
+    """Return these versions as they would be in the worktree: after smudge filters, and with the file's line endings.
 
-    ``models``: contents whose line ends count instead of those that the file has now.
+    The line endings are modelled on the present file, or on the content in ``models`` if that has the path.
+
+    Raises: CheckoutError.
     """
-    entries = {path: one for path, one in versions.items() if isinstance(one, TreeEntry) and one.mode != GITLINK}
-    contents = {path: (one.mode, one.content or b"") for path, one in versions.items() if isinstance(one, Blob)}
+    entries = {
+        path: version
+        for path, version in versions.items()
+        if isinstance(version, TreeEntry) and version.mode != GITLINK
+    }
+    contents = {
+        path: (version.mode, version.content or b"") for path, version in versions.items() if isinstance(version, Blob)
+    }
     if not entries and not contents:
         return {}
     paths = [*entries, *contents]
@@ -48,14 +56,19 @@ def checked_out(
             raise CheckoutError(f"Git's version of a file cannot be read: {error}") from error
     for path, blob in blobs.items():
         if stat.S_ISREG(blob.mode) and blob.content and len(blob.content) <= HISTORY_MAX_FILE_BYTES:
+            # The file may have had other line endings than a checkout produces. Try the likely forms, and take the
+            # first that Git would store as the same blob. If the version is the staged one, the index knows its size in
+            # the worktree.
             size = sizes.get(path, 0) if staged.get(path) == stored[path] else 0
-            *others, gits = line_ends.candidates(blob.content, (models or {}).get(path) or _present(tree, path), size)
-            fitting = (text for text in others if _stored_id(tree, path, text) == stored[path].id)
-            blobs[path] = Blob(blob.mode, next(fitting, gits))
+            *other_forms, git_form = line_ends.candidates(
+                blob.content, (models or {}).get(path) or _read_present_file(tree, path), size
+            )
+            fitting = (text for text in other_forms if _stored_id(tree, path, text) == stored[path].id)
+            blobs[path] = Blob(blob.mode, next(fitting, git_form))
     return blobs
 
 
-def _present(tree: WorkingTree, path: str) -> bytes | None:
+def _read_present_file(tree: WorkingTree, path: str) -> bytes | None:
     try:
         return files.read(tree.full(path), HISTORY_MAX_FILE_BYTES)
     except OSError:
@@ -63,7 +76,7 @@ def _present(tree: WorkingTree, path: str) -> bytes | None:
 
 
 def _stored_id(tree: WorkingTree, path: str, content: bytes) -> str:
-    """Other line ends are right only if Git makes the same blob of them."""
+    """Return the id of the blob that Git would store for this content at ``path``, or '' if Git fails."""
     words = ["-c", "core.safecrlf=false", "hash-object", "--stdin", f"--path={index.argument(path)}"]
     try:
         return index.run(tree.root, words, {}, content).decode("ascii").strip()
@@ -82,7 +95,12 @@ def _read(full: str) -> Blob:
 def delete(
     replacer: Replacer, tree: WorkingTree, path: str, standing: PathSnapshot, kept: Collection[str] = ()
 ) -> None:
-    """Delete a file and, like Git, the directories that this leaves empty, except ``kept``. Raises: OSError."""
+    """Delete a file and, as Git does, the directories that become empty, except those in ``kept``.
+
+    ``standing`` describes what the caller found at the path.
+
+    Raises: OSError.
+    """
     replacer.replace(tree.full(path), standing, None)
     with suppress(OSError):
         for above in filter(None, repo_paths.upwards(path.rpartition("/")[0])):
@@ -92,9 +110,13 @@ def delete(
 
 
 def write(replacer: Replacer, tree: WorkingTree, path: str, standing: PathSnapshot, blob: Blob, model: Copy) -> None:
-    """Replace or create a file, with its directories.
+    """Replace or create a file, and create its directories if needed.
 
-    ``model``: the version whose permissions it gets, but for the executable bit. Raises: OSError.
+    Args:
+        standing: what the caller found at the path.
+        model: the version whose permissions the file gets, apart from the executable bit.
+
+    Raises: OSError.
     """
     full = tree.full(path)
     _make_parents(tree, path, model.private)
@@ -106,7 +128,11 @@ def write(replacer: Replacer, tree: WorkingTree, path: str, standing: PathSnapsh
 
 
 def _make_parents(tree: WorkingTree, path: str, private: Collection[int]) -> None:
-    """Follows no link. The hub's umask is not the user's, so a new directory gets the permissions of its parent."""
+    """Create the missing directories above ``path``, without following symlinks.
+
+    This runs in the hub, a background process whose umask is not the user's. So a new directory gets its parent's
+    permissions, or mode 0700 if its depth is in ``private``.
+    """
     for depth, above in enumerate(reversed([*filter(None, repo_paths.upwards(path.rpartition("/")[0]))]), 1):
         full = tree.full(above)
         if not os.path.lexists(full):
@@ -117,7 +143,13 @@ def _make_parents(tree: WorkingTree, path: str, private: Collection[int]) -> Non
 
 
 def _permissions(full: str, mode: int, model_mode: int) -> int:
+    """Return the permission bits for a file with the Git mode ``mode``.
+
+    They are based on ``model_mode``, or on the directory's permissions if the model is not a regular file.
+    """
     if git_mode(model_mode) == mode:
         return model_mode & 0o777
     bits = model_mode & 0o777 if stat.S_ISREG(model_mode) else os.stat(os.path.dirname(full)).st_mode & 0o664
-    return bits | (bits & 0o444) >> 2 if mode == EXECUTABLE else bits & ~0o111
+    if mode == EXECUTABLE:
+        return bits | (bits & 0o444) >> 2  # whoever may read the file may also execute it
+    return bits & ~0o111

@@ -1,8 +1,11 @@
-"""Undo a writer or some turns in five stages: `choose`, `follow`, `decide`, `check`, `write`. Start at `planning`.
+"""Undo one writer's changes, or some of an agent's turns. A turn is all that an agent does for one prompt.
 
-An undo is all or nothing, since nobody wants half of a change. It changes the index before the files: a second undo
-finds changes by the files, so the other order would leave them staged after a kill.
+An undo has five stages: `choose`, `follow`, `decide`, `check` and `write`. Start reading at `planning`.
 
-Lines are taken out by their owners. In a committed file, a clean merge by Git wins, as it gives the result of ``git
-revert``.
+An undo is all or nothing, because nobody wants half of a change. It updates the index first and the files second, in
+case it is killed in between. A repeated undo finds the changes by looking at the files. If the files had been updated
+first, the repeated undo would find nothing, and the changes would stay staged.
+
+Lines are normally removed according to who wrote them. If the changes to a file are already committed, a clean merge by
+Git takes precedence, because it gives the same result as ``git revert``.
 """
