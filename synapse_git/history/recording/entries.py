@@ -1,4 +1,9 @@
-"""The history's entry for a changed file: who wrote what, and which of the undone changes are lost."""
+"""Build the edit history's entry for a changed file: who wrote it, and whose uncommitted work was lost.
+
+A write "undoes" the uncommitted changes that it takes out of a file. An undone change is "lost" only if it survives
+nowhere else, such as in the stash, in a commit or in another file. Start reading at `Entries.change`. In names,
+"person" means the user.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +30,12 @@ _MAX_SEARCHED_BYTES = 200_000_000
 
 
 class RecordedChange(NamedTuple):
-    """A recorded change. ``at``: its time by the file system; ``known``: the file has had this content before."""
+    """A change of one file, with its entry in the history.
+
+    Attributes:
+        at: when the file changed, according to the file system.
+        known: the file has had this content before.
+    """
 
     path: str
     at: float
@@ -34,7 +44,10 @@ class RecordedChange(NamedTuple):
 
 
 class Entries:
-    """Builds the history's entries. For one pass over a worktree. ``survival``: None if the repository is gone."""
+    """Builds the entries for one run of the recorder over a worktree.
+
+    ``survival`` searches the stash and the commits for undone changes. It is None if the repository is gone.
+    """
 
     def __init__(self, store: Store, worktree: int, branch: str, survival: Survival | None, others: OtherFiles) -> None:
         self._store = store
@@ -44,8 +57,8 @@ class Entries:
         self._others = others
 
     def change(self, draft: Draft, state: FileState | None) -> RecordedChange | None:
-        """Build the entry for one file. None if the file has neither changed nor got its first copy."""
-        one, old, cause = draft.reading, draft.reading.old, draft.cause
+        """Build the entry for one file. Return None if the file has neither changed nor got a postponed copy."""
+        reading, old, cause = draft.reading, draft.reading.old, draft.cause
         copied_late = old is not None and bool(old.pending) and state is not None and not state.pending
         if not draft.changed and not copied_late:
             return None
@@ -55,32 +68,42 @@ class Entries:
             call=cause.call,
             reason=cause.reason,
             branch=self._branch,
-            after=_without_placeholder(state.copy) if state else Copy(one.mode, one.size, one.blob, time.time()),
-            clean=one.clean,
-            ignored=old.ignored if old else one.ignored,
-            at_head=one.base_key,
+            after=_without_placeholder(state.copy)
+            if state
+            else Copy(reading.mode, reading.size, reading.blob, time.time()),
+            clean=reading.clean,
+            ignored=old.ignored if old else reading.ignored,
+            at_head=reading.base_key,
             late=not draft.changed,
             restored=cause.restores,
             by_hooks=cause.by_hooks,
         )
-        known = bool(one.blob) and self._store.had_content(self._worktree, one.path, one.blob)
+        known = bool(reading.blob) and self._store.had_content(self._worktree, reading.path, reading.blob)
         if old and draft.changed:
-            rebased, generated = old.base != one.base_key, _is_generated(draft)
+            rebased, generated = old.base != reading.base_key, _is_generated(draft)
             before = _without_placeholder(old.copy)
             entry = replace(entry, before=before, owners=old.ownership.owners, generated=generated, rebased=rebased)
+            # Store the earlier owner of each line, unless all lines were the writer's own and HEAD's version is the
+            # same.
             is_only_own = have_one_writer(entry.owners) and all(map(cause.writer.overlaps, entry.owners))
             if old.ownership.runs and (rebased or not is_only_own):
                 entry = replace(entry, ownership=old.ownership)
-            if one.nested_in:  # no loss, but the copy may be all that is left if that repository goes
+            # A directory above the file has become a repository of its own. Nothing is lost, but our copy may be all
+            # that is left if that repository is deleted.
+            if reading.nested_in:
                 entry = replace(entry, removal=bool(before.blob))
             if draft.undone:
                 entry = self._with_losses(replace(entry, base=old.base), draft, old, put_back=known)
             elif _edits_persons_lines_away(draft):
                 entry = replace(entry, removal=True, deliberate=True, base=old.base)
-        return RecordedChange(one.path, one.changed_at, entry, known)
+        return RecordedChange(reading.path, reading.changed_at, entry, known)
 
     def _time_of(self, cause: Cause) -> float:
-        """The present, unless the next prompt has overtaken the recording. An entry's time decides its turn."""
+        """Return the time for the entry, which decides to which turn (the work on one prompt) the change belongs.
+
+        That is normally the present. But if the agent's next turn has begun before the change is recorded, it is the
+        latest time at which the call can have made the change.
+        """
         now = time.time()
         if not cause.until:
             return now
@@ -91,39 +114,43 @@ class Entries:
         return now
 
     def _with_losses(self, entry: Entry, draft: Draft, old: FileState, *, put_back: bool) -> Entry:
-        """Divide the undone changes into stashed and lost ones, and drop those that are no loss.
+        """Return ``entry`` with the undone changes sorted into stashed and lost ones. Harmless ones are dropped.
 
-        The stash comes first, since the entry lists those changes whoever owns them. A writer's ordinary edit of its
-        own lines then needs no further search. Formatting comes last: a reset that takes only that is still a removal.
+        ``put_back`` is true if the file now has a content that it has had before.
         """
         reset = _is_reset(draft)
         removal = reset or put_back or draft.overwritten
+        # Search the stash first, since the entry lists stashed changes whoever owns them.
         stash, (stashed, lost) = self._in_stash(draft)
-        own = _are_all_by(entry.writer, lost)
-        if own and not removal and not entry.writer.seen:
+        are_all_own = _are_all_by(entry.writer, lost)
+        # A writer's ordinary edit of its own lines loses nothing, and needs no further search. That holds only once the
+        # writer is confirmed: while `seen` is set, its call may turn out not to have run.
+        if are_all_own and not removal and not entry.writer.seen:
             lost = []
-        lost = self._not_elsewhere(lost, draft, old, own=own)
+        lost = self._not_elsewhere(lost, draft, old, own=are_all_own)
         removal = removal and _matters([*lost, *stashed])
-        if lost and not own:
+        # Drop formatting last, since a reset that discards only formatting still counts as a removal.
+        if lost and not are_all_own:
             lost = _without_formatting(lost, draft, reset=reset)
             removal = removal and (reset or _matters([*lost, *stashed]))
         entry = replace(entry, lost=tuple(lost), stashed=tuple(stashed), stash=stash, removal=removal)
         return _with_earlier_owners(entry, draft, old)
 
     def _in_stash(self, draft: Draft) -> tuple[str, Divided]:
-        """Find the stash entry that has some of the undone changes, and which ones. Its id is '' if there is none."""
+        """Return the id of the stash entry that has some undone changes ('' for none), and which ones it has."""
         hunks = draft.undone
-        if draft.cause.reason == REWIND:  # the person has asked for it, so only other agents can lose something
+        # The user has asked for the rewind, so only other agents can lose something.
+        if draft.cause.reason == REWIND:
             hunks = [hunk for hunk in hunks if any(owner.agents for owner in hunk.owners)]
         if not self._survival:
             return "", Divided([], hunks)
         return self._survival.in_stash(draft.path, hunks, draft.old.whole)
 
     def _not_elsewhere(self, lost: list[Undone], draft: Draft, old: FileState, *, own: bool) -> list[Undone]:
-        """Drop what survives behind a link, in a copy of the file, in a commit, or among another file's new lines.
+        """Drop the changes that survive behind a link, in a copy of the file, in a commit, or in another file.
 
-        The checks for the whole file come first, and no search runs once nothing significant is left.
-        ``own``: the changes are all the writer's.
+        ``own`` is true if all the changes are the writer's. The checks for the whole file come first, and no search
+        runs once nothing significant is left.
         """
         path, writer = draft.path, draft.cause.writer
         if not self._survival and self._others.is_outward_link(path, old):
@@ -138,24 +165,28 @@ class Entries:
 
 
 def is_worth_keeping(draft: Draft, entry: Entry) -> bool:
-    """Not each change of a file that is sampled or too large."""
-    one = draft.reading
-    if one.excluded:
+    """Return true if ``entry`` should be stored.
+
+    Not every change is stored for a file that is too large to copy, or that is copied only now and then, like a log.
+    """
+    reading = draft.reading
+    if reading.excluded:
         return False
-    if GITLINK in (one.mode, entry.before and entry.before.mode):
+    if GITLINK in (reading.mode, entry.before and entry.before.mode):
         return bool(entry.lost)
-    if entry.after.database and entry.writer.agents:  # its turn names it, with or without a copy
+    # The agent's turn should list the database, even if there is no copy of it.
+    if entry.after.database and entry.writer.agents:
         return True
-    return entry.is_open or one.old is None or not one.pending or one.clean
+    return entry.is_open or reading.old is None or not reading.pending or reading.clean
 
 
 def _without_placeholder(copy: Copy) -> Copy:
-    """The blob of a nested repository only stands for it, and must never be written back."""
+    """Clear the blob if ``copy`` is of a nested repository. That placeholder must never be written to disk."""
     return replace(copy, blob="") if copy.mode == GITLINK else copy
 
 
 def _is_reset(draft: Draft) -> bool:
-    """Is the file deleted, or as HEAD has it?"""
+    """Return true if the file is deleted, or equals HEAD's version."""
     return not draft.reading.mode or draft.reading.clean
 
 
@@ -164,7 +195,8 @@ def _are_all_by(writer: Writer, hunks: list[Undone]) -> bool:
 
 
 def _with_earlier_owners(entry: Entry, draft: Draft, old: FileState) -> Entry:
-    """Note whose the lost lines were. Inherited ones are settled first, since that decides who the victims are."""
+    """Return ``entry`` with a record of who owned the lost lines."""
+    # Handle inherited lines first, since their owners decide who the victims are.
     if entry.lost and _is_reset(draft) and draft.cause.unnamed:
         entry = replace(entry, unnamed=True, lost=tuple(map(_as_before_inheriting, entry.lost)))
     if entry.victims and not entry.stash and old.ownership.runs:
@@ -173,7 +205,11 @@ def _with_earlier_owners(entry: Entry, draft: Draft, old: FileState) -> Entry:
 
 
 def _as_before_inheriting(hunk: Undone) -> Undone:
-    """An agent may discard what it has inherited only by name. Otherwise the person, or its writer, has lost it."""
+    """Return ``hunk`` with the owners that it had before an agent took it over, as by `adopt`.
+
+    An agent may discard inherited work only with a command that names the file. Otherwise the work counts as lost by
+    the agents from whom it was adopted, or else by the user.
+    """
 
     def earlier(owner: Writer) -> Writer:
         if owner.adopted_from:
@@ -184,6 +220,7 @@ def _as_before_inheriting(hunk: Undone) -> Undone:
 
 
 def _edits_persons_lines_away(draft: Draft) -> bool:
+    """Return true if an edit tool has removed or replaced uncommitted lines that may be the user's."""
     if not draft.cause.exact or draft.cause.restores:
         return False
     if draft.cuts_lfs_lines:
@@ -193,18 +230,24 @@ def _edits_persons_lines_away(draft: Draft) -> bool:
 
 
 def _may_be_the_person(owner: Writer) -> bool:
-    """A guess during a call that still waits for permission becomes the person's if the call is declined."""
+    """Return true if ``owner`` is the user, or may turn out to be.
+
+    A change during a call that still waits for permission is guessed to be the agent's. It becomes the user's if the
+    call is declined.
+    """
     return owner == PERSON or owner.is_doubtful or bool(owner.is_guess and owner.seen)
 
 
 def _matters(hunks: list[Undone]) -> bool:
+    """Return true if the hunks have more than blank lines and lone brackets."""
     return any(hunk.size for hunk in hunks)
 
 
 def _without_formatting(hunks: list[Undone], draft: Draft, *, reset: bool) -> list[Undone]:
-    """Text that is in the file as often as before, whatever its layout, was neither taken out nor brought back.
+    """Drop the lines of ``hunks`` that the write has only reformatted.
 
-    That would miss a move, so a reset is judged as a whole.
+    If a text occurs in the file as often as before, ignoring layout, it was neither taken out nor brought back.
+    Counting would miss that a move was undone, so after a reset the file is only compared as a whole.
     """
     if draft.old.texts is None or draft.new.texts is None:
         return hunks
@@ -227,12 +270,12 @@ def _without_formatting(hunks: list[Undone], draft: Draft, *, reset: bool) -> li
 
 
 def _is_generated(draft: Draft) -> bool:
-    """Is it an ignored file that programs write, so that nobody misses its old content?"""
-    one, cause = draft.reading, draft.cause
-    if one.old is None or not one.old.ignored:
+    """Return true if the file is ignored and written by programs, so that nobody will miss its old content."""
+    reading, cause = draft.reading, draft.cause
+    if reading.old is None or not reading.old.ignored:
         return False
-    if one.old.copy.program:
+    if reading.old.copy.program:
         return True
-    is_program = stat.S_ISREG(one.mode) and draft.new.texts is None and bool(one.mode & stat.S_IXUSR)
+    is_program = stat.S_ISREG(reading.mode) and draft.new.texts is None and bool(reading.mode & stat.S_IXUSR)
     rebuilt = is_program and cause.writer.is_guess
-    return selection.is_generated(one.path) or (cause.generates and bool(one.mode)) or rebuilt
+    return selection.is_generated(reading.path) or (cause.generates and bool(reading.mode)) or rebuilt

@@ -1,4 +1,4 @@
-"""Copy a changed file into the history, and make the record of its new state."""
+"""Copy the content of changed files into the edit history, and build the record of each file's new state."""
 
 from __future__ import annotations
 
@@ -19,7 +19,10 @@ from synapse_git.history.storage.store import Store
 
 
 class Copier:
-    """``problem``: why the last copies could not be written, '' if they could."""
+    """Copies the changed files of one checkout.
+
+    ``problem`` says why the last copies could not be written. It is '' if they were written.
+    """
 
     def __init__(self, store: Store, tree: WorkingTree) -> None:
         self.problem = ""
@@ -27,29 +30,32 @@ class Copier:
         self._tree = tree
 
     def states(self, drafts: list[Draft]) -> list[FileState | None]:
-        """None for a file that is as HEAD has it."""
+        """Copy each changed file and return its new state, or None for a file that equals HEAD's version."""
         if any(draft.reading.raw for draft in drafts):
             self.problem = ""
         return [None if draft.reading.clean else self._state(draft) for draft in drafts]
 
     def _state(self, draft: Draft) -> FileState:
-        one, writers = draft.reading, frozenset({draft.cause.writer})
-        blob, stored = self._write_blobs(one, changed=draft.changed)
+        reading, writers = draft.reading, frozenset({draft.cause.writer})
+        blob, stored = self._write_blobs(reading, changed=draft.changed)
         ownership = Ownership.of(file_owners.assign_fresh(draft.owned, writers, draft.returned))
         if not ownership.owners:
             ownership = replace(ownership, whole=writers)
-        since = one.old.since if one.old else one.changed_at
-        pending = "" if blob or not one.mode else one.pending or "refused"
-        copy = _copy(one, blob)
-        if one.ignored and selection.is_program(self._tree.full(one.path), one.mode):
+        since = reading.old.since if reading.old else reading.changed_at
+        # A file that exists but got no copy is either still "due" for one, or was "refused" one.
+        pending = "" if blob or not reading.mode else (reading.pending or "refused")
+        copy = _copy(reading, blob)
+        if reading.ignored and selection.is_program(self._tree.full(reading.path), reading.mode):
             copy = replace(copy, program=True)
-        if self._is_database(one):
+        if self._is_database(reading):
             copy = replace(copy, database=True)
-        streak = _streak(one, copy)
-        return FileState(copy, one.stamp, ownership, since, one.base_key, stored, one.ignored, pending, streak)
+        streak = _streak(reading, copy)
+        return FileState(
+            copy, reading.stamp, ownership, since, reading.base_key, stored, reading.ignored, pending, streak
+        )
 
     def _is_database(self, reading: Reading) -> bool:
-        """See `Copy.database`."""
+        """Return true if the file is an ignored SQLite database, or the log of any SQLite database."""
         if not stat.S_ISREG(reading.mode):
             return False
         if reading.path.endswith(sqlite_files.LOGS):
@@ -58,37 +64,41 @@ class Copier:
             return reading.ignored and reading.raw.startswith(sqlite_files.HEADER)
         return reading.ignored and sqlite_files.is_database(self._tree.full(reading.path))
 
-    def _write_blobs(self, one: Reading, *, changed: bool) -> tuple[str, str]:
-        """The blobs of the file and, if it differs, of what Git would store; '' where no copy is made."""
+    def _write_blobs(self, reading: Reading, *, changed: bool) -> tuple[str, str]:
+        """Store the file's content, and return two blob ids. An id is '' if no such copy is made.
+
+        The first blob is the file as it is on disk. The second is the content as Git would store it, if that differs.
+        """
         blobs = self._store.blobs
-        if one.excluded or not one.mode:
+        if reading.excluded or not reading.mode:
             return "", ""
-        if one.raw is None and not changed and one.old and not one.old.pending:
-            return one.old.copy.blob, one.old.stored
+        if reading.raw is None and not changed and reading.old and not reading.old.pending:
+            return reading.old.copy.blob, reading.old.stored
         try:
-            if one.raw is not None:
-                converted = one.stored is not None and one.stored != one.raw
-                return blobs.put(one.raw), blobs.put(one.stored or b"") if converted else ""
-            if not one.pending:
-                with open_file(self._tree.full(one.path)) as file:
-                    return blobs.put_stream(file, one.size), ""
+            if reading.raw is not None:
+                converted = reading.stored is not None and reading.stored != reading.raw
+                return blobs.put(reading.raw), blobs.put(reading.stored or b"") if converted else ""
+            if not reading.pending:
+                with open_file(self._tree.full(reading.path)) as file:
+                    return blobs.put_stream(file, reading.size), ""
         except OSError as error:
             self.problem = f"no copies can be written to {self._store.folder}: {error.strerror}"
-            one.pending = "due"
+            reading.pending = "due"
         return "", ""
 
 
-def _copy(one: Reading, blob: str) -> Copy:
-    """Without a new copy, the earlier one is kept and marked as outdated."""
-    earlier = one.old.copy if one.old else Copy()
-    copy = Copy(one.mode, one.size, blob, time.time(), private=one.private, fingerprint=one.fingerprint)
-    if earlier.blob and one.mode and not blob and not one.excluded:
+def _copy(reading: Reading, blob: str) -> Copy:
+    """Return the record of the file's copy. If no new copy was made, keep the earlier one, marked as outdated."""
+    earlier = reading.old.copy if reading.old else Copy()
+    copy = Copy(reading.mode, reading.size, blob, time.time(), private=reading.private, fingerprint=reading.fingerprint)
+    if earlier.blob and reading.mode and not blob and not reading.excluded:
         return replace(copy, blob=earlier.blob, at=earlier.at, outdated=True)
     return replace(copy, at=earlier.at) if blob and blob == earlier.blob else copy
 
 
-def _streak(one: Reading, copy: Copy) -> int:
-    old = one.old
+def _streak(reading: Reading, copy: Copy) -> int:
+    """Return how many copies of the file have been made in quick succession."""
+    old = reading.old
     if old is None:
         return 0
     if copy.blob == old.copy.blob:

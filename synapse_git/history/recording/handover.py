@@ -15,35 +15,38 @@ from synapse_git.history.storage.store import Store, Stored
 
 
 def agents_with_work(store: Store, worktree: int) -> set[str]:
-    """The agents that have uncommitted work in the worktree."""
+    """Return the agents that have uncommitted changes in the worktree."""
     states = store.files(worktree).values()
     return {name for state in states for name in names(state.ownership.owners) if name}
 
 
 def files(store: Store, worktree: int, change: Relabel) -> None:
-    """Relabel all uncommitted work in the worktree."""
+    """Apply ``change`` to the owners of all uncommitted changes in the worktree."""
     with store.transaction():
         states = store.files(worktree).items()
-        paths = [path for path, state in states if any(change(one) != one for one in state.ownership.owners)]
+        paths = [path for path, state in states if any(change(owner) != owner for owner in state.ownership.owners)]
         relabel.files(store, worktree, paths, change)
 
 
 def stashed_lines(store: Store, entries: Iterable[Stored], change: Relabel) -> None:
-    """Relabel the lines that ``entries`` put aside, so that they come back to their new owner."""
+    """Apply ``change`` to the owners of the lines that ``entries`` stashed. A pop then gives them to the new owner."""
 
-    def hunks(some: Iterable[Undone]) -> tuple[Undone, ...]:
-        return tuple(replace(hunk, owners=frozenset(map(change, hunk.owners))) for hunk in some)
+    def hunks(undone: Iterable[Undone]) -> tuple[Undone, ...]:
+        return tuple(replace(hunk, owners=frozenset(map(change, hunk.owners))) for hunk in undone)
 
     with store.transaction():
-        for one in entries:
-            entry = replace(one.entry, stashed=hunks(one.entry.stashed))
-            if entry != one.entry:
-                store.put_entry(one.worktree, one.path, entry, replaces=one.id)
-                store.set_status([one.id], one.status)
+        for stored in entries:
+            entry = replace(stored.entry, stashed=hunks(stored.entry.stashed))
+            if entry != stored.entry:
+                store.put_entry(stored.worktree, stored.path, entry, replaces=stored.id)
+                store.set_status([stored.id], stored.status)
 
 
 def rename_author(store: Store, kinds: Collection[str], old: Collection[str], new: str) -> None:
-    """What one of the agents ``old`` has made is now that of ``new``, in the same session."""
+    """Make ``new`` the author of the stored records of these ``kinds`` that one of the agents ``old`` has made.
+
+    Such a record describes a commit or a stash entry, for example. Its session stays the same.
+    """
     with store.transaction():
         for agent in old:
             for kind, key, raw in store.facts_of_author(agent):

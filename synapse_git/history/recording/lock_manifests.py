@@ -1,4 +1,7 @@
-"""Find the manifests of a changed lock file, which tell whose command had a reason to update it."""
+"""Find the manifests of a changed lock file, such as ``package.json`` for ``package-lock.json``.
+
+Whoever has changed a manifest had a reason to update the lock file. That helps to tell whose command wrote it.
+"""
 
 from __future__ import annotations
 
@@ -14,19 +17,23 @@ from synapse_git.history.storage.store import FileSet, Store
 
 
 def find(store: Store, tree: WorkingTree, path: str) -> list[Manifest]:
-    """List the manifests beside a lock file, and the changed ones below it. Empty for any other file."""
+    """List the manifests beside the lock file ``path``, and the changed ones in directories below.
+
+    Return an empty list if ``path`` is not a lock file.
+    """
     if not package_managers.is_lock_file(path) or not (worktree := store.worktree_at(tree.root)):
         return []
     states = store.files(worktree.id, FileSet.NOT_IGNORED)
     folder = posixpath.dirname(path)
     candidates = set(states)
-    with suppress(OSError):  # one that has just changed is not recorded yet
+    # List the directory too, since a manifest that has just changed is not recorded yet.
+    with suppress(OSError):
         candidates.update(posixpath.join(folder, name) for name in os.listdir(tree.full(folder)))
-    found = []
+    manifests = []
     for candidate in candidates:
         if package_managers.is_manifest_of(candidate, path):
             owners = states[candidate].ownership.owners if candidate in states else NOBODY
             full = tree.full(candidate)
             with suppress(OSError):
-                found.append(Manifest(full, os.lstat(full).st_ctime, owners))
-    return found
+                manifests.append(Manifest(full, os.lstat(full).st_ctime, owners))
+    return manifests

@@ -1,4 +1,12 @@
-"""A file with other writers' changes takes all of its lines to its new name, also replaced ones and touch-ups."""
+"""Keep the owners of a file's uncommitted lines when the file is renamed.
+
+The recorder sees a rename as one deleted file and one new file. If Ben renames a.py, in which Ana has uncommitted
+changes, they would seem to be lost, and all of b.py would be Ben's. `follow` carries the line owners over to the new
+name, including the records of replaced and reformatted lines.
+
+A `Draft` is one changed file that is about to be stored. Its ``reading.old`` is the file's last recorded state, and its
+``reading.base`` is HEAD's version. Changes added to its ``returned`` go back to their earlier owners.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +29,7 @@ _MAX_CANDIDATES = 20
 
 
 def follow(drafts: Sequence[Draft]) -> None:
-    """``drafts``: those of one pass."""
+    """Find the renamed files among ``drafts``, which are from one run of the recorder, and carry their owners over."""
     _follow_committed(drafts)
     _follow_new_head(drafts)
     _follow_back(drafts)
@@ -38,7 +46,9 @@ def follow(drafts: Sequence[Draft]) -> None:
         if target is None or not target.cause.writer.has_same_actor(writer) or not created.pop(target.path, None):
             continue
         movers = frozenset({writer})
-        marks = FRESH if target.new.blob == source.old.blob else movers  # `write` takes a fresh line for another's
+        # Under the new name, HEAD's lines count as added by the mover. If the file was edited too, mark them with the
+        # mover's name, because `write` would mistake a line marked `FRESH` (no writer yet) for somebody else's.
+        marks = FRESH if target.new.blob == source.old.blob else movers
         written = line_owners.write(line_owners.in_new_file(lines, movers, marks), writer, target.new.texts or ())
         target.owned = target.owned._replace(lines=written.lines)
         if not target.is_merge_result:
@@ -46,9 +56,11 @@ def follow(drafts: Sequence[Draft]) -> None:
 
 
 def with_doubt_about_new_names(found: Sequence[tuple[Reading, Cause]]) -> list[tuple[Reading, Cause]]:
-    """If the person may have deleted a file in this pass, a new one that no call names may be its new name.
+    """Mark the writers of new files as doubtful, if the user may have deleted a file at the same time.
 
-    As a program's output it would go with an undo, which leaves the deletion.
+    Say the user renames a file while an agent's command runs. The new file might be taken for that command's output.
+    Undoing the agent would then delete the new file, and would not restore the old one. So a new file that no call
+    names may be the user's.
     """
     deleters = (cause.writer for reading, cause in found if is_newly_deleted(reading))
     if not any(YOU in writer.candidates for writer in deleters):
@@ -69,7 +81,10 @@ def is_newly_deleted(reading: Reading) -> bool:
 
 
 def _most_similar(source: Draft, created: Sequence[Draft]) -> Draft | None:
-    """None also if the file was split: `returned_lines` then follows each part."""
+    """Return the new file that is the deleted ``source`` under another name, or None.
+
+    The result is also None if the file was split. `returned_lines` then follows each part.
+    """
     old = source.old.texts or ()
     with_lines = [draft for draft in created[:_MAX_CANDIDATES] if same_file.has_part(old, draft.new.texts or ())]
     if len(with_lines) == 1 and same_file.is_same(old, with_lines[0].new.texts or ()):
@@ -78,7 +93,11 @@ def _most_similar(source: Draft, created: Sequence[Draft]) -> Draft | None:
 
 
 def _follow_committed(drafts: Sequence[Draft]) -> None:
-    """A commit of a rename may have lines that others had removed under the old name. Those removals stay theirs."""
+    """Keep the owners of removals when a rename is committed without them.
+
+    Say Ana removes a line from a.py. Ben renames the file to b.py, and commits only the rename. HEAD's b.py then has
+    that line, and its removal must still be Ana's.
+    """
     removals = []
     for draft in drafts:
         if (state := draft.reading.old) and state.base and not draft.reading.base:
@@ -89,7 +108,10 @@ def _follow_committed(drafts: Sequence[Draft]) -> None:
 
 
 def _follow_new_head(drafts: Sequence[Draft]) -> None:
-    """The same where the file and HEAD get the new name at once, as by a pull, or by `git mv` and a commit."""
+    """Keep the owners of removals when the file and HEAD get the new name at once.
+
+    That happens in a pull, or in `git mv` followed by a commit.
+    """
     arrived = [draft for draft in drafts if draft.reading.base and not draft.reading.old and draft.owned.lines]
     for source in drafts if arrived else ():
         state = source.reading.old
@@ -107,13 +129,13 @@ def _follow_new_head(drafts: Sequence[Draft]) -> None:
 
 
 def _follow_back(drafts: Sequence[Draft]) -> None:
-    """A file gets its committed name back. What was removed under the other name stays its remover's."""
-    returned = {}
+    """Keep the owners of removals when a renamed file gets its committed name back."""
+    restored_by_blob = {}
     for draft in drafts:
         if draft.reading.base and draft.reading.old and not draft.old.mode and draft.new.texts:
-            returned[draft.new.blob] = draft
+            restored_by_blob[draft.new.blob] = draft
     for source in drafts:
-        state, target = source.reading.old, returned.get(source.old.blob)
+        state, target = source.reading.old, restored_by_blob.get(source.old.blob)
         if state is None or target is None or source.new.mode or source.cause.restores:
             continue
         for line in state.ownership.with_text(source.old.texts).lines or ():

@@ -1,4 +1,9 @@
-"""Change the line owners at both ends of the moves that `block_moves` finds, and store them."""
+"""Update and store the line owners at both ends of the moves that `block_moves` finds.
+
+When Ben cuts a block with Ana's uncommitted changes and pastes it elsewhere, those changes must stay hers. Ben is
+called the "mover". A file is a list of `Line`, which also has the lines that were removed. `FRESH` marks a line that
+has just changed and has no writer yet.
+"""
 
 from __future__ import annotations
 
@@ -22,9 +27,13 @@ from synapse_git.history.storage.store import Store
 
 @dataclass(slots=True)
 class _EditedFile:
-    """A file's line owners. Insertions and deletions are kept apart until the end, so that indexes stay valid.
+    """A file's lines with their owners, while they are being updated.
 
-    ``in_head``: the indexes of HEAD's lines. ``rewritten``: by text, those of the uncommitted lines that are removed.
+    Insertions and deletions are collected separately until `result`, so that indexes into ``lines`` stay valid.
+
+    Attributes:
+        in_head: the indexes of HEAD's lines.
+        rewritten: the indexes of the uncommitted lines that are marked as removed, by their text.
     """
 
     lines: list[Line]
@@ -41,7 +50,7 @@ class _EditedFile:
                 self.rewritten.setdefault(line.text, []).append(index)
 
     def delete_rewritten(self, text: bytes, removers: Writers) -> bool:
-        """Delete the record that ``removers`` have removed an uncommitted line. Returns whether there was one."""
+        """Delete the record that ``removers`` have removed an uncommitted line. Return true if there was one."""
         for index in self.rewritten.get(text, ()):
             if index not in self.deleted and overlap(self.lines[index].removed_by, removers):
                 self.deleted.add(index)
@@ -49,7 +58,7 @@ class _EditedFile:
         return False
 
     def has_removal(self, text: bytes, index: int) -> bool:
-        """Is ``text`` among the removed lines directly above or below ``index``?"""
+        """Return true if ``text`` is among the removed lines directly above or below ``index``."""
         for indexes in (range(index - 1, -1, -1), range(index, len(self.lines))):
             for near in indexes:
                 if not self.lines[near].removed_by:
@@ -68,7 +77,10 @@ class _EditedFile:
 
 
 class MovedOwners:
-    """For one pass over a worktree. ``drafts``: its writes, whose lines are still marked fresh here."""
+    """The changes of line owners that moves cause in one run of the recorder over a worktree.
+
+    ``drafts`` are the files that changed in that run. Their new lines are still marked `FRESH` here.
+    """
 
     def __init__(self, store: Store, worktree: int, drafts: Iterable[Draft]) -> None:
         self._store = store
@@ -76,14 +88,18 @@ class MovedOwners:
         self._drafts = {draft.path: draft for draft in drafts}
         self._files: dict[str, _EditedFile] = {}
         self._changed: set[str] = set()
+        # How many lines `paste` has placed, by their owners and their fingerprint (the text without layout).
         self._placed = Counter[tuple[Writers, bytes]]()
 
     def lines(self, path: str) -> Sequence[Line]:
-        """Return a file's line owners. Empty if it is unchanged, deleted or no text."""
+        """Return a file's lines with their owners, or none if the file is unchanged, deleted or not text."""
         return self._file(path).lines
 
     def paste(self, path: str, index: int, original: Line, writers: Writers | None) -> None:
-        """Record that the line at ``index`` is ``original``. ``writers``: None if it is the mover's."""
+        """Record that the line at ``index`` is a pasted copy of ``original``.
+
+        ``writers`` become its owners. If that is None, the line is the mover's.
+        """
         lines = self._file(path).lines
         line = lines[index]
         if writers:
@@ -97,14 +113,21 @@ class MovedOwners:
         self._changed.add(path)
 
     def forget_cut(self, path: str, original: Line, mover: Writer) -> None:
-        """Delete the record of an edit tool's cut as a rewrite. Undoing that would double the pasted line."""
+        """Delete the record that ``mover`` has removed ``original`` from ``path``.
+
+        A cut by an edit tool is recorded as a rewrite of the line. Undoing that rewrite would restore the line,
+        although its pasted copy exists too.
+        """
         if self._file(path).delete_rewritten(original.text, FRESH | {mover}):
             self._changed.add(path)
 
     def take_over_move(self, path: str, cut: Mapping[int, Line], mover: Writer) -> set[int]:
-        """Make ``mover`` the remover of committed code that another had only moved within ``path``.
+        """Make ``mover`` the remover of committed code that another writer had only moved within ``path``.
 
-        Otherwise that writer's commit would take the code to the new file. Returns the rows of ``cut`` that have it.
+        Say Ana moves a committed function within a.py, and Ben then moves it to b.py. If the function stayed Ana's
+        change, her commit would take it to b.py.
+
+        ``cut`` has the cut lines by their index in the block. Return the indexes of those that are such code.
         """
         file = self._file(path)
         taken = set()
@@ -117,7 +140,8 @@ class MovedOwners:
             new_texts = [cut[row].first_text for row in rows]
             pairs = equal_blocks.pair_lines([old_texts], [new_texts])
             if any(old_texts[old.row] != new_texts[new.row] for old, new in pairs.items()):
-                continue  # it has reformatted the code, which stays its change
+                # The other writer has also reformatted the code, so it stays that writer's change.
+                continue
             for old, new in pairs.items():
                 index = removed[old.row]
                 file.lines[index] = file.lines[index]._replace(removed_by=frozenset({mover}))
@@ -126,14 +150,19 @@ class MovedOwners:
         return taken
 
     def carry(self, source: str, removal: Removal, mover: Writer, *, to: tuple[str, int], text: bytes) -> None:
-        """Take a removed line from ``source`` along, as ``text``. ``to``: the path, and the index of the line below."""
+        """Move the record of a removed line from the file ``source`` to the new place of its block.
+
+        Args:
+            to: the new path, and the index of the line above which the removed line belongs.
+            text: the line's text at the new place.
+        """
         path, below = to
         destination, line = self._file(path), removal.line
-        if destination.has_removal(text, below):  # the whole file has moved, or the block is back at its old place
+        # The record is already there if the whole file has moved, or if the block is back at its old place.
+        if destination.has_removal(text, below):
             return
-        if not self.lines(
-            source
-        ):  # the file has moved and was indented anew, which left its removed lines as they were
+        # If the whole file was moved and reindented, the record has come along with its old indentation. Replace it.
+        if not self.lines(source):
             destination.delete_rewritten(line.text, line.removed_by)
         if self._take_out(self._file(source), removal, mover):
             adders = _settled(line.added_by) or frozenset({mover})
@@ -142,7 +171,10 @@ class MovedOwners:
             self._changed.update((source, path))
 
     def _take_out(self, source: _EditedFile, removal: Removal, mover: Writer) -> bool:
-        """Record that a removed line has left ``source``. False if the removal was committed or undone meanwhile."""
+        """Record that a removed line has left ``source``.
+
+        Return false if the removal was committed or undone meanwhile.
+        """
         removed = removal.line
         if not source.lines:
             return True
@@ -154,12 +186,12 @@ class MovedOwners:
         line = source.lines[index]
         if line.text != removed.text or not overlap(line.removed_by, removed.removed_by):
             return False
-        # Either writer's commit takes the line away from its old place.
+        # Add the mover to the removers: a commit by either writer takes the line away from its old place.
         source.lines[index] = line._replace(removed_by=line.removed_by | {mover})
         return True
 
     def save(self) -> None:
-        """Store the changed owners. Call it in the pass's transaction, once the files are stored."""
+        """Store the changed owners. Call this in the recorder's transaction, after the files are stored."""
         returned = {path: self._unplaced(draft.returned) for path, draft in self._drafts.items() if self._placed}
         self._changed.update(path for path, hunks in returned.items() if hunks != self._drafts[path].returned)
         for path in self._changed:
@@ -171,23 +203,24 @@ class MovedOwners:
                 owned = file_owners.assign_fresh(
                     owned, frozenset({draft.cause.writer}), returned.get(path, draft.returned)
                 )
-            if not owned.owners:  # a new file that the move has emptied
+            # The move has emptied a new file, so no line has an owner. Give the file as a whole to the lines' removers.
+            if not owned.owners:
                 removers = NOBODY.union(*(run.removed_by for run in state.ownership.runs or ()))
                 owned = owned._replace(whole=removers)
             self._store.put_file(self._worktree, path, replace(state, ownership=Ownership.of(owned)))
 
     def _unplaced(self, returned: Sequence[Undone]) -> list[Undone]:
-        """Leave out the lines whose position is known. Only the others are looked for by their text."""
+        """Return ``returned`` without the lines that `paste` has placed. Only the rest must be found by their text."""
         placed = self._placed.copy() if returned else Counter()
         hunks = []
         for hunk in returned:
             owners = _settled(hunk.owners)
             unplaced = []
-            for code in hunk.added:
-                if placed[owners, code]:
-                    placed[owners, code] -= 1
+            for line_fingerprint in hunk.added:
+                if placed[owners, line_fingerprint]:
+                    placed[owners, line_fingerprint] -= 1
                 else:
-                    unplaced.append(code)
+                    unplaced.append(line_fingerprint)
             hunks.append(replace(hunk, added=tuple(unplaced)))
         return hunks
 
@@ -206,5 +239,8 @@ class MovedOwners:
 
 
 def _settled(writers: Writers) -> Writers:
-    """The end of an open call settles its lines in the files, but not on the clipboard."""
+    """Return ``writers`` without the mark that their tool calls are still open (`Writer.seen`).
+
+    When a call ends, that mark is cleared in the recorded files, but not in cut blocks that wait to be pasted.
+    """
     return frozenset(replace(writer, seen=0.0) for writer in writers)

@@ -1,4 +1,9 @@
-"""Evidence that a name which changes in one line is being renamed: its writer replaces it in other places too."""
+"""Decide whether a name that changes in one line is being renamed.
+
+A line keeps its owner if another agent only renames something in it. A "swap" is the replacement of one name by
+another. It counts as a rename if its writer makes the same swap in other places too: in the same change, in other
+files, or in recent writes.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +19,7 @@ from synapse_git.history.storage.records import Copy, Entry
 from synapse_git.history.storage.store import Store, Stored
 from synapse_git.repo.git_objects import GitObjects
 
-# The earlier steps of a rename are looked for among this many entries of the history, up to this age.
+# The search for earlier steps of a rename covers this many entries of the history, up to this age.
 _MAX_ENTRIES = 100
 _MAX_AGE_S = 3600.0
 
@@ -23,9 +28,9 @@ Versions = Mapping[str, tuple[bytes, bytes]]
 
 
 class RenamedNames:
-    """For one pass over a worktree, or one check of a call. Nothing is read until a question is asked.
+    """Looks up renames for one run of the recorder, or one check of a tool call. Files are read only on demand.
 
-    ``in_progress``: gives the changes that are not recorded yet.
+    ``in_progress`` returns the changes that are not recorded yet.
     """
 
     def __init__(self, store: Store, worktree: int, objects: GitObjects, in_progress: Callable[[], Versions]) -> None:
@@ -35,10 +40,7 @@ class RenamedNames:
         self._in_progress = cache(in_progress)
 
     def by(self, writer: Writer, path: str) -> JudgeSwap:
-        """For the change of ``path`` that ``writer`` is making.
-
-        A swap that reverses another writer's in that file is no rename. It may well come from an outdated copy.
-        """
+        """Return a function that tells whether a swap in ``writer``'s current change of ``path`` is a rename."""
 
         @cache
         def own_changes() -> list[tuple[bytes, bytes]]:
@@ -51,6 +53,8 @@ class RenamedNames:
 
         @cache
         def is_rename(swap: Swap, is_repeated: bool) -> bool:
+            # A swap that reverses another writer's swap in this file is no rename. It may well come from an outdated
+            # copy of the file.
             if _is_in(Swap(swap.new, swap.old), others_changes()):
                 return False
             return is_repeated or _is_in(swap, own_changes())
@@ -58,6 +62,7 @@ class RenamedNames:
         return is_rename
 
     def _recorded(self, wanted: Callable[[Stored], bool]) -> list[tuple[bytes, bytes]]:
+        """Return the old and the new content of each recent change for which ``wanted`` is true."""
         changes = []
         since = time.time() - _MAX_AGE_S
         for stored in self._store.recent_entries(self._worktree, after=since, among_last=_MAX_ENTRIES):

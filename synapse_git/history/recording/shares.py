@@ -1,4 +1,8 @@
-"""Turn one change by several writers into consecutive readings of the file, one for each writer."""
+"""Split a change that several writers have made to one file into consecutive versions, one for each writer.
+
+Two agents' commands may both write a file before it is recorded. `Cause.divide` tells from the changed lines who wrote
+what. Each writer's part is a "share". A `Reading` describes one version of the file.
+"""
 
 from __future__ import annotations
 
@@ -14,12 +18,16 @@ from synapse_git.history.storage.records import Stamp
 
 
 def divided(reading: Reading, cause: Cause, blobs: Blobs, reader: CheckoutReader) -> list[tuple[Reading, Cause]]:
-    """The last one is ``reading`` itself. The others are versions that may never have been on the disk."""
+    """Return the file's version after each writer's share, with its cause, oldest first.
+
+    The last version is ``reading`` itself. The earlier ones may never have been on disk.
+    """
     shares = _shares(reading, cause, blobs, reader)
     if not shares:
         return [(reading, cause)]
     *earlier, last = shares
-    if earlier and is_filtered(reading):  # the file is one piece
+    # A file that goes through a Git filter cannot be split. Record one change, with all the agents as probable writers.
+    if earlier and is_filtered(reading):
         agents = tuple(filter(None, names(share.cause.writer for share in shares)))
         doubt = max(share.cause.writer.doubt for share in shares)
         writer = Writer(agents, "probably", last.cause.writer.seen, doubt=doubt)
@@ -28,7 +36,7 @@ def divided(reading: Reading, cause: Cause, blobs: Blobs, reader: CheckoutReader
 
 
 def _shares(reading: Reading, cause: Cause, blobs: Blobs, reader: CheckoutReader) -> list[Share]:
-    """Empty unless the file is text, and was text or missing before."""
+    """Return each writer's share, or none unless the file is text and was text or missing before."""
     if cause.divide is None or reading.excluded or (new := content_of(reading.stored, reading.mode).texts) is None:
         return []
     if reading.old:
@@ -39,12 +47,15 @@ def _shares(reading: Reading, cause: Cause, blobs: Blobs, reader: CheckoutReader
 
 
 def is_filtered(reading: Reading) -> bool:
-    """Does Git store something else than the file has, line ends aside?"""
+    """Return true if the content that Git would store differs from the file in more than line endings."""
     return reading.raw != _on_disk(reading, reading.stored or b"")
 
 
 def with_content(reading: Reading, stored: bytes) -> Reading:
-    """An earlier version of a file that is not filtered. ``stored``: as Git would store it."""
+    """Return a reading of an earlier version of the file, whose content Git would store as ``stored``.
+
+    The file must not be filtered; see `is_filtered`.
+    """
     base = reading.base
     raw = _on_disk(reading, stored)
     is_clean = base is not None and base.mode == git_mode(reading.mode) and has_content(base, stored)
@@ -52,5 +63,5 @@ def with_content(reading: Reading, stored: bytes) -> Reading:
 
 
 def _on_disk(reading: Reading, stored: bytes) -> bytes:
-    """``stored`` with the line ends that the file has, if Git converts those."""
+    """Return ``stored`` with the line endings that the file has on disk, if Git converts them."""
     return stored if reading.raw == reading.stored else stored.replace(b"\n", b"\r\n")

@@ -1,1 +1,1 @@
-"""Lines that Git moves keep their writers: through commits, resets, merges, the stash and other worktrees."""
+"""Keep the writers of lines that Git moves: through commits, resets, merges, the stash and other worktrees."""

@@ -1,7 +1,10 @@
-"""Lines that are carried to the same file of another worktree keep their writers, and are not lost.
+"""Keep the writers of lines that are carried to the same file in another worktree, and do not report them as lost.
 
-``git stash && git -C ../other stash pop`` leaves no stash entry to look at. Each worktree is recorded in a pass of its
-own, in any order, so the two halves are matched afterwards.
+``git stash && git -C ../other stash pop`` moves uncommitted lines, and leaves no stash entry that would show this. The
+history only has a "departure" (the entry in which the lines leave one worktree) and an "arrival" (the entry in which
+they appear in another). Worktrees are recorded separately and in any order, so the two are matched afterwards.
+
+Start reading at `follow`. The "carrier" is whoever moved the lines. A "turn" is an agent's work on one prompt.
 """
 
 from __future__ import annotations
@@ -31,14 +34,19 @@ _MAX_ARRIVALS = 10
 
 
 class _Handover(NamedTuple):
-    """``ownership``: of the file that the lines arrived in. ``pops``: the arguments of `_mark_as_pop`."""
+    """The changes to store for the file in which carried lines have arrived.
+
+    Attributes:
+        ownership: the file's new line owners.
+        pops: for each arrival, the arguments of `_mark_as_pop`.
+    """
 
     ownership: Ownership
     pops: Sequence[tuple[Stored, Sequence[Line] | None]]
 
 
 def follow_call(store: Store, worktrees: Collection[int], agent: str, began: float) -> None:
-    """Match what ``agent`` has written since that Unix time. Raises: HistoryError."""
+    """Follow the lines that ``agent`` has carried since the Unix time ``began``. Raises: HistoryError."""
     paths = {stored.path for stored in store.entries_naming(agent, began, time.time())}
     for worktree in worktrees if paths else ():
         for stored in store.unstashed_removals(worktree, after=began - CARRIED_WITHIN_S, limit=-1):
@@ -47,9 +55,9 @@ def follow_call(store: Store, worktrees: Collection[int], agent: str, began: flo
 
 
 def follow_person(store: Store, worktrees: Collection[int], paths: Collection[str], objects: GitObjects) -> None:
-    """Match what the person has just taken out of ``paths`` or brought into them. Raises: CheckoutError.
+    """Follow the lines that the user has just taken out of ``paths`` or brought into them. Raises: CheckoutError.
 
-    No hook orders the person's commands, so the arrival may be on record before the departure.
+    No hook runs between the user's commands, so the arrival may be recorded before the departure.
     """
     for stored in store.unreported_removals():
         if stored.path in paths and not stored.entry.writer.agents:
@@ -64,7 +72,7 @@ def follow_person(store: Store, worktrees: Collection[int], paths: Collection[st
 
 
 def _follow_stashed(store: Store, departure: Stored, worktrees: Collection[int], stashed_at: float) -> None:
-    """Give the stashed lines their writers in a worktree whose pass ran too early to know of them."""
+    """Give stashed lines back to their writers in a worktree where the pop was recorded before the stash."""
     entry = departure.entry
     with store.transaction():
         for worktree in set(worktrees) - {departure.worktree}:
@@ -84,7 +92,10 @@ def _may_be_early_pop(departure: Entry, arrival: Entry, stashed_at: float) -> bo
 
 
 def follow(store: Store, departure: Stored, worktrees: Collection[int]) -> bool:
-    """If all that ``departure`` took has arrived in one of ``worktrees``, close it. Raises: HistoryError."""
+    """Look for the lines that ``departure`` has lost in the other ``worktrees``. Raises: HistoryError.
+
+    If all of them have arrived in one worktree, clear the loss and return true.
+    """
     entry = departure.entry
     if not any(hunk.size for hunk in entry.lost) or entry.stashed or entry.undone:
         return False
@@ -95,12 +106,14 @@ def follow(store: Store, departure: Stored, worktrees: Collection[int]) -> bool:
             if state is None or not latest:
                 continue
             arrivals = [stored for stored in reversed(latest) if _may_be_one_move(entry, stored.entry, state.since)]
-            # What the carrier has written in this turn stays in it, at the place where an undo finds it.
+            # Lines that the carrier itself wrote in this turn are not marked as moved. They stay part of the turn, in
+            # the worktree where an undo will find them.
             moved = [hunk for hunk in entry.lost if not _is_of_this_turn(store, departure, hunk)]
             if not moved or not (handover := _match(store, state, entry.lost, moved, arrivals, latest[0])):
                 continue
             closed = replace(entry, lost=(), removal=False)
-            if all(arrival.entry.reason != EDIT for arrival, _ in handover.pops):  # typed lines are their typist's
+            # Lines that an edit tool wrote into the other worktree belong to the agent that used the tool.
+            if all(arrival.entry.reason != EDIT for arrival, _ in handover.pops):
                 _hand_over(store, worktree, departure.path, state, handover)
                 closed = replace(closed, moved="stash", discarded_by_move=False)
             store.put_entry(departure.worktree, departure.path, closed, replaces=departure.id)
@@ -115,6 +128,7 @@ def _hand_over(store: Store, worktree: int, path: str, state: FileState, handove
 
 
 def _is_of_this_turn(store: Store, departure: Stored, hunk: Undone) -> bool:
+    """Return true if ``hunk`` is the carrier's own, and the file's previous version is from its current turn."""
     carrier, before = departure.entry.writer, departure.entry.before
     if not carrier.agents or before is None or not all(map(carrier.overlaps, hunk.owners)):
         return False
@@ -123,14 +137,18 @@ def _is_of_this_turn(store: Store, departure: Stored, hunk: Undone) -> bool:
 
 
 def _may_be_one_move(departure: Entry, arrival: Entry, changed_since: float) -> bool:
-    """``changed_since``: when the other file was written. A new worktree is recorded only some time after that."""
+    """Return true if ``departure`` and ``arrival`` may be the two halves of one move.
+
+    ``changed_since`` is when the other worktree's file was written. A new worktree is recorded only some time later.
+    """
     if not departure.writer.has_same_actor(arrival.writer):
-        # What a call has written in a worktree that it has just made may count as the person's.
+        # If a call creates a worktree and writes in it, those writes may be attributed to the user.
         is_same_moment = abs(departure.at - changed_since) < SAME_COMMAND_S
         return not arrival.writer.agents and arrival.is_from_head and is_same_moment
     if departure.victims:
         return abs(departure.at - arrival.at) < CARRIED_WITHIN_S
-    # An agent may well write its own line in two worktrees, and then discard one of them.
+    # An agent may well write the same line in two worktrees, and later discard one copy. So its own lines count as
+    # moved only within a single call.
     return bool(departure.call) and departure.call == arrival.call
 
 
@@ -142,10 +160,12 @@ def _match(
     arrivals: Sequence[Stored],
     latest: Stored,
 ) -> _Handover | None:
-    """Find ``lost`` in the file that is recorded as ``state``. None unless all of it is there.
+    """Find the changes ``lost`` in the file that is recorded as ``state``. Return None unless all of them are there.
 
-    ``moved``: those of ``lost`` that are to be in no turn.
-    ``arrivals``: the changes of the file that may have brought them, oldest first. ``latest``: its last change.
+    Args:
+        moved: those of ``lost`` that count as only moved, and so are to be part of no turn.
+        arrivals: the changes of the file that may have brought the lines, oldest first.
+        latest: the file's last change.
     """
     content, ownership = recorded_content(state, store.blobs), state.ownership
     pops = []
@@ -156,21 +176,26 @@ def _match(
         if not found:
             continue
         ownership = Ownership.of(file_owners.assign_fresh(owned, frozenset({carrier}), found))
-        # Otherwise the carrier's remaining lines may be from other changes.
+        # The carrier's remaining lines are known to be from this arrival only if it is the file's only change.
         is_only_change = arrival == latest and arrival.entry.is_from_head
         pops.append((arrival, file_owners.assign_fresh(owned, FRESH, moved).lines if is_only_change else None))
     return None if any(hunk.size for hunk in lost) else _Handover(ownership, pops)
 
 
 def _as_fresh(ownership: Ownership, carrier: Writer) -> Ownership:
+    """Mark the carrier's lines as having no writer yet, so that `assign_fresh` can reassign them."""
     return ownership.relabelled(lambda owner: _FRESH_WRITER if owner.agents == carrier.agents else owner)
 
 
 def _mark_as_pop(store: Store, arrival: Stored, lines: Sequence[Line] | None) -> None:
-    """``lines``: see `git_moves.with_typed_part`."""
+    """Rewrite ``arrival`` as a move of lines by Git.
+
+    The changes still marked `FRESH` in ``lines`` are the carrier's own, and get a separate entry; see
+    `git_moves.with_typed_part`.
+    """
     moved = replace(arrival.entry, moved="pop")
-    first, *typed = git_moves.with_typed_part(store.blobs, moved, arrival.entry.writer, lines)
+    first, *own_edits = git_moves.with_typed_part(store.blobs, moved, arrival.entry.writer, lines)
     store.put_entry(arrival.worktree, arrival.path, first, replaces=arrival.id)
     store.set_status([arrival.id], arrival.status)
-    for entry in typed:
+    for entry in own_edits:
         store.put_entry(arrival.worktree, arrival.path, entry)

@@ -1,4 +1,8 @@
-"""Once a rename is committed, its touch-ups of other writers' lines must stay: HEAD has the new name."""
+"""Mark an agent's touch-ups as committed, so that an undo no longer reverses them.
+
+A "touch-up" is a rename or a change of layout in another writer's uncommitted line. Say Ben renames a function
+everywhere, also in a line of Ana's, and commits his work. HEAD now has the new name, so Ana's line must keep it.
+"""
 
 from __future__ import annotations
 
@@ -16,16 +20,17 @@ from synapse_git.history.storage.store import FileSet, Store
 
 
 def mark(store: Store, worktree: int, drafts: Sequence[Draft]) -> None:
-    """Mark the touch-ups that have gone into HEAD with ``drafts``, which are stored.
+    """Mark the touch-ups whose writers have just committed. ``drafts`` are the changed files, and are already stored.
 
-    Those are all of an agent that has no lines left, and the renames of which it has committed a part.
+    That covers all touch-ups of an agent that has no uncommitted lines left, and each rename of which an agent has
+    committed a part.
     """
-    earlier = {}
+    states_before_commit = {}
     for draft in drafts:
         reading = draft.reading
         if not draft.changed and reading.old and reading.old.base != reading.base_key:
-            earlier[draft.path] = reading.old
-    agents = {name for state in earlier.values() for name in names(state.ownership.owners) if name}
+            states_before_commit[draft.path] = reading.old
+    agents = {name for state in states_before_commit.values() for name in names(state.ownership.owners) if name}
     if not agents:
         return
     states = store.files(worktree, FileSet.NOT_IGNORED)
@@ -33,13 +38,17 @@ def mark(store: Store, worktree: int, drafts: Sequence[Draft]) -> None:
     if not touched_up:
         return
     agents -= {name for state in states.values() for name in names(state.ownership.owners)}
-    # By extension, since a committed README says nothing about the code.
-    gone = defaultdict[str, set[tuple[str, bytes]]](set)
-    for path, state in earlier.items():
-        gone[_kind(path)] |= _removed_names(state) - _removed_names(states.get(path))
+    # Each agent with the names in the lines whose removal it has just committed. They are grouped by file extension,
+    # since a committed README says nothing about the code.
+    committed_removals = defaultdict[str, set[tuple[str, bytes]]](set)
+    for path, state in states_before_commit.items():
+        committed_removals[_extension(path)] |= _removed_names(state) - _removed_names(states.get(path))
     for path in touched_up:
         ownership = states[path].ownership
-        runs = [replace(run, touch_up=_marked(run.touch_up, agents, gone[_kind(path)])) for run in ownership.runs or ()]
+        runs = [
+            replace(run, touch_up=_marked(run.touch_up, agents, committed_removals[_extension(path)]))
+            for run in ownership.runs or ()
+        ]
         store.put_file(worktree, path, replace(states[path], ownership=replace(ownership, runs=tuple(runs))))
 
 
@@ -47,13 +56,13 @@ def _has_touch_ups(state: FileState) -> bool:
     return any(run.touch_up for run in state.ownership.runs or ())
 
 
-def _kind(path: str) -> str:
-    """The extension, which is the same with and without JSX."""
+def _extension(path: str) -> str:
+    """Return the file's extension. ``.jsx`` counts as ``.js``, and ``.tsx`` as ``.ts``."""
     return posixpath.splitext(path)[1].removesuffix("x")
 
 
 def _removed_names(state: FileState | None) -> set[tuple[str, bytes]]:
-    """Each agent with each name in the lines of HEAD that it has removed."""
+    """Return a pair (agent, identifier) for each identifier in the lines of HEAD that an agent has removed."""
     removed: set[tuple[str, bytes]] = set()
     runs = state.ownership.runs if state else None
     for run in runs or ():
@@ -64,6 +73,12 @@ def _removed_names(state: FileState | None) -> set[tuple[str, bytes]]:
 
 
 def _marked(touch_up: TouchUp | None, agents: Collection[str], gone: set[tuple[str, bytes]]) -> TouchUp | None:
+    """Return ``touch_up`` with ``committed`` set where it applies, also in its earlier touch-ups.
+
+    Args:
+        agents: the agents that have committed all their lines.
+        gone: the pairs of `_removed_names` whose removal was just committed.
+    """
     if touch_up is None:
         return None
     writers = names(touch_up.by)

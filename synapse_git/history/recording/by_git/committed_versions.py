@@ -1,6 +1,9 @@
-"""After a commit of a file's earlier version, find who has removed the lines that only HEAD has now.
+"""After an earlier version of a file is committed, find out who removed the lines that only HEAD has now.
 
-Line owners keep no trace of a line that one writer has added and removed again, so the removal would be the person's.
+Say Ana adds a line, stages the file, and removes the line again. A commit of the staged version puts the line into
+HEAD, so its removal becomes an uncommitted change. The line owners keep no trace of a line that one writer has added
+and removed again, so that removal would count as the user's. This module finds the remover in the file's recorded
+writes.
 """
 
 from __future__ import annotations
@@ -19,15 +22,19 @@ _MAX_ENTRIES = 50
 
 
 def assign_removals(store: Store, worktree: int, git_dir: str, drafts: Iterable[Draft]) -> None:
-    """Raises: CheckoutError."""
+    """Give the removals that a commit has revealed in ``drafts`` to their writers. Raises: CheckoutError.
+
+    Such removals are marked `FRESH` (no writer yet), although the file itself has not changed.
+    """
     for draft in drafts:
         lines = draft.owned.lines or ()
         if draft.changed or not any(line.removed_by == FRESH for line in lines):
             continue
-        # A reset also gives HEAD new lines, but those have nothing to do with the recorded writes.
+        # Handle only commits. A reset also gives HEAD new lines, but those have nothing to do with the recorded writes.
         if any(move.message.startswith("commit") for move in refs.head_log(git_dir, 1)):
             removals = _removals(store, worktree, draft.path)
-            # The diff against HEAD may pick other lines than the writes did. With one writer, those are its own too.
+            # The diff against HEAD may pick other lines than the diffs of the writes did. If only one writer has
+            # removed anything, give those lines to that writer too.
             if len({owner.name for removal in removals for owner in removal.owners}) == 1:
                 unowned = tuple(line_matching.fingerprint(line.text) for line in lines if line.removed_by == FRESH)
                 removals.append(Undone(removals[0].owners, removed=unowned))
@@ -35,7 +42,7 @@ def assign_removals(store: Store, worktree: int, git_dir: str, drafts: Iterable[
 
 
 def _removals(store: Store, worktree: int, path: str) -> list[Undone]:
-    """What each write has removed since the file was as in HEAD, newest first."""
+    """Return the lines that each write has removed since the file last equalled HEAD's version, newest write first."""
     removals = []
     for stored in store.latest_entries_of(worktree, path, _MAX_ENTRIES):
         entry = stored.entry

@@ -1,6 +1,9 @@
-"""Mark the entries in which Git only moved lines, so that they are in no turn.
+"""Mark the history's entries in which Git only moved lines, as in a stash, a pop or a pull.
 
-One call may both run Git and write, as ``git stash pop && sed -i …`` does. Its change is stored as two entries.
+A marked entry is not part of the agent's turn (its work on one prompt), so undoing the turn leaves it alone.
+
+One tool call may both run Git and edit a file, as ``git stash pop && sed -i …`` does. That change is stored as two
+entries: Git's move, and then the "typed" part, which the agent wrote itself. Start reading at `GitMoves.entries`.
 """
 
 from __future__ import annotations
@@ -26,7 +29,7 @@ from synapse_git.repo.git_objects import GitObjects
 
 
 class GitMoves:
-    """For one pass over a worktree. Methods may raise `CheckoutError`."""
+    """Recognizes Git's moves in one run of the recorder over a worktree. Methods may raise `CheckoutError`."""
 
     def __init__(self, blobs: Blobs, objects: GitObjects, stashes: Stashes, head_path: HeadPath) -> None:
         self._blobs = blobs
@@ -35,7 +38,7 @@ class GitMoves:
         self._head_path = head_path
 
     def entries(self, draft: Draft, entry: Entry) -> list[Entry]:
-        """What to store for ``entry``, oldest first."""
+        """Return the entries to store in place of ``entry``, oldest first."""
         move = self._move(draft, entry)
         if _is_only_gits(draft) and not entry.ignored:
             return [replace(entry, moved=move or "head")]
@@ -47,6 +50,8 @@ class GitMoves:
         if not entry.victims and (committed := self._first_committed(draft, entry)):
             rest = Entry(entry.at, entry.writer, entry.call, entry.reason, entry.branch, after=entry.after)
             return [committed] if entry.clean else [committed, replace(rest, at_head=entry.at_head, moved=move)]
+        # If the move has destroyed uncommitted work, do not mark the entry as moved. The exception is a file in
+        # conflict from which nobody else has lost anything.
         if move != "pop" and _has_work(entry.lost) and (entry.victims or not _was_in_conflict(entry)):
             is_reset = entry.clean and not entry.stashed and not self._head_path.has_commit
             return [replace(entry, discarded_by_move=is_reset)]
@@ -56,6 +61,7 @@ class GitMoves:
         return with_typed_part(self._blobs, moved, writer, lines)
 
     def _move(self, draft: Draft, entry: Entry) -> Move:
+        """Return how Git has moved the file's lines, or '' if the change is no such move."""
         if not draft.changed or entry.ignored or draft.cause.reason == REWIND:
             return ""
         if draft.popped and not (draft.cause.restores and entry.victims):
@@ -74,7 +80,10 @@ class GitMoves:
         return ""
 
     def _was_left_in_a_commit(self, draft: Draft, entry: Entry) -> bool:
-        """Was the earlier content committed, and then HEAD went back? No pass has seen HEAD at that commit."""
+        """Return true if the file's earlier content was committed, and HEAD then went back.
+
+        The recorder has never seen HEAD at that commit.
+        """
         if entry.rebased or entry.before is None or not draft.undone:
             return False
         for commit in self._head_path.commits_since(entry.before.at):
@@ -86,16 +95,23 @@ class GitMoves:
         return False
 
     def _is_new_stash(self, entry: Entry, call_began: float) -> bool:
-        """Lines that are discarded after ``git stash apply`` also survive in the stash, but in an older entry."""
+        """Return true if this change has put its lines into the stash.
+
+        Lines that are discarded after ``git stash apply`` also survive in the stash, but in an older stash entry.
+        """
         known = (stash for stash in self._stashes.recent() if stash.commit.id == entry.stash)
         stash = next(known, None)
         if stash is None or entry.before is None:
             return True
-        # A version that the call wrote and stashed at once is recorded only after the stash.
+        # If the call wrote a version and stashed it at once, that version is recorded only after the stash entry was
+        # made. So also accept any stash entry from during the call.
         return stash.seen >= entry.before.at or 0 < call_began <= stash.seen
 
     def _first_committed(self, draft: Draft, entry: Entry) -> Entry | None:
-        """The entry for what the call wrote and committed before HEAD moved on, as when it resolved a conflict."""
+        """Return an entry for what the call wrote and committed before HEAD moved on, or None if there is nothing.
+
+        An example is a call that resolves a conflict and then continues the rebase.
+        """
         went_in_whole = entry.clean or _was_in_conflict(entry)
         if not (entry.rebased and went_in_whole and entry.before and self._head_path.last_own_commit) or entry.stashed:
             return None
@@ -107,22 +123,25 @@ class GitMoves:
 
 
 def with_typed_part(blobs: Blobs, moved: Entry, writer: Writer, lines: Sequence[Line] | None) -> list[Entry]:
-    """``moved``, and after it an entry of ``writer`` for the changes that are still marked fresh in ``lines``.
+    """Split the entry ``moved`` into Git's move and a following edit by ``writer``.
 
-    In doubt all of it counts as Git's: then an undo takes out too little, and never somebody else's line.
+    The edit consists of the changes in ``lines`` that are still marked `FRESH`, which means that no earlier writer was
+    found for them. If in doubt, return only ``moved``, so that everything counts as Git's. An undo then takes out too
+    little, but never somebody else's line.
     """
     if lines is None or not _has_typed_change(lines) or not stat.S_ISREG(moved.after.mode) or moved.after.outdated:
         return [moved]
-    now = b"".join(line_owners.current(lines))
+    final_content = b"".join(line_owners.current(lines))
     kept = [line.text for line in lines if line.added_by != FRESH and line.removed_by in (frozenset(), FRESH)]
-    between = b"".join(with_ends(kept))
+    content_after_move = b"".join(with_ends(kept))
     on_disk = blobs.get(moved.after.blob) if moved.after.blob else None
-    if on_disk == now.replace(b"\n", b"\r\n"):
-        between = between.replace(b"\n", b"\r\n")
-    elif on_disk != now:  # a filter
+    if on_disk == final_content.replace(b"\n", b"\r\n"):
+        content_after_move = content_after_move.replace(b"\n", b"\r\n")
+    # A Git filter changes this file, so the content between the two steps cannot be rebuilt.
+    elif on_disk != final_content:
         return [moved]
     try:
-        copy = replace(moved.after, size=len(between), blob=blobs.put(between))
+        copy = replace(moved.after, size=len(content_after_move), blob=blobs.put(content_after_move))
     except OSError:
         return [moved]
     typed = Entry(moved.at, writer, moved.call, moved.reason, moved.branch, copy, moved.after, at_head=moved.at_head)
@@ -131,15 +150,21 @@ def with_typed_part(blobs: Blobs, moved: Entry, writer: Writer, lines: Sequence[
 
 
 def _is_only_gits(draft: Draft) -> bool:
-    """A pop still brings into the turn what the agent wrote and stashed in one earlier call."""
+    """Return true if the call ran only Git, so that the whole change is a move."""
     cause = draft.cause
+    # If the agent wrote lines and stashed them within one earlier call, they were never recorded. The pop that brings
+    # them back must then count as part of the turn.
     if cause.kind is not CallKind.ONLY_GIT or draft.stashed_unseen:
         return False
     return draft.changed and not cause.writer.is_doubtful
 
 
 def _has_typed_change(lines: Sequence[Line]) -> bool:
-    """Git's diff may place blank lines and brackets otherwise than ours, and a pop may leave conflict markers."""
+    """Return true if the lines marked `FRESH` are a real edit.
+
+    Git may place blank lines and brackets differently than our diff does, and a pop may leave conflict markers. Neither
+    counts as an edit.
+    """
     fresh_texts, _ = line_owners.fresh_change(lines)
     if not conflict_markers.scaffolding(line_owners.current(lines)).isdisjoint(fresh_texts):
         return False

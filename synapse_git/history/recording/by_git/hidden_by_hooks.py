@@ -1,6 +1,8 @@
-"""Lines keep their writer if a commit's hook hides them while that writer's own command runs.
+"""Keep the writer of lines that a commit's hook hides for a moment.
 
-The reset then looks like the command's doing, so no loss is on record when the hook puts the lines back.
+Say Ben commits, and his pre-commit hook resets a.py to hide Ana's uncommitted lines. If a command of Ana's is running
+at that time, the reset looks like her own doing, and no loss is on record. When the hook puts the lines back, they
+would count as Ben's.
 """
 
 from __future__ import annotations
@@ -14,7 +16,10 @@ from synapse_git.history.storage.store import Store
 
 
 def give_back(store: Store, worktree: int, draft: Draft) -> None:
-    """Find a reset of the file that began and ends within a call which does not name the file."""
+    """If ``draft`` brings back lines that a hook had hidden, give them to their writers.
+
+    The file must have been reset and restored during one tool call that does not name it.
+    """
     cause, reading = draft.cause, draft.reading
     if reading.old or not (reading.base and cause.unnamed and cause.began):
         return
@@ -28,7 +33,7 @@ def give_back(store: Store, worktree: int, draft: Draft) -> None:
         return
     added, removed = line_owners.fresh_change(draft.owned.lines or ())
     if back := divide(reset.lost, added, removed).found:
-        # The rest is what the command had written just before the hook hid it.
+        # The remaining lines are what the other agent's command had written just before the hook hid them.
         rest = Undone(frozenset({reset.writer}), tuple(added.elements()), tuple(removed.elements()))
         draft.returned = [*back, rest]
         draft.popped = True

@@ -1,6 +1,8 @@
-"""Give the fixes of a hook that ran in the private copy to the committed writer.
+"""Attribute the fixes of a pre-commit hook to the writer whose work is being committed.
 
-`commit` announces each version before it writes it. Otherwise any command that runs meanwhile might be its writer.
+Our `commit` command runs the hooks in a private copy of the checkout, and then writes their fixes into the real files.
+Any command that is running at that time might be taken for the writer. So `commit` announces each fixed version in a
+file before it writes that version, and the recorder reads the announcements with `HookFixes`.
 """
 
 from __future__ import annotations
@@ -25,9 +27,13 @@ _VALID_S = 600.0
 
 
 class AnnouncedFix(msgspec.Struct, frozen=True):
-    """``writers``: those whose work is committed. ``before``, ``after``: the file's blobs, '' for no file.
+    """A hook's fix that is about to be written to one file.
 
-    ``unmerged``: the id of the committed version, if the file lacks some of its fixes.
+    Attributes:
+        writers: the writers whose work is being committed.
+        before: the file's blob id before the fix, or '' if there is no file.
+        after: the file's blob id after the fix, or '' if there is no file.
+        unmerged: the blob id of the committed version, if some of its fixes could not be merged into the file.
     """
 
     path: bytes
@@ -51,29 +57,32 @@ def announce(git_dir: str, fix: AnnouncedFix) -> None:
 
 
 class HookFixes:
-    """The announcements, for one pass. Create it after the files were read."""
+    """The announced fixes, for one run of the recorder. Create this after the changed files were read."""
 
     def __init__(self, git_dir: str) -> None:
         self._fixes = {repo_paths.from_bytes(fix.path): fix for fix in _read(f"{git_dir}/{_FILE}") if fix.writers}
 
     def cause(self, reading: Reading, cause: Cause) -> Cause:
-        """Correct the cause of a change that is exactly an announced fix."""
+        """Credit the committed writer if the change is exactly an announced fix. Otherwise return ``cause``."""
         fix = self._fixes.get(reading.path)
         if not fix or fix.before == fix.after or reading.blob != fix.after or cause.restores or cause.exact:
             return cause
         recorded = reading.base.id if reading.base else ""
         if reading.old:
             recorded = reading.old.copy.blob
-        if recorded != fix.before:  # somebody else's change is a part of it
+        # The change includes somebody else's edit as well.
+        if recorded != fix.before:
             return cause
         if not cause.writer.is_uncertain and any(map(cause.writer.has_same_actor, fix.writers)):
             return cause
         return Cause(Writer(fix.writers[0].agents), reason="a pre-commit hook", by_hooks=True)
 
     def pass_on_unfixed(self, drafts: Sequence[Draft]) -> None:
-        """After the commit, give the lines that have kept their old form to those whose changes were in the way.
+        """After a commit, reassign the lines that a hook's fix could not be merged into.
 
-        Their writer could never commit them, since the hook would fix them again.
+        Say Ana's lines are fixed in the commit, but Ben's uncommitted changes keep the fix from being applied to the
+        file. Her unfixed lines now differ from HEAD. She could never commit them, since the hook would fix them again.
+        So they go to Ben.
         """
         for draft in drafts:
             self._pass_on(draft)
@@ -85,16 +94,20 @@ class HookFixes:
         is_just_committed = reading.base.id == fix.unmerged and reading.old.base != reading.base_key
         if not is_just_committed or reading.blob != fix.after:
             return
-        staying = {one for one in reading.old.ownership.owners if not any(map(one.has_same_actor, fix.writers))}
+        uncommitted_owners = {
+            owner for owner in reading.old.ownership.owners if not any(map(owner.has_same_actor, fix.writers))
+        }
         lines: list[Line] = []
         for _, group in groupby(draft.owned.lines, line_owners.is_changed):
             block = list(group)
-            heirs = staying.intersection(line_owners.owners(block)) or staying
+            heirs = uncommitted_owners.intersection(line_owners.owners(block)) or uncommitted_owners
             lines += _passed_to(frozenset(heirs), block) if heirs else block
         draft.owned = draft.owned._replace(lines=lines)
 
 
 def _passed_to(heirs: Writers, block: Sequence[Line]) -> Iterable[Line]:
+    """Give each change in ``block`` to those of its owners who are ``heirs``, or to all ``heirs`` if none is."""
+
     def new_owners(owners: Writers) -> Writers:
         return (owners & heirs or heirs) if owners else owners
 
@@ -107,5 +120,6 @@ def _read(path: str) -> list[AnnouncedFix]:
     try:
         whole_lines = files.read(path, _MAX_BYTES).split(b"\n")[:-1]
         return [msgspec.json.decode(line, type=AnnouncedFix) for line in whole_lines]
-    except (OSError, msgspec.DecodeError):  # then the fixes are judged like any other change
+    # Without the announcements, the fixes are attributed like any other change.
+    except (OSError, msgspec.DecodeError):
         return []

@@ -1,4 +1,9 @@
-"""Record a landing beneath uncommitted work as one step of Git, apart from the edits just before and after it."""
+"""Record a landing in a file with uncommitted changes as one step by Git.
+
+A "landing" is a run of our `land` command. It moves the checkout's HEAD, merges the new lines into files that have
+uncommitted changes, and keeps a journal of that. The journal lets us separate the landed lines from the edits that were
+made just before and after.
+"""
 
 from __future__ import annotations
 
@@ -20,11 +25,14 @@ from synapse_git.history.storage.store import Store
 
 
 class LandingBegan(Exception):
-    """A landing has changed files during the pass, which must begin again."""
+    """A landing has changed files while the recorder was reading them. The recorder must begin again."""
 
 
 class LandedVersions:
-    """For one pass over a worktree. Creating it waits for a landing that is writing. Raises: CheckoutError."""
+    """The file versions that landings have written, for one run of the recorder over a worktree.
+
+    The constructor waits for a landing that is still writing. Raises: CheckoutError.
+    """
 
     def __init__(self, store: Store, worktree: int, tree: WorkingTree) -> None:
         self._store = store
@@ -35,12 +43,15 @@ class LandedVersions:
         self._finished = landing_journal.finished(tree.git_dir) if self._stamp else None
 
     def check_none_began(self) -> None:
-        """Raises LandingBegan if what was read so far may show half a landing."""
+        """Raise `LandingBegan` if the files that were read so far may show half of a landing."""
         if landing_journal.stamp(self._tree.git_dir) != self._stamp:
             raise LandingBegan
 
     def will_be_taken_back(self, reading: Reading) -> bool:
-        """Is the file exactly as a landing left it that was killed before HEAD moved? That is nobody's edit."""
+        """Return true if the file is exactly as a landing left it, and that landing was killed before HEAD moved.
+
+        Such a change is nobody's edit.
+        """
         journal = self._killed
         if journal is None:
             return False
@@ -56,7 +67,10 @@ class LandedVersions:
         return not reading.size or (new is not None and has_content(new, reading.stored))
 
     def unrecorded(self, reading: Reading, cause_of: Callable[[Reading], Cause]) -> Iterator[tuple[Reading, Cause]]:
-        """Yield the versions that a landing has replaced and written. The caller stores each before the next."""
+        """Yield the versions of the file just before and just after a landing, if they are not recorded yet.
+
+        The caller must store each version before it asks for the next.
+        """
         for journal in filter(None, (self._finished, self._killed)):
             yield from self._versions(journal, reading, cause_of)
 
@@ -67,18 +81,21 @@ class LandedVersions:
         if merged is None or reading.raw is None or self._is_recorded(journal, reading.path):
             return
         lines = landed_lines.between(merged.before, merged.after)
-        has_moved = reading.base != self._tree.objects.entry(journal.old, reading.path)
-        if not has_moved and lines.are_reverted(merged.after, reading.raw):
-            return  # it was killed before it came to this file
+        has_head_moved = reading.base != self._tree.objects.entry(journal.old, reading.path)
+        if not has_head_moved and lines.are_reverted(merged.after, reading.raw):
+            # The landing was killed before it reached this file.
+            return
         if reading.old is None or reading.old.copy.blob != blob_id(merged.before):
             replaced = self._version(reading, merged.before, journal.old, merged.edited_at)
             yield replaced, cause_of(replaced)
-        written = self._version(reading, merged.after, journal.new if has_moved else journal.old, journal.at)
+        written = self._version(reading, merged.after, journal.new if has_head_moved else journal.old, journal.at)
         cause = cause_of(written)
         by_git = replace(cause.writer, how="git", doubt="", seen=0.0)
         yield written, Cause(by_git, reason="land", kind=CallKind.ONLY_GIT)
-        if not has_moved:
-            lines = landed_lines.LandedLines([], [])  # taking them back is no stale write
+        if not has_head_moved:
+            # HEAD has not moved. Record no landed lines, so that removing them does not count as a write from an
+            # outdated copy.
+            lines = landed_lines.LandedLines([], [])
         landed = LandedFile(self._worktree, merged.name, journal.old, journal.new, journal.at, lines)
         landed_files.add(self._store, landed)
 
@@ -86,7 +103,10 @@ class LandedVersions:
         return any(landed.at == journal.at for landed in landed_files.of_file(self._store, self._worktree, path))
 
     def _version(self, reading: Reading, raw: bytes, head: str, at: float) -> Reading:
-        """The file with the content ``raw`` on top of the commit ``head``. It has no filter but for line ends."""
+        """Return a reading of the file with the content ``raw``, and with the commit ``head`` as HEAD.
+
+        The file has no Git filter, except for the conversion of line endings.
+        """
         stored = raw if reading.raw == reading.stored else raw.replace(b"\r\n", b"\n")
         then = dataclasses.replace(reading, base=self._tree.objects.entry(head, reading.path), changed_at=at)
         return dataclasses.replace(shares.with_content(then, stored), raw=raw, size=len(raw))

@@ -1,4 +1,7 @@
-"""What a merge, pick or rebase has written into the checkout, until that is committed."""
+"""Recognize the files that a merge, cherry-pick or rebase has written, while its result is still uncommitted.
+
+Such a file is marked as written by Git, since it is not the own work of whoever ran the command.
+"""
 
 from __future__ import annotations
 
@@ -17,9 +20,12 @@ _MAX_MESSAGE_BYTES = 1 << 20
 
 
 class MergeResult(NamedTuple):
-    """``trees``: the ids of trees or commits that Git may have written.
+    """The uncommitted result of a merge, cherry-pick or rebase.
 
-    ``is_stopped``: an operation waits for its author. Otherwise it was ``cherry-pick -n`` or ``merge --squash``.
+    Attributes:
+        trees: the ids of the trees or commits that Git may have written into the files.
+        is_stopped: the operation has stopped and waits to be continued. If false, it was ``cherry-pick -n`` or ``merge
+            --squash``.
     """
 
     checkout: WorkingTree
@@ -28,7 +34,7 @@ class MergeResult(NamedTuple):
 
     @classmethod
     def of(cls, checkout: WorkingTree) -> MergeResult | None:
-        """Raises: CheckoutError."""
+        """Return the checkout's uncommitted merge result, or None if there is none. Raises: CheckoutError."""
         git_dir = checkout.git_dir
         merged = refs.pseudo_ref(git_dir, "AUTO_MERGE")
         if merged and operations.stop_times(git_dir):
@@ -36,21 +42,26 @@ class MergeResult(NamedTuple):
         squashed = _squashed_commit(checkout)
         is_pending = bool(squashed) or refs.exists(git_dir, "MERGE_MSG")
         named = (merged, squashed) if is_pending else ()
-        # Nothing keeps these objects from being pruned.
+        # Check that the objects still exist, since nothing keeps Git from pruning them.
         trees = tuple(name for name in named if name and checkout.objects.read(name, 1 << 30) is not None)
         return cls(checkout, trees, is_stopped=False) if trees else None
 
     def cause(self, reading: Reading, cause: Cause) -> Cause:
-        """``cause``, marked as Git's if the file is as Git wrote it. What the person has picked stays the person's."""
+        """Return ``cause``, with its writer marked as Git if the file is exactly as Git wrote it.
+
+        The result of the user's own ``cherry-pick -n`` or ``merge --squash`` stays the user's.
+        """
         if reading.clean or not (self.is_stopped or cause.writer.agents):
             return cause
         for result in (self.checkout.objects.entry(tree, reading.path) for tree in self.trees):
-            if has_content(result, reading.stored) if result else not reading.mode and bool(reading.base):
+            is_deleted = not reading.mode and bool(reading.base)
+            matches_result = has_content(result, reading.stored) if result else is_deleted
+            if matches_result:
                 return cause._replace(writer=replace(cause.writer, how="git"), divide=None)
         return cause
 
     def written_since(self, at: float, head: str) -> str:
-        """The one of ``trees`` that Git wrote into the files, '' if it did so before that Unix time."""
+        """Return which of ``trees`` Git wrote into the files, or '' if Git did that before the Unix time ``at``."""
         messages = (f"{self.checkout.git_dir}/{name}" for name in ("MERGE_MSG", "SQUASH_MSG"))
         if max(map(files.written_at, messages)) < at:
             return ""
@@ -63,7 +74,10 @@ class MergeResult(NamedTuple):
 
 
 def _squashed_commit(checkout: WorkingTree) -> str:
-    """The newest commit of a pending squash merge, else ''. One that could fast-forward leaves no ``AUTO_MERGE``."""
+    """Return the newest commit of a pending squash merge, or '' if there is none.
+
+    The commit is read from ``SQUASH_MSG``, because a squash that could fast-forward leaves no ``AUTO_MERGE``.
+    """
     try:
         message = files.read(f"{checkout.git_dir}/SQUASH_MSG", _MAX_MESSAGE_BYTES)
     except OSError:
