@@ -1,4 +1,8 @@
-"""Tell whether an undo or a redo would take certain writers' uncommitted changes out of a file."""
+"""Check whether an undo or a redo would take certain writers' uncommitted changes out of a file.
+
+A "writer" is an agent or the user. The hub runs this check before the files are written, to protect changes that have
+been handed over to another agent.
+"""
 
 from __future__ import annotations
 
@@ -12,40 +16,49 @@ from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import Writer
 
 Targets = Mapping[str, Blob | None]
-"""What each file would become. None stands for HEAD's version."""
+"""The version that each file would get, by path. None stands for HEAD's version."""
 
 CheckTargets = Callable[[Work, Targets], None]
-"""Sees the planned writes, and stops them by raising."""
+"""A callback that gets the planned writes, and can stop them by raising an exception."""
 
 
 def loses_changes(file: FileWork, target: Blob | None, writers: set[Writer]) -> bool:
-    """Would ``target`` lack a line that ``writers`` have added, or have one that they have removed?"""
+    """Return true if ``target`` lacks a line that ``writers`` have added, or has a line that they have removed.
+
+    If lines cannot be compared, or the file would be deleted or reset to HEAD, any change by ``writers`` counts as
+    lost.
+    """
     lines = file.owned.lines
     if lines is None or target is None or not target.mode:
         return bool(writers & file.owners)
     lines = list(import_owners.reorder_through(lines, line_matching.split(target.content or b"")))
     before = Counter(map(fingerprint, line_owners.current(lines)))
     after = Counter(map(fingerprint, line_matching.split(target.content or b"")))
-    gone, back = before - after, after - before
-    gone.subtract(_touched_up_by_others(lines, after, writers))
-    added, removed = set(), set()
+    leaving, returning = before - after, after - before
+    leaving.subtract(_touched_up_by_others(lines, after, writers))
+    added_by_writers, removed_by_writers = set(), set()
     for line in lines:
         if not is_significant(line.text):
             continue
         text = fingerprint(line.text)
         if writers & line.removed_by:
-            removed.add(text)
+            removed_by_writers.add(text)
         elif line.removed_by:
-            back[text] -= 1  # an equal line of another writer explains the difference
+            # Another writer has removed an equal line, which explains one returning copy of this text.
+            returning[text] -= 1
         elif writers & line.added_by:
-            added.add(text)
+            added_by_writers.add(text)
         elif line.added_by:
-            gone[text] -= 1
-    return not (added.isdisjoint(gone.elements()) and removed.isdisjoint(back.elements()))
+            leaving[text] -= 1
+    return not (added_by_writers.isdisjoint(leaving.elements()) and removed_by_writers.isdisjoint(returning.elements()))
 
 
 def _touched_up_by_others(lines: Iterable[Line], remaining: Collection[bytes], writers: set[Writer]) -> Iterator[bytes]:
-    """The lines that only go back to their text from before somebody else's rename or reformatting."""
+    """Yield the fingerprints of the lines that only go back to their text before a rename or reformatting.
+
+    Such a line is not lost, unless one of ``writers`` made that rename or reformatting. ``remaining`` has the
+    fingerprints of the lines that the file would have afterwards.
+    """
     for line in lines:
         touch_up = line.touch_up
         if touch_up is None or writers & touch_up.by:

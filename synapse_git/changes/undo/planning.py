@@ -1,6 +1,7 @@
-"""Plan an undo: choose the changes, follow their files, decide on each, and check the result.
+"""Plan an undo: choose the changes, follow their files, decide on each file, and check the result.
 
-Each stage returns a value, and nothing is changed. `undoing` writes the plan.
+An undo takes out either all changes of one writer (an agent or the user), or those of some turns. A "turn" is an
+agent's work on one prompt. Start at `plan`. Each stage returns a value and changes nothing. `undoing` writes the plan.
 """
 
 from __future__ import annotations
@@ -43,6 +44,7 @@ def plan(work: Work, request: UndoRequest) -> Plan:
 
 
 def _draft(work: Work, choice: Choice) -> Draft:
+    """Decide what each file becomes, and list the changes that stay. The result is not checked yet."""
     draft = _follow_and_decide(work, choice)
     if choice.turns:
         draft = replace(draft, left=_left_of_turns(work, choice, draft))
@@ -60,41 +62,52 @@ def _follow_and_decide(work: Work, choice: Choice) -> Draft:
     return placing.draft(work, versions, decisions)
 
 
-def _plan_single_changes(work: Work, named: Choice) -> Plan:
-    """The changes that can be chosen by line or one by one are those of the whole undo, so that is drafted first."""
-    request = named.request
+def _plan_single_changes(work: Work, first_choice: Choice) -> Plan:
+    """Plan an undo that lists its changes, or that is limited to some lines or to some of the listed changes.
+
+    The changes on offer are those of the whole undo. So the whole undo is drafted first, and then narrowed.
+    """
+    request = first_choice.request
     other_ends: set[str] = set()
-    if request.pathspecs:  # the other half of a moved block may be in any file
-        _, everywhere = _offers(work, named._replace(request=request._replace(pathspecs=())))
-        other_ends = narrowing.other_ends(everywhere, request)
+    # If a block was moved, its removal and its insertion must be undone together. The other half of the move may be in
+    # a file that the request does not name, so search all files.
+    if request.pathspecs:
+        _, offers_in_all_files = _offers(work, first_choice._replace(request=request._replace(pathspecs=())))
+        other_ends = narrowing.other_ends(offers_in_all_files, request)
     choice = choose(work, request._replace(pathspecs=[*request.pathspecs, *map(glob.escape, other_ends)]))
     draft, offers = _offers(work, choice)
     return plans.check(work, choice, narrowing.narrowed(offers, choice.request, draft, other_ends))
 
 
 def _offers(work: Work, choice: Choice) -> tuple[Draft, list[file_offers.FileOffers]]:
+    """Return the draft of the whole undo, and for each file the changes that can be chosen one by one."""
     draft = file_offers.with_renames_linked(work, _draft(work, choice))
     return draft, list(file_offers.of(work, draft, choice.strip, choice.writers))
 
 
 def _left_of_turns(work: Work, choice: Choice, draft: Draft) -> Sequence[KeptChange]:
-    """What stays. If nothing uncommitted was found, a draft with the committed changes tells whether any stand."""
+    """Return the changes of the chosen turns that stay, for the report."""
     has_uncommitted = draft.steps or draft.obstacles or any(place.why != "committed" for place in draft.left)
     if choice.request.committed or has_uncommitted:
         return draft.left
-    wider = _follow_and_decide(work, choice._replace(request=choice.request._replace(committed=True)))
-    if not (wider.steps or wider.obstacles or wider.left or wider.cuts):
-        return []  # a commit may have the changes, but the files no longer do
+    # Nothing uncommitted was found. Draft the undo again as with `--committed`, to see whether the files still have
+    # committed changes of the turns.
+    with_committed = _follow_and_decide(work, choice._replace(request=choice.request._replace(committed=True)))
+    if not (with_committed.steps or with_committed.obstacles or with_committed.left or with_committed.cuts):
+        # A commit may have the changes, but the files no longer do.
+        return []
     if draft.left:
         return draft.left
     # The recorded changes do not show every commit, such as one that has renamed the file.
     return [
-        KeptChange(path, "committed") for path in wider.steps if _is_new_in_head(work, path, choice.trails.get(path))
+        KeptChange(path, "committed")
+        for path in with_committed.steps
+        if _is_new_in_head(work, path, choice.trails.get(path))
     ]
 
 
 def _is_new_in_head(work: Work, path: str, trail: Trail | None) -> bool:
-    """Has HEAD had another version of this path since the turns first wrote it here?"""
+    """Return true if HEAD has had another version of ``path`` since the turns first wrote the file in this checkout."""
     if trail and any(entry.at_head not in (None, trail.own[0].at_head) for entry in trail.others):
         return True
     in_head = index.file_at(work.tree, refs.head(work.tree.git_dir), path)
@@ -102,7 +115,7 @@ def _is_new_in_head(work: Work, path: str, trail: Trail | None) -> bool:
 
 
 def earlier_turn(work: Work, request: UndoRequest, turns: ChosenTurns) -> int:
-    """The number of the last turn before ``turns`` that has something to undo, or 0. Raises: CheckoutError."""
+    """Return the number of the last turn before ``turns`` that has something to undo, or 0. Raises: CheckoutError."""
     with_changes = turn_review.earlier_with_changes(work.store, request.writer, turns.turns[0])
     for turn in islice(with_changes, _MAX_SEARCHED_TURNS):
         if not plan(work, UndoRequest(request.writer, pathspecs=request.pathspecs, turn=turn.number)).is_empty:

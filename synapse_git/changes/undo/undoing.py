@@ -1,4 +1,7 @@
-"""Take changes out of a checkout and its index: plan the undo, and write it unless something is in the way."""
+"""Take changes out of a checkout and its index: plan the undo, and write it unless there is an obstacle.
+
+An obstacle is a reason to refuse the whole undo, such as another agent's edit that depends on the changes.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +29,10 @@ from synapse_git.history.recording.recorder import CauseOf, Recorder
 _LOCK_PATIENCE_S = 3.0
 
 RequireYes = Callable[[Sequence[str]], None]
-"""Gets the paths in which a forced undo would remove the person's lines. It raises unless they have agreed."""
+"""A callback that gets the paths in which a forced undo would remove the user's lines.
+
+It raises an exception unless the user has approved that.
+"""
 
 
 def undo(
@@ -39,11 +45,17 @@ def undo(
     check_targets: CheckTargets = lambda *_: None,
     before_writing: Callable[[], None] = lambda: None,
 ) -> UndoResult:
-    """Plan an undo and write it.
+    """Plan an undo and write it. If there is an obstacle, write nothing, unless the undo is forced.
 
-    All of it or, if there is an obstacle, nothing. Nobody else may use ``recorder`` meanwhile.
-    ``cause_of``: for other writers' changes. ``require_yes``: for an agent's request.
-    ``accepts``: is shown the dry run, which is the result unless it returns True. That saves planning twice.
+    Args:
+        recorder: records the checkout's edit history. Nobody else may use it during this call.
+        cause_of: says who made any other change that is recorded meanwhile.
+        require_yes: checks for the user's approval. Pass it if an agent has asked for the undo.
+        accepts: gets the result of a dry run, and returns True to go ahead. Otherwise that result is returned. This
+            saves planning twice.
+        check_targets: gets the planned content of the files, and can stop the undo by raising.
+        before_writing: called just before the first write.
+
     Raises: CheckoutError, UsageError.
     """
     work = Work.of(recorder)
@@ -75,9 +87,11 @@ def undo(
             if request.dry_run or (accepts and not accepts(planned)):
                 return planned
         if request.force and require_yes:
-            at_stake = others_lines.persons_paths(work, request, [write.step for write in prepared.writes])
-            if at_stake:
-                require_yes(at_stake)
+            paths_with_users_lines = others_lines.persons_paths(
+                work, request, [write.step for write in prepared.writes]
+            )
+            if paths_with_users_lines:
+                require_yes(paths_with_users_lines)
         before_writing()
         try:
             written = writing.carry_out(recorder, work, plan, prepared, cause_of)
@@ -90,6 +104,7 @@ def undo(
 
 
 def _outcome_so_far(work: Work, request: UndoRequest, plan: Plan) -> UndoResult:
+    """Return the part of the result that is known as soon as the undo is planned."""
     outcome = UndoResult([], [], plan.ignored, turns=plan.choice.turn_numbers, changes=plan.changes)
     if plan.choice.turns and plan.is_empty:
         return outcome._replace(earlier_turn=planning.earlier_turn(work, request, plan.choice.turns))
@@ -97,6 +112,7 @@ def _outcome_so_far(work: Work, request: UndoRequest, plan: Plan) -> UndoResult:
 
 
 def _new_ignored(work: Work, plan: Plan) -> list[str]:
+    """Return the ignored files that the turns created, unless the plan already restores or reports them."""
     if plan.choice.turns is None or plan.changes:
         return []
     paths = ignored_files.created(work, plan.choice.turns, plan.choice.request.pathspecs)

@@ -1,4 +1,12 @@
-"""Ask `divide` whether anything that stays depends on what is undone, and say who has built on it."""
+"""Find the changes that would stay after an undo but depend on the undone changes, and name who made them.
+
+Say Ana adds a function, and Ben adds a call of it. Undoing Ana's change would break Ben's. The function `divide` finds
+such dependencies. It takes a `Cut` for each file: the file's lines, and which of them the result keeps.
+`DependencyFinder.cuts` builds these, and `DependencyFinder.conflicts` reports the dependencies.
+
+A "bystander" is a changed file that the undo does not write. A "builder" is an agent, the user or a turn (an agent's
+work on one prompt) that made a dependent change.
+"""
 
 from __future__ import annotations
 
@@ -39,12 +47,12 @@ class DependencyFinder:
         self._draft = draft
         self._versions = FileVersions(work.store, work.tree, HISTORY_MAX_FILE_BYTES)
         self._began = choice.turns.start if choice.turns else _first_change(draft)
-        self._later = ChangedFiles(work, self._versions, self._began)
+        self._changed_since = ChangedFiles(work, self._versions, self._began)
         self._is_committed = any(step.is_committed for step in draft.steps.values())
         self._involved = {*draft.steps, *draft.cuts}
 
     def cuts(self) -> list[Cut]:
-        """What has to be checked: the files of the undo, and the other changed ones, which may use their names."""
+        """Return the cuts to check: those of the undo's files, and of bystanders that may use their names."""
         if self._is_rewind():
             return []
         cuts = []
@@ -62,11 +70,12 @@ class DependencyFinder:
         by_path = {cut.path: cut for cut in cuts}
         conflicts = []
         dependencies = divide(self._work, cuts)
-        tied = {dependency.path for dependency in dependencies}
+        # Also find the changes that need a file which the undo deletes, in the files that have no dependency yet.
+        dependent_paths = {dependency.path for dependency in dependencies}
         dependencies += [
             dependency
             for dependency in needed_files.find_dependencies(self._work, cuts, self._removed_files)
-            if dependency.path not in tied
+            if dependency.path not in dependent_paths
         ]
         for dependency in dependencies:
             if dependency.reason not in DOUBTS or not self._choice.request.ignores_names:
@@ -80,42 +89,51 @@ class DependencyFinder:
         return [file for file in self._work.files() if file.path in deleted and not file.base] if deleted else []
 
     def _is_rewind(self) -> bool:
-        """Does the whole checkout go back to a state that it has really had? Then nothing can have been built on."""
+        """Return true if the whole checkout goes back to a state that it once had.
+
+        Nothing in such a state can depend on the undone changes, so no check is needed.
+        """
         draft = self._draft
         if draft.is_narrowed or not self._involved <= draft.earlier.keys():
             return False
         if not draft.earlier:
             return True
-        moment = _first_change(draft)
-        if any(span.start > moment for span in draft.earlier.values()):
+        first_change_at = _first_change(draft)
+        if any(span.start > first_change_at for span in draft.earlier.values()):
             return False
         if self._is_committed:
-            return all(change.after.path in draft.steps for change in self._later.files)
-        return all(file.path in draft.steps or self._is_as_at(file, moment) for file in self._work.files())
+            return all(change.after.path in draft.steps for change in self._changed_since.files)
+        return all(
+            file.path in draft.steps or self._had_same_content_at(file, first_change_at) for file in self._work.files()
+        )
 
-    def _is_as_at(self, file: FileWork, moment: float) -> bool:
-        """Did the file have its present content then? An undo of later turns may have brought that back."""
+    def _had_same_content_at(self, file: FileWork, moment: float) -> bool:
+        """Return true if the file had its current content at the Unix time ``moment``."""
         copy = file.state.copy
         if copy.at <= moment:
             return True
-        then = None
+        # The file was written since. But an undo of later turns may have brought the old content back.
+        copy_then = None
         for stored in self._work.store.entries_of(self._work.worktree, file.path):
             if stored.entry.at < moment:
                 break
-            then = stored.entry.before
-        return then is not None and (then.mode, then.blob) == (copy.mode, copy.blob)
+            copy_then = stored.entry.before
+        return copy_then is not None and (copy_then.mode, copy_then.blob) == (copy.mode, copy.blob)
 
     def _bystanders_by_owners(self) -> Iterator[Cut]:
+        """Yield a cut that keeps every line for each relevant bystander, using its recorded line owners."""
         strip = self._choice.strip
         files = self._work.files()
         staying = (file for file in files if file.path not in self._involved)
-        users = needed_files.possible_users(staying, self._removed_files)
-        for file in file_cuts.relevant(files, {*self._involved, *users}):
+        may_use_removed_files = needed_files.possible_users(staying, self._removed_files)
+        for file in file_cuts.relevant(files, {*self._involved, *may_use_removed_files}):
             lines = None if file.path in self._involved else file_cuts.lines_of(self._work, file)
             if lines is None:
                 continue
-            has_spared = self._draft.is_narrowed and strip(file.owners) != file.owners
-            if has_spared:
+            # If only some changes were chosen, the undone writer's changes in this file stay. Relabel them as another
+            # writer's, so that they are checked too.
+            has_unchosen_changes = self._draft.is_narrowed and strip(file.owners) != file.owners
+            if has_unchosen_changes:
                 lines = hunks.only_at([], lines, strip)
             selection = KeptLines(lines, [not line.removed_by for line in lines])
             yield Cut(
@@ -124,15 +142,19 @@ class DependencyFinder:
                 separation.join(selection.texts),
                 lambda owners: bool(strip(owners)),
                 is_earlier=True,
-                may_depend=has_spared or not self._is_as_at(file, self._began),
+                may_depend=has_unchosen_changes or not self._had_same_content_at(file, self._began),
             )
 
     def _bystanders_by_diff(self) -> Iterator[Cut]:
-        """Committed lines have no owners, so each file is compared with its version from before the turns."""
+        """Yield a cut that keeps every line for each bystander in the same family of languages as a file of the undo.
+
+        This is for an undo of committed changes. Committed lines have no recorded owners, so each file is compared with
+        its version from before the turns.
+        """
         families = {parsers.family(path) for path in self._involved} - {""}
         if not families:
             return
-        for old, new, _ in self._later.files:
+        for old, new, _ in self._changed_since.files:
             if new.path in self._involved or parsers.family(new.path) not in families:
                 continue
             content = self._content(new)
@@ -143,13 +165,18 @@ class DependencyFinder:
             yield Cut(paths, selection, content, lambda _: True, is_earlier=True)
 
     def _conflict(self, dependency: Dependency, cut: Cut) -> KeptChange:
+        """Describe a dependency for the report, with its builders and the text of the dependent lines."""
         if dependency.reason == "unverified":
             return KeptChange(dependency.path, "unverified", detail=dependency.detail)
         builders = frozenset(map(hunks.real_writer, dependency.kept))
+        # The whole of a new file is one change, so a dependency in it is reported at line 1. The first line that a
+        # builder added is more useful.
         if dependency.line == 1 and not cut.paths.base:
             dependency = dependency._replace(line=_first_line_by(cut, dependency.kept))
         texts = _texts_at(cut, dependency.line)
         if turns := self._choice.turns:
+            # The cut names individual turns only if the file's history was replayed and explains the line. Otherwise
+            # look up the line's writer in the history.
             is_replayed = dependency.path in self._draft.cuts and LATER not in builders
             if texts and not is_replayed:
                 builders |= self._writer_of(turns, dependency.path, texts[0])
@@ -160,7 +187,10 @@ class DependencyFinder:
         return msgspec.structs.replace(conflict, lines=lines, neighbour=dependency.reason == "unparsed")
 
     def _writer_of(self, turns: ChosenTurns, path: str, text: bytes) -> Writers:
-        """The other turn or writer that has last added this line. Nobody if that is not on record."""
+        """Return the turn or writer that last added a line with this text.
+
+        The result is empty if that is one of the undone turns, or if the history does not show it.
+        """
         for stored in self._work.store.entries_of(self._work.worktree, path):
             if stored.entry.at < self._began:
                 break
@@ -178,7 +208,7 @@ class DependencyFinder:
 
 
 def _first_change(draft: Draft) -> float:
-    """A Unix time that is not after the first undone change."""
+    """Return a Unix time that is no later than the first undone change."""
     times = [span.end for span in draft.earlier.values()]
     for path, step in draft.steps.items():
         if step.state and path not in draft.earlier:
@@ -187,7 +217,7 @@ def _first_change(draft: Draft) -> float:
 
 
 def _first_line_by(cut: Cut, builders: Writers) -> int:
-    """All of a new file is one change, so a dependency begins at its top. The builders' edit says more."""
+    """Return the number of the first line that one of ``builders`` added, or 1 if there is none."""
     for number, index in enumerate(cut.whole.indexes, 1):
         if cut.lines[index].added_by & builders:
             return number
@@ -195,7 +225,7 @@ def _first_line_by(cut: Cut, builders: Writers) -> int:
 
 
 def _texts_at(cut: Cut, number: int) -> list[bytes]:
-    """The run of changed lines that the file has from this line on."""
+    """Return the consecutive changed lines that begin at line ``number``, up to ``_SHOWN_LINES`` of them."""
     if not number:
         return []
     texts = []

@@ -1,4 +1,8 @@
-"""Find the files that cannot be written safely. Functions may raise `CheckoutError`."""
+"""Find the files that an undo cannot write safely.
+
+Each check looks at the draft of the undo, which has a "step" for every path to write or delete. Most checks yield a
+`KeptChange` that explains the problem. Functions may raise `CheckoutError`.
+"""
 
 from __future__ import annotations
 
@@ -29,20 +33,27 @@ _HIDES = "it has content that its clean filter keeps out of Git. To discard that
 
 
 def unconverted(work: Work, draft: Draft) -> Iterator[KeptChange]:
+    """Report the files that have a Git filter which the hub does not run, or cannot run."""
     for path in filters.unconverted(work.tree.root, draft.steps):
         detail = _FAILING_FILTER if git_confinement.runs_filters(work.tree.root) else _UNCONVERTED
         yield KeptChange(path, "filtered", detail=detail)
 
 
 def with_hidden_content(work: Work, draft: Draft) -> Iterator[KeptChange]:
-    """A file that Git takes for unchanged has no copy in the history, so nobody knows whose its hidden content is."""
+    """Report the files that would lose content which their clean filter keeps out of Git.
+
+    While Git considers a file unchanged, the history makes no copy of it. So nobody knows who wrote its hidden content.
+    """
     from_git = {part.path for part in draft.parts if part.is_from_git and part.path in draft.steps}
     for path in hidden_content.lossy_paths(work.tree, sorted(from_git)):
         yield KeptChange(path, "filtered", detail=_HIDES)
 
 
 def open_databases(work: Work, draft: Draft) -> Iterator[KeptChange]:
-    """A SQLite database is corrupt if it goes back to an earlier version while its log stays."""
+    """Report the SQLite databases that have a non-empty log which the undo would leave in place.
+
+    Restoring an earlier version of a database beside its current log would corrupt the database.
+    """
     for path in draft.steps:
         full = work.tree.full(path)
         staying = [suffix for suffix in databases.standing_logs(full) if path + suffix not in draft.steps]
@@ -51,7 +62,10 @@ def open_databases(work: Work, draft: Draft) -> Iterator[KeptChange]:
 
 
 def older_than_the_changes(trails: Mapping[str, Trail], draft: Draft) -> Iterator[KeptChange]:
-    """A file that existed before the undone changes may go only if somebody else has taken it away since."""
+    """Report the files that the undo would delete, although they existed before the undone changes.
+
+    Deleting such a file is allowed only if somebody else may have removed it since (see `Trail.must_exist`).
+    """
     refused = {obstacle.path for obstacle in draft.obstacles}
     for path, step in draft.steps.items():
         trail = trails.get(path)
@@ -60,7 +74,10 @@ def older_than_the_changes(trails: Mapping[str, Trail], draft: Draft) -> Iterato
 
 
 def blocked(work: Work, draft: Draft) -> Iterator[KeptChange]:
-    """A file cannot come back below another file that stays, or in place of a directory with such a file."""
+    """Report the files that cannot be written because a file that stays is in the way.
+
+    For example, ``a/b`` cannot be written while ``a`` is a file, or while ``a/b`` is a directory with a file in it.
+    """
     deleted = {path for path, step in draft.steps.items() if step.deletes}
     written = draft.steps.keys() - deleted
     for path in sorted(written):
@@ -73,6 +90,7 @@ def blocked(work: Work, draft: Draft) -> Iterator[KeptChange]:
 
 
 def _files_in_the_way(work: Work, path: str, written: Collection[str]) -> Iterator[str]:
+    """Yield the files that are, or will be, in place of a parent directory of ``path``, and then any files below it."""
     for above in filter(None, repo_paths.upwards(path.rpartition("/")[0])):
         full = work.tree.full(above)
         if above in written or os.path.islink(full) or os.path.isfile(full):
@@ -86,7 +104,7 @@ def _files_in_the_way(work: Work, path: str, written: Collection[str]) -> Iterat
 
 
 def with_returning_markers(work: Work, draft: Draft) -> set[str]:
-    """The paths that would get conflict markers which neither HEAD nor the file has now."""
+    """Return the paths that would get more marked conflicts than either HEAD or the file has now."""
     versions = FileVersions(work.store, work.tree)
     sources = {step.moves_to: path for path, step in draft.steps.items()}
     paths = set()
@@ -103,7 +121,10 @@ def with_returning_markers(work: Work, draft: Draft) -> set[str]:
 
 
 def resolved(work: Work, with_markers: Collection[str]) -> Iterator[KeptChange]:
-    """Those whose conflict is over. A file that Git still lists as unmerged stops the undo before it writes."""
+    """Report the paths among ``with_markers`` whose conflict has been resolved.
+
+    A file that Git still lists as unmerged is not reported here. Such a file stops the undo before anything is written.
+    """
     staged = index.Index(work.tree, f"{work.tree.git_dir}/index").entries(with_markers)
     for path in sorted(with_markers):
         if path not in staged or staged[path].mode:

@@ -1,6 +1,10 @@
-"""A turn's undo may take out no line that `diff` shows as somebody else's.
+"""Keep an undo from removing lines that belong to somebody else.
 
-A turn is replayed from entries, and `diff` reads the line owners. Where the two disagree, the owners decide.
+The undo of a turn (an agent's work on one prompt) is worked out by replaying the history's entries. But `synapse-git
+diff` shows the recorded "line owners": who added or removed each uncommitted line. Where the two disagree, the line
+owners win, and `obstacles` stops the undo.
+
+`persons_paths` finds the user's lines that a forced undo would remove.
 """
 
 from __future__ import annotations
@@ -20,7 +24,10 @@ from synapse_git.history.lines.writers import YOU, Writers
 
 
 def obstacles(work: Work, request: UndoRequest, draft: Draft) -> Iterator[KeptChange]:
-    """An obstacle for each file that would lose such a line. One that goes back to another file is not lost."""
+    """Yield an obstacle for each file that would lose a line of somebody else's.
+
+    A line that the undo moves back to another file does not count as lost.
+    """
     remaining = cache(lambda: _remaining_lines(draft))
     taken_along = {part.path: set(map(bytes.rstrip, part.taken_along)) for part in draft.parts}
     refused = {obstacle.path for obstacle in draft.obstacles}
@@ -30,26 +37,32 @@ def obstacles(work: Work, request: UndoRequest, draft: Draft) -> Iterator[KeptCh
             continue
         lines = file.owned.lines
         if lines and draft.steps[path].is_committed and file.renamed_from:
-            lines = file.against(file.renamed_from).lines  # a rename does not make committed lines the mover's
+            # Compare a renamed file with its version under the old name. Otherwise its committed lines would belong to
+            # whoever renamed it.
+            lines = file.against(file.renamed_from).lines
         if lines and (target := draft.steps[path].target):
             lines = list(import_owners.reorder_through(lines, line_matching.split(target.content or b"")))
         present = [line for line in lines or () if not line.removed_by]
         for number, line in enumerate(present, 1):
             if line.text.rstrip() in taken_along.get(path, ()):
                 continue
-            if _is_others(line, request) and fingerprint(line.text) not in remaining():
+            if _must_remain(line, request) and fingerprint(line.text) not in remaining():
                 yield KeptChange(path, "shared", names_of(line.added_by), number)
                 break
 
 
 def _is_all_chosen(file: FileWork, step: UndoStep, request: UndoRequest) -> bool:
-    """Has nobody else a line in the file? This spares most files the search, and a call of Git."""
+    """Return true if all changes in the file are certainly the requested writer's.
+
+    This shortcut saves the search of the lines, and a call of Git, for most files.
+    """
     if step.is_committed and file.renamed_from:
         return False
     return all(request.selects(owner) and not owner.is_doubtful for owner in file.owners)
 
 
 def _remaining_lines(draft: Draft) -> set[bytes]:
+    """Return the fingerprints of all lines in the contents that the undo would write."""
     remaining = set[bytes]()
     for step in draft.steps.values():
         if step.target and step.target.content:
@@ -58,9 +71,14 @@ def _remaining_lines(draft: Draft) -> set[bytes]:
 
 
 def persons_paths(work: Work, request: UndoRequest, steps: Sequence[UndoStep]) -> list[str]:
-    """The paths from which ``steps`` would remove lines that are, or may be, the person's. Raises: CheckoutError."""
+    """Return the paths from which ``steps`` would remove lines that are, or may be, the user's.
+
+    Raises: CheckoutError.
+    """
+    # For each text, count the lines that must remain, minus those that the steps write to any file. A positive count
+    # means that a line is lost.
     missing = Counter[bytes]()
-    persons: dict[str, set[bytes]] = {}
+    users_lines: dict[str, set[bytes]] = {}
     paths = []
     for step in steps:
         file = work.file(step.path)
@@ -70,31 +88,36 @@ def persons_paths(work: Work, request: UndoRequest, steps: Sequence[UndoStep]) -
             continue
         if file.owned.lines is None:
             loses_all_changes = (step.target is None or step.deletes) and not step.moves_to
-            if loses_all_changes and _may_be_persons(file.owned.owners):
+            if loses_all_changes and _may_include_user(file.owned.owners):
                 paths.append(step.path)
             continue
         content = step.target.content if step.target else None
         for line in import_owners.reorder_through(file.owned.lines, line_matching.split(content or b"")):
             if line.removed_by or not is_significant(line.text):
                 continue
-            goes_back = line.touch_up and not step.deletes and any(map(request.selects, line.touch_up.by))
-            if _may_be_persons(line.added_by) and not goes_back:
-                persons.setdefault(step.path, set()).add(fingerprint(line.text))
+            # If the undone writer has only renamed something in the user's line or reformatted it, the line goes back
+            # to its earlier text and is not lost.
+            only_loses_touch_up = line.touch_up and not step.deletes and any(map(request.selects, line.touch_up.by))
+            if _may_include_user(line.added_by) and not only_loses_touch_up:
+                users_lines.setdefault(step.path, set()).add(fingerprint(line.text))
                 missing[fingerprint(line.text)] += 1
-            elif step.target and not line.added_by:  # an equal line of HEAD does not stand in for the person's
+            elif step.target and not line.added_by:
+                # Count HEAD's lines too, so that an equal line from HEAD cannot pass for the user's line.
                 missing[fingerprint(line.text)] += 1
-    for path, texts in persons.items():
+    for path, texts in users_lines.items():
         if any(missing[text] > 0 for text in texts):
             paths.append(path)
     return sorted(paths)
 
 
-def _may_be_persons(owners: Writers) -> bool:
+def _may_include_user(owners: Writers) -> bool:
     return any(YOU in owner.candidates and owner.how != "git" for owner in owners)
 
 
-def _is_others(line: Line, request: UndoRequest) -> bool:
-    """A line that the agent has touched up goes back to another text, and so is not looked for."""
+def _must_remain(line: Line, request: UndoRequest) -> bool:
+    """Return true if somebody else added the line, so that its text must remain after the undo."""
+    # A line that the agent has renamed something in or reformatted (`touch_up`) goes back to another text. Looking for
+    # its current text would wrongly report a loss.
     if not line.added_by or line.touch_up or not is_significant(line.text):
         return False
     owners = (owner for owner in line.added_by if request.with_doubtful or not owner.is_doubtful)

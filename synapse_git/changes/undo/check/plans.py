@@ -1,4 +1,7 @@
-"""Run all checks on a draft. The result is the plan of the undo."""
+"""Run all checks on the draft of an undo, and turn the draft into a `Plan`. Start at `check`.
+
+A "turn" is an agent's work on one prompt. A `Trail` lists the recorded changes of one path.
+"""
 
 from __future__ import annotations
 
@@ -25,10 +28,17 @@ from synapse_git.changes.undo.request import (
 
 
 class Plan(NamedTuple):
-    """If there are ``obstacles``, no step may be taken unless the undo is forced. ``left``: these stay in any case.
+    """A checked undo, ready to be written.
 
-    ``cuts``: what was checked for dependencies. ``guessed``: see `_guessed_paths`.
-    ``with_markers``: those that get conflict markers. ``trails``: of the paths whose index entries may go back too.
+    Attributes:
+        steps: what to write to each path.
+        obstacles: reasons to refuse the undo. If there are any, no step may be taken unless the undo is forced.
+        left: the changes that stay in any case.
+        cuts: the files' lines, as they were checked for dependencies.
+        guessed: the paths with changes that are only probably the writer's; see `_guessed_paths`.
+        with_markers: the paths that get conflict markers back.
+        trails: the recorded changes of the paths whose index entries may be undone too.
+
     The other fields are as in `UndoResult`.
     """
 
@@ -52,17 +62,19 @@ class Plan(NamedTuple):
 
 
 def check(work: Work, choice: Choice, draft: Draft) -> Plan:
-    """Raises: CheckoutError."""
+    """Run all checks on ``draft``, and return the plan. Raises: CheckoutError."""
     request = choice.request
     obstacles, left = list(draft.obstacles), list(draft.left)
     # These files cannot be written even by force.
     for find in (files.unconverted, files.open_databases, files.blocked):
-        found = list(find(work, draft))
-        obstacles += found
-        draft = draft.without(place.path for place in found)
+        unwritable = list(find(work, draft))
+        obstacles += unwritable
+        draft = draft.without(place.path for place in unwritable)
     with_markers = files.with_returning_markers(work, draft)
     if not request.force:
         obstacles += _losses(work, choice, draft)
+        # Do not bring back the markers of a conflict that has been resolved, unless the file already had them when the
+        # turns began.
         resolved = list(files.resolved(work, with_markers - _as_the_turns_found_them(choice, draft)))
         draft = draft.without(place.path for place in resolved)
         if request.committed:
@@ -103,10 +115,11 @@ def check(work: Work, choice: Choice, draft: Draft) -> Plan:
 
 
 def _guessed_paths(draft: Draft) -> set[str]:
-    """List the paths with changes that are only probably the writer's, if one may hold a save of the person's.
+    """Return the paths with changes that are only probably the writer's.
 
-    Then the reset and deleted files are listed too: `UndoRequest.only_sure` leaves them, and one may be half of a
-    rename.
+    The result is empty unless one of those changes may include something that the user saved. If one may, the files
+    that were only reset or deleted are listed too. `UndoRequest.only_sure` leaves them alone as well, and a deletion
+    may be half of a rename.
     """
     guessed: set[str] = set()
     if any(part.may_hold_a_save for part in draft.parts):
@@ -117,11 +130,13 @@ def _guessed_paths(draft: Draft) -> set[str]:
 
 
 def _losses(work: Work, choice: Choice, draft: Draft) -> list[KeptChange]:
-    """Where the undo would remove more than the chosen changes."""
-    named = choice.named_trails(draft.steps)
+    """Return an obstacle for each file in which the undo would remove more than the chosen changes."""
+    named_trails = choice.named_trails(draft.steps)
     if choice.turns is None:
-        named = trails.in_persons_files(work, named)  # any other file may be the writer's own from earlier
-    losses = list(files.older_than_the_changes(named, draft))
+        # Check only the files that had no agent's changes at first. The writer may have created any other file itself,
+        # earlier, and then deleting it is right.
+        named_trails = trails.in_persons_files(work, named_trails)
+    losses = list(files.older_than_the_changes(named_trails, draft))
     if choice.turns or draft.is_narrowed:
         refused = {place.path for place in losses}
         losses += [place for place in others_lines.obstacles(work, choice.request, draft) if place.path not in refused]
@@ -129,13 +144,17 @@ def _losses(work: Work, choice: Choice, draft: Draft) -> list[KeptChange]:
 
 
 def _as_the_turns_found_them(choice: Choice, draft: Draft) -> set[str]:
-    """The files that go back to a version from before the first prompt, and not to one that Git wrote after it."""
+    """Return the paths that go back to a version from before the first chosen turn's prompt.
+
+    This excludes a version that Git wrote after the prompt.
+    """
     if choice.turns is None:
         return set()
     return {path for path, span in draft.earlier.items() if span.start < choice.turns.start}
 
 
 def _unparsable(draft: Draft) -> list[str]:
+    """Return the paths whose syntax the undo would break."""
     paths = []
     for cut in draft.cuts.values():
         if cut.paths.result in draft.steps and not cut.is_earlier and breaks_syntax(cut):
@@ -144,6 +163,7 @@ def _unparsable(draft: Draft) -> list[str]:
 
 
 def _trails_to_unstage(choice: Choice, draft: Draft) -> dict[str, Trail]:
+    """Return the trails of the paths whose index entries may be undone too."""
     named = choice.named_trails(draft.steps)
     if not (draft.is_narrowed or choice.request.committed):
         return named
@@ -152,6 +172,7 @@ def _trails_to_unstage(choice: Choice, draft: Draft) -> dict[str, Trail]:
 
 
 def _with_places(step: UndoStep, draft: Draft) -> UndoStep:
+    """Add the positions of the hunks to ``step``, if it keeps some changes of a text file and takes out others."""
     cut = draft.cuts.get(step.path)
     if cut and step.target and cut.is_divided and cut.paths.result == step.path and cut.content == step.target.content:
         return step._replace(places=undo_steps.places_of(cut))

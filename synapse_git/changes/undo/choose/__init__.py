@@ -1,1 +1,1 @@
-"""Stage 1: which recorded changes the request means. The result is a `Choice`."""
+"""Stage 1 of an undo: find the recorded changes that the request refers to. The result is a `Choice`."""

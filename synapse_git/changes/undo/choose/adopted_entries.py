@@ -1,4 +1,8 @@
-"""`adopt` changes the owners of lines, and not the history's entries. This finds the entries that it has outdated."""
+"""Find the history entries whose writer is out of date because of `synapse-git adopt`.
+
+That command gives uncommitted lines to another owner. It does not update the entries that recorded the changes, so
+these still name the old writer. An undo that reads the entries has to correct for that.
+"""
 
 from __future__ import annotations
 
@@ -9,18 +13,18 @@ from synapse_git.history.storage.store import Stored
 
 
 class AdoptedEntries:
-    """Those of one agent in one checkout. Methods may raise `HistoryError`."""
+    """The adoptions that affect one agent's entries in one checkout. Methods may raise `HistoryError`."""
 
     def __init__(self, work: Work, agent: str) -> None:
         self._work = work
         self._agent = agent
         adoptions = [one for one in activity.read(work.store) if one.action is activity.ActivityKind.ADOPTION]
         self._adoptions = [adoption for adoption in adoptions if adoption.writer == agent]
-        self._of_doubtful = [adoption for adoption in adoptions if adoption.writer == f"{agent} or {YOU}"]
+        self._doubtful_adoptions = [adoption for adoption in adoptions if adoption.writer == f"{agent} or {YOU}"]
 
     def was_given_to_agent(self, stored: Stored) -> bool:
-        """Has the person said that this doubtful change is the agent's?"""
-        for adoption in sorted(self._of_doubtful, key=lambda adoption: adoption.at):
+        """Return true if the user has assigned this change to the agent, after it was unclear which of them made it."""
+        for adoption in sorted(self._doubtful_adoptions, key=lambda adoption: adoption.at):
             if adoption.at < stored.entry.at:
                 continue
             if not any(owner.is_doubtful for owner in self._owners_at(stored.path, adoption.at)):
@@ -28,7 +32,7 @@ class AdoptedEntries:
         return False
 
     def new_writer(self, stored: Stored) -> Writer | None:
-        """Who has the lines of this change by the agent now. None if they were not adopted."""
+        """Return the writer who has adopted the lines of this change by the agent, or None if nobody has."""
         for adoption in self._adoptions:
             if adoption.at > stored.entry.at:
                 owners = self._owners_at(stored.path, adoption.at)
@@ -37,8 +41,10 @@ class AdoptedEntries:
         return None
 
     def _owners_at(self, path: str, at: float) -> Writers:
+        """Return the writers who had uncommitted changes in the file at the Unix time ``at``."""
         state = self._work.store.file(self._work.worktree, path)
         owners = state.ownership.owners if state else NOBODY
+        # Go back from the newest entry. Each entry has the owners from before its change.
         for stored in self._work.store.entries_of(self._work.worktree, path):
             if stored.entry.at < at:
                 break

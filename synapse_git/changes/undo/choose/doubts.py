@@ -1,4 +1,8 @@
-"""List the changes that an undo leaves, because they are the agent's or the person's."""
+"""List the "doubtful" changes that an undo leaves: those that either the agent or the user may have made.
+
+For example, a file changes while the agent runs `go build`. The user may have saved it at that moment. An undo takes
+out such a change only with `--with-doubtful`.
+"""
 
 from __future__ import annotations
 
@@ -11,38 +15,43 @@ from synapse_git.history.lines.writers import YOU, explain_doubt
 
 
 def remaining(work: Work, request: UndoRequest, turns: ChosenTurns | None) -> Iterator[KeptChange]:
-    """One for each file that still has such a change. Raises: CheckoutError."""
-    if request.is_move:  # `split` names them itself
+    """Yield a report for each file that has a doubtful change which the undo leaves. Raises: CheckoutError."""
+    # `synapse-git split` reports the doubtful changes itself.
+    if request.is_move:
         return
-    in_turns = _doubts_in(work, turns) if turns else {}
-    if turns and not in_turns:
+    doubts_by_path = _doubts_in(work, turns) if turns else {}
+    if turns and not doubts_by_path:
         return
     person = "the user" if request.actor else YOU
     if turns and request.committed and not request.with_doubtful:
-        for path, doubt in in_turns.items():  # committed lines have no owners
+        # Committed lines have no recorded owners, so report every doubtful change that the turns' entries show.
+        for path, doubt in doubts_by_path.items():
             if matches(path, request.pathspecs):
                 yield KeptChange(path, "doubtful", [f"{turns.agent} or {YOU}"], detail=explain_doubt(doubt, person))
         return
     for file in work.files(request.pathspecs):
         owners = [owner for owner in file.owners if request.may_mean(owner) and not request.selects(owner)]
-        if owners and (not turns or file.path in in_turns):
-            doubt = in_turns.get(file.path) or min(owners).doubt
+        if owners and (not turns or file.path in doubts_by_path):
+            doubt = doubts_by_path.get(file.path) or min(owners).doubt
             yield KeptChange(file.path, "doubtful", names_of(owners), detail=explain_doubt(doubt, person))
 
 
 def blocking(obstacles: Sequence[KeptChange], staying: Sequence[KeptChange]) -> list[KeptChange]:
-    """All that ``--with-doubtful`` would take, if one of those changes stops the undo. The refusal lists them."""
+    """Return all doubtful changes in ``staying`` if one of them is an obstacle to the undo, or else nothing.
+
+    The refusal lists them, to show everything that ``--with-doubtful`` would take out.
+    """
     doubtful = [place for place in staying if place.why == "doubtful"]
-    builders: set[str] = set()
+    obstacle_writers: set[str] = set()
     for obstacle in obstacles:
-        builders.update(obstacle.writers)
-    if any(builders.intersection(place.writers) for place in doubtful):
+        obstacle_writers.update(obstacle.writers)
+    if any(obstacle_writers.intersection(place.writers) for place in doubtful):
         return doubtful
     return []
 
 
 def _doubts_in(work: Work, turns: ChosenTurns) -> dict[str, str]:
-    """By path, the `Writer.doubt` of its last doubtful change in these turns."""
+    """Return, for each path, the `Writer.doubt` of its last doubtful change in these turns."""
     doubts = {}
     for stored in turns.entries:
         writer = stored.entry.writer

@@ -17,13 +17,15 @@ from synapse_git.changes.undo.request import MAX_CHANGED_LINES, KeptChange, Undo
 
 
 def obstacles(work: Work, choice: Choice) -> list[KeptChange]:
-    """If the undo is over the limit, list the folders and files to undo instead. Raises: CheckoutError."""
+    """If the undo is over the limit, list the folders and files to undo one by one instead. Raises: CheckoutError."""
     request = choice.request
-    if request.force or request.is_move:  # `split` has already copied the changes, and must go on
+    # In a move, `synapse-git split` has already copied the changes to another worktree, and must finish.
+    if request.force or request.is_move:
         return []
     changes = _changes_of_turns(work, choice.turns) if choice.turns else _changes_of_writer(work, request)
     named = [path for path in changes if matches(path, request.pathspecs)]
-    if len(named) <= 1:  # nothing smaller could be asked for
+    # The user could not ask for less than one file.
+    if len(named) <= 1:
         return []
     sizes = {path: _count_changed_lines(work, changes[path]) for path in named}
     if sum(sizes.values()) <= MAX_CHANGED_LINES:
@@ -37,6 +39,7 @@ def obstacles(work: Work, choice: Choice) -> list[KeptChange]:
 
 
 def _changes_of_turns(work: Work, turns: ChosenTurns) -> dict[str, FileStep]:
+    """Return, by path, the version before the turns' first change and the version after their last."""
     versions = _reader(work)
     changes: dict[str, FileStep] = {}
     for stored in turns.entries:
@@ -48,6 +51,7 @@ def _changes_of_turns(work: Work, turns: ChosenTurns) -> dict[str, FileStep]:
 
 
 def _changes_of_writer(work: Work, request: UndoRequest) -> dict[str, FileStep]:
+    """Return, by path, HEAD's version and the current version of each file that has changes by the writer."""
     changes = {}
     for file in work.files():
         if any(map(request.selects, file.owners)):
@@ -57,7 +61,7 @@ def _changes_of_writer(work: Work, request: UndoRequest) -> dict[str, FileStep]:
 
 
 def _reader(work: Work) -> FileVersions:
-    """A reader caches all that it loads, so each file gets a new one."""
+    """Return a new reader of file versions. A reader caches all that it loads, so sharing one would fill the memory."""
     return FileVersions(work.store, work.tree, HISTORY_MAX_FILE_BYTES)
 
 
@@ -68,7 +72,7 @@ def _count_changed_lines(work: Work, change: FileStep) -> int:
 
 
 def _lines(work: Work, version: VersionRef) -> Counter[bytes]:
-    """The lines of a text. A binary or very large file is undone as one piece, and has none."""
+    """Count how often each line occurs. A binary or very large file is undone as a whole, and counts as empty."""
     blob = _reader(work).load(version)
     if blob is None or blob.content is None or b"\0" in blob.content:
         return Counter()
@@ -76,7 +80,14 @@ def _lines(work: Work, version: VersionRef) -> Counter[bytes]:
 
 
 def _parts(sizes: Mapping[str, int], unnamed: set[str]) -> Iterator[tuple[str, str]]:
-    """Pair each file with its highest folder that is within the limit and has no ``unnamed`` file, or with itself."""
+    """Pair each file with the highest folder around it that can be undone at once, or else with itself.
+
+    Such a folder is within the limit, and has none of the ``unnamed`` files, which the request does not cover.
+    ``sizes`` has the number of changed lines in each file.
+
+    >>> list(_parts({"a/x.py": MAX_CHANGED_LINES, "b/y.py": 5}, unnamed={"b/z.py"}))
+    [('a/x.py', 'a'), ('b/y.py', 'b/y.py')]
+    """
     totals = Counter[str]()
     for path, lines in sizes.items():
         for folder in repo_paths.upwards(path):

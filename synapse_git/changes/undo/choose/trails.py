@@ -1,6 +1,8 @@
-"""What the undone changes did to each path, read straight from the entries, without line owners or renames.
+"""List what the undone changes did to each path, straight from the entries of the edit history.
 
-A trail stays at one path, while a `Lineage` follows a file. So the checks can use it to catch a wrongly paired rename.
+Such a list is a "trail". It ignores line owners and stays at one path, whereas a `Lineage` follows a file through
+renames. So the checks of an undo can use trails to catch a deletion and a new file that were wrongly paired as a
+rename.
 """
 
 from __future__ import annotations
@@ -19,14 +21,19 @@ from synapse_git.repo import refs
 
 
 class Trail(NamedTuple):
-    """``own``: the undone changes of a path, oldest first. ``others``: all other changes since the first of them."""
+    """The recorded changes of one path, from the first change that is to be undone.
+
+    Attributes:
+        own: the changes to undo, oldest first.
+        others: all other changes since the first of ``own``.
+    """
 
     own: Sequence[Entry]
     others: Sequence[Entry]
 
     @property
     def must_exist(self) -> bool:
-        """Did the file exist before, and has no other writer, undo or commit had a chance to remove it since?"""
+        """True if the file existed before, and no other writer, undo or commit may have removed it since."""
         first = self.own[0]
         if any(entry.kind is EntryKind.UNDO or not entry.after.mode for entry in self.others):
             return False
@@ -38,7 +45,7 @@ class Trail(NamedTuple):
 
     @property
     def is_round_trip(self) -> bool:
-        """Is the path as it was before, although nobody else has changed it?"""
+        """True if the changes to undo have left the path as it was before them, and nobody else has changed it."""
         first, last = self.own[0], self.own[-1]
         if self.others or first.at_head != last.at_head:
             return False
@@ -48,12 +55,12 @@ class Trail(NamedTuple):
 
 
 def of_turns(work: Work, chosen: ChosenTurns) -> dict[str, Trail]:
-    """By path. Raises: CheckoutError."""
+    """Return the trails of the chosen turns, by path. Raises: CheckoutError."""
     return _by_path(work, [*filter(chosen.includes, chosen.entries)])
 
 
 def of_writer(work: Work, agent: str, strip: OwnerFilter) -> dict[str, Trail]:
-    """By path, for an agent's changes since HEAD last moved. Raises: CheckoutError."""
+    """Return the trails of an agent's changes since HEAD last moved, by path. Raises: CheckoutError."""
     since = max((move.at for move in refs.head_log(work.tree.git_dir, 1)), default=0)
     own = []
     for stored in work.store.entries_naming(agent, since, math.inf):
@@ -64,22 +71,25 @@ def of_writer(work: Work, agent: str, strip: OwnerFilter) -> dict[str, Trail]:
 
 
 def is_visible(work: Work, stored: Stored) -> bool:
-    """Is it a change in this checkout, of a file that Git sees?"""
+    """Return true if the change is in this checkout, and its file is neither ignored nor hidden from Git."""
     return stored.worktree == work.worktree and not stored.entry.ignored and not work.is_hidden(stored.path)
 
 
 def in_persons_files(work: Work, trails: Mapping[str, Trail]) -> dict[str, Trail]:
-    """Those that begin at a version without any agent's work, unless `adopt` may have changed the owners since."""
+    """Return the trails that begin at a version of the file without any agent's changes.
+
+    A trail that began before the last `synapse-git adopt` is left out, since the owners in its entries may be outdated.
+    """
     adopted_at = 0.0
     for event in activity.read(work.store):
         if event.action is activity.ActivityKind.ADOPTION:
             adopted_at = max(adopted_at, event.at)
-    found = {}
+    users_trails = {}
     for path, trail in trails.items():
         first = trail.own[0]
         if first.at > adopted_at and not any(owner.agents for owner in first.owners):
-            found[path] = trail
-    return found
+            users_trails[path] = trail
+    return users_trails
 
 
 def _by_path(work: Work, undone: Sequence[Stored]) -> dict[str, Trail]:

@@ -1,4 +1,9 @@
-"""The turns that an undo takes out, and whose each recorded change is when they are replayed."""
+"""Find the turns that an undo takes out, and decide which turn or writer each recorded change belongs to.
+
+A "turn" is an agent's work on one prompt. The recorded owners of a line name the agent, but not the turn. So an undo
+"replays" a file: it applies the recorded changes again, and treats each turn as a separate writer, such as "turn 3".
+`ChosenTurns.writer_of` gives the writer for each change.
+"""
 
 from __future__ import annotations
 
@@ -21,32 +26,37 @@ from synapse_git.history.storage.records import EntryKind
 from synapse_git.history.storage.store import Stored
 from synapse_git.history.storage.turns import Turn
 
-# An undo in a replay. It has no agents, so it counts as the person's.
+# In a replay, the writer of an earlier undo. It has no agents, so it counts as the user.
 UNDO = Writer(how="background")
-# Whoever has changed a committed file without an entry, as by a pull.
+# The writer of a change to a committed file that the history has no entry for, such as one from a pull.
 LATER = Writer(how="probably")
-# An undo and its reversal in a replay, which treats them like Git's stash and pop.
+# In a replay, the writer of an undo and of its reversal. The pair is treated like a Git stash and its pop.
 PUT_ASIDE = Writer(how="git")
 
 
 class ChosenTurns:
-    """The turns that a request names. In a replay, each turn is a writer. Raises: UsageError, for an unknown turn.
+    """The turns that a request names.
 
-    ``entries``: all that name the agent during those turns, in any checkout, oldest first.
+    Attributes:
+        writers: the writers that stand for the chosen turns in a replay.
+        is_inherited: the first chosen turn was by an earlier session with the same agent name.
+        entries: the history entries that name the agent during the turns, in any checkout, oldest first.
+
+    Raises:
+        UsageError: if a turn is unknown.
     """
 
     def __init__(self, work: Work, request: UndoRequest) -> None:
         self._work = work
         self._request = request
-        self._every = turns.of(work.store, request.writer)
-        self._by_writer = {_as_writer(turn.number): turn for turn in self._every}
+        self._all_turns = turns.of(work.store, request.writer)
+        self._turn_by_writer = {_as_writer(turn.number): turn for turn in self._all_turns}
         self._adopted = AdoptedEntries(work, request.writer)
         self.agent = request.writer
         self.turns = self._named_turns()
         self.writers = frozenset(_as_writer(turn.number) for turn in self.turns)
         self.start, self.end = self.turns[0].start, self.turns[-1].end
-        # Did another session have the name then?
-        self.is_inherited = self._every[-1].session != self.turns[0].session
+        self.is_inherited = self._all_turns[-1].session != self.turns[0].session
         self.by_turn = TurnWork(work, request.writer, ())
         in_span = work.store.entries_naming(self.agent, self.start, self.end)
         self.entries = [stored for stored in in_span if self.turn_at(stored.entry.at) in self.writers]
@@ -55,15 +65,16 @@ class ChosenTurns:
         own = list(filter(self._is_by_agent, self.entries))
         last_at = max((stored.entry.at for stored in own), default=self.start)
         for stored in own:
-            # An ignored database stays, and an earlier log beside it would corrupt it.
+            # An ignored database is not undone. Restoring an earlier version of its log would corrupt it.
             if not changed_databases.is_sidecar(work.store, stored.worktree, stored.path, last_at):
                 self._included.add(stored.id)
 
     def includes(self, stored: Stored | None) -> bool:
+        """Return true if ``stored`` is one of the changes to undo."""
         return stored is not None and stored.id in self._included
 
     def writer_of(self, stored: Stored | None) -> Writer:
-        """A change that is not on record counts as the person's."""
+        """Return the writer that a change has in a replay. An unrecorded change (None) counts as the user's."""
         if stored is None:
             return PERSON
         entry = stored.entry
@@ -76,15 +87,18 @@ class ChosenTurns:
         return entry.author
 
     def undone_by(self, stored: Stored | None) -> Writers:
-        """The turns of this agent that the change has undone."""
+        """If the change is an undo, return the turns of this agent that it took out."""
         if stored is None:
             return NOBODY
         undone = {_as_writer(number) for agent, number in stored.entry.undone_turns if agent == self.agent}
-        return frozenset(undone & self._by_writer.keys())
+        return frozenset(undone & self._turn_by_writer.keys())
 
     @cached_property
     def undone_since(self) -> Writers:
-        """The other turns whose undo stands, and came after the chosen ones or one of those others began."""
+        """The agent's other turns that were undone after the chosen turns began, and were not restored since.
+
+        If one of these began earlier, the search goes back to its start, and so on.
+        """
         versions = FileVersions(self._work.store, self._work.tree)
         undone: set[Writer] = set()
         since = self.start
@@ -97,29 +111,32 @@ class ChosenTurns:
             since = earliest
 
     def undone_entries(self) -> list[Stored]:
-        """The changes that `undone_since` made in this checkout before the chosen turns, oldest first."""
-        found = []
+        """Return the changes that the turns in `undone_since` made here before the chosen turns, oldest first."""
+        entries = []
         for stored in self._work.store.entries_naming(self.agent, self.start_of(self.undone_since), self.start):
             is_here = stored.worktree == self._work.worktree and not stored.entry.ignored
             if is_here and self.writer_of(stored) in self.undone_since:
-                found.append(stored)
-        return found
+                entries.append(stored)
+        return entries
 
     def start_of(self, writers: Writers) -> float:
-        """When the first of these turns began, or the first chosen one if that is earlier."""
-        return min([self.start, *(self._by_writer[writer].start for writer in writers)])
+        """Return the Unix time at which the earliest of ``writers`` and the chosen turns began."""
+        return min([self.start, *(self._turn_by_writer[writer].start for writer in writers)])
 
     def strip(self, owners: Writers) -> Writers:
+        """Return ``owners`` without the chosen turns."""
         return owners - self.writers
 
     def built_on(self, path: str, builders: Writers, line: int = 0, detail: str = "") -> KeptChange:
-        numbers = (turn.number for writer, turn in self._by_writer.items() if writer in builders)
+        """Return the report that the changes of ``builders`` depend on the chosen turns' changes in ``path``."""
+        numbers = (turn.number for writer, turn in self._turn_by_writer.items() if writer in builders)
         later = sorted(number for number in numbers if number > self.turns[0].number)
         names = self.names_of(builders - {LATER, PUT_ASIDE})
         return KeptChange(path, "built_on", names, line, detail, later, correction=names == [YOU])
 
     def names_of(self, writers: Writers) -> list[str]:
-        return names_of(Writer((self.agent,)) if writer in self._by_writer else writer for writer in writers)
+        """Return the names to show for ``writers``. A turn is shown under the name of its agent."""
+        return names_of(Writer((self.agent,)) if writer in self._turn_by_writer else writer for writer in writers)
 
     def _named_turns(self) -> list[Turn]:
         store, request = self._work.store, self._request
@@ -127,16 +144,18 @@ class ChosenTurns:
             return [turn_review.find(store, self.agent, number) for number in sorted(set(request.turns))]
         first = turn_review.find(store, self.agent, request.turn or request.since or None)
         if request.since:
-            return [turn for turn in self._every if turn.number >= first.number]
+            return [turn for turn in self._all_turns if turn.number >= first.number]
         return [first]
 
     def turn_at(self, at: float) -> Writer | None:
-        begun = bisect_right(self._every, at, key=lambda turn: turn.start)
-        if begun and at < self._every[begun - 1].end:
-            return _as_writer(self._every[begun - 1].number)
+        """Return the writer for the turn that was running at the Unix time ``at``, or None between turns."""
+        begun = bisect_right(self._all_turns, at, key=lambda turn: turn.start)
+        if begun and at < self._all_turns[begun - 1].end:
+            return _as_writer(self._all_turns[begun - 1].number)
         return None
 
     def _is_by_agent(self, stored: Stored) -> bool:
+        """Return true if the undo counts this change as the agent's, in whichever turn it was made."""
         entry = stored.entry
         if entry.writer.is_doubtful and (self._request.with_doubtful or self._adopted.was_given_to_agent(stored)):
             entry = replace(entry, writer=replace(entry.writer, doubt=""))
@@ -151,23 +170,24 @@ def _as_writer(number: int) -> Writer:
 
 
 def _repairs(agent: str, entries: Sequence[Stored]) -> set[int]:
-    """The ids of the ``entries`` in which the agent gave a path the version back that it had replaced there.
+    """Return the ids of the ``entries`` in which the agent restored a version that it had replaced at that path.
 
-    The history marks such a return of the others' work like a pop. But it may be one half of the agent's own rename.
+    When others' changes return like this, the history marks the entry like a stash pop, which belongs to no turn. But
+    the entry may be one half of a rename by the agent, so the undo has to include it.
     """
-    arrivals = set()
+    written_in_call = set()
     for stored in entries:
         if stored.entry.after.blob and turn_review.is_by(agent, stored.entry):
-            arrivals.add((stored.entry.call, stored.entry.after.blob))
+            written_in_call.add((stored.entry.call, stored.entry.after.blob))
     replaced = set()
-    found = set()
+    repair_ids = set()
     for stored in entries:
-        entry, place = stored.entry, (stored.worktree, stored.path)
+        entry, location = stored.entry, (stored.worktree, stored.path)
         # Moving a file off a path that somebody had deleted earlier looks like the return of that deletion.
-        is_moved_away = entry.before and not entry.after.mode and (entry.call, entry.before.blob) in arrivals
-        is_return = entry.moved == "pop" and (is_moved_away or (place, entry.after.blob) in replaced)
+        is_moved_away = entry.before and not entry.after.mode and (entry.call, entry.before.blob) in written_in_call
+        is_return = entry.moved == "pop" and (is_moved_away or (location, entry.after.blob) in replaced)
         if is_return and turn_review.is_by(agent, replace(entry, moved="")):
-            found.add(stored.id)
+            repair_ids.add(stored.id)
         elif entry.victims and entry.before and turn_review.is_by(agent, entry):
-            replaced.add((place, entry.before.blob))
-    return found
+            replaced.add((location, entry.before.blob))
+    return repair_ids

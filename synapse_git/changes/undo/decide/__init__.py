@@ -1,1 +1,1 @@
-"""Stage 3: what each file becomes. `decision` has the rules. The result is a `Draft`."""
+"""Stage 3 of an undo: decide what each file becomes. `decision` has the rules. The result is a `Draft`."""

@@ -1,7 +1,8 @@
-"""Locate the chosen changes with Git's three-way merge, where a replay has to go through commits.
+"""Undo committed changes with Git's three-way merge.
 
-A replay knows a pulled commit only as one diff, and can only guess among equal lines. The result of a clean merge is
-what `git revert` gives.
+The undo of turns (an agent's work on one prompt each) normally "replays" a file's recorded changes, to learn which turn
+wrote which line. But a replay sees a pulled commit only as one diff, and has to guess where lines are equal. A clean
+merge is more reliable: it gives the same result as `git revert`.
 """
 
 from __future__ import annotations
@@ -23,9 +24,13 @@ from synapse_git.history.recording.checkout.working_tree import WorkingTree
 
 
 def reverted(tree: WorkingTree, part: FilePart, turns: Writers) -> Blob | None:
-    """The last version without the writes of ``turns``. None if the merge cannot tell. Raises: CheckoutError."""
+    """Return the file's latest version with the writes of ``turns`` reverted, or None if a merge cannot tell.
+
+    Raises: CheckoutError.
+    """
     if part.timeline is None or not all(write.result for write in part.timeline.writes):
         return None
+    # Collect the versions before and after each run of consecutive writes by the chosen turns.
     patches = []
     version, writes = part.timeline
     for is_chosen, group in groupby(writes, lambda write: write.writer in turns):
@@ -34,7 +39,9 @@ def reverted(tree: WorkingTree, part: FilePart, turns: Writers) -> Blob | None:
         if is_chosen:
             patches.append((version, last))
         elif patches and _has_left_and_returned(Footprint(*patches[-1]), run):
-            return None  # a merge would take the later writer's equal lines
+            # The turns' lines were removed, and somebody wrote equal lines later. A merge would take out that writer's
+            # lines.
+            return None
         version = last
     for before, after in reversed(patches):
         merged = _revert(tree, before, after, version, is_text=part.lines is not None)
@@ -45,7 +52,10 @@ def reverted(tree: WorkingTree, part: FilePart, turns: Writers) -> Blob | None:
 
 
 def lines_of(part: FilePart, merged: Blob, turns: Writers) -> list[Line]:
-    """Line owners in which ``turns`` have made the file out of ``merged``."""
+    """Return the file's lines with their owners, as if ``turns`` had changed ``merged`` into the current version.
+
+    Any other line that the file lacked before the turns gets the placeholder owner `LATER`.
+    """
     first = part.timeline.first if part.timeline else MISSING
     earlier_texts = set(line_matching.split(first.content or b""))
     lines = []
@@ -58,11 +68,13 @@ def lines_of(part: FilePart, merged: Blob, turns: Writers) -> list[Line]:
 
 
 def _has_left_and_returned(footprint: Footprint, later: Sequence[Write]) -> bool:
+    """Return true if the ``later`` writes took out some of the hunks in ``footprint``, and then brought hunks back."""
     counts = [footprint.count_in(write.result or MISSING) for write in later if write.writer.how != "git"]
     return bool(counts) and min(counts) < counts[-1]
 
 
 def _revert(tree: WorkingTree, before: Blob, after: Blob, now: Blob, *, is_text: bool) -> Blob | None:
+    """Return ``now`` without the change from ``before`` to ``after``, or None if that cannot be merged cleanly."""
     if now in (before, after):
         return before
     if not (before.mode and after.mode and now.mode):

@@ -1,4 +1,4 @@
-"""Word the conflicts of a file as a whole. Those at single lines come from `check.dependent_changes`."""
+"""Describe why a whole file cannot be undone. Conflicts at single lines come from `check.dependent_changes`."""
 
 from __future__ import annotations
 
@@ -12,10 +12,12 @@ from synapse_git.history.lines.writers import Writers
 
 
 def renamed_again(choice: Choice, part: FilePart) -> KeptChange:
+    """Report that the undone changes renamed the file, and that a later change renamed it again."""
     return _built_on(choice, part, part.later_renamers, "the file was renamed again")
 
 
 def in_one_piece(choice: Choice, part: FilePart) -> KeptChange:
+    """Report later changes to a file that cannot be undone line by line, as it is binary, filtered or deleted."""
     if not part.now.mode:
         return _built_on(choice, part, part.others, "the file was deleted since")
     conflict = _built_on(choice, part, part.others, "the file was changed since")
@@ -25,6 +27,7 @@ def in_one_piece(choice: Choice, part: FilePart) -> KeptChange:
 
 
 def in_new_file(choice: Choice, part: FilePart) -> KeptChange:
+    """Report later changes to a file that the undone changes created."""
     builders = choice.strip(line_owners.owners(part.lines or ())) or part.others
     return _built_on(choice, part, builders, "the file was changed since")
 
@@ -32,4 +35,6 @@ def in_new_file(choice: Choice, part: FilePart) -> KeptChange:
 def _built_on(choice: Choice, part: FilePart, builders: Writers, detail: str) -> KeptChange:
     if choice.turns:
         return choice.turns.built_on(part.path, builders, detail=detail)
-    return KeptChange(part.path, "built_on", names_of(builders))  # line owners do not tell who came first
+    # This undo relies on the recorded owners of the lines, which do not show who wrote first. So leave out ``detail``,
+    # which says that the other change came later.
+    return KeptChange(part.path, "built_on", names_of(builders))

@@ -1,4 +1,9 @@
-"""The one decision on what a file becomes in an undo. `decide` has its three steps."""
+"""Decide what one file becomes in an undo. Start at `decide`, which has three cases.
+
+A `FilePart` has the facts about the file and the "chosen" changes, which are those to undo. Each of its lines has
+"owners", who added or removed the line. The function ``strip`` removes the chosen changes' owners from a set of owners.
+For an undo of turns (an agent's work on one prompt each), the owners come from a "replay" of the recorded changes.
+"""
 
 from __future__ import annotations
 
@@ -27,10 +32,14 @@ from synapse_git.history.storage.file_owners import Owned
 
 
 class Decision(NamedTuple):
-    """``step``: writes the file under the name that it gets; None if it stays as it is.
+    """The outcome of an undo for one file.
 
-    ``cut``: the result as `divide` takes it, for a text. ``span``: when the file had that version, if it ever did.
-    ``shared``: says that lines stay because they are also somebody else's.
+    Attributes:
+        step: writes the file under the name that it gets. None if the file stays as it is.
+        cut: for a text file, the result in the form that `divide` checks for dependencies.
+        span: when the file had the resulting version, if it ever did.
+        conflicts: the reasons why the file cannot be undone.
+        shared: reports the lines that stay because they also belong to somebody else.
     """
 
     part: FilePart
@@ -42,52 +51,57 @@ class Decision(NamedTuple):
 
 
 def decide(work: Work, choice: Choice, part: FilePart) -> Decision:
-    """Raises: CheckoutError."""
+    """Decide what the file of ``part`` becomes. Raises: CheckoutError."""
+    # A later rename conflicts with the undo of an earlier one. But if committed turns created the file, it has no
+    # earlier name to go back to.
     needs_no_name = part.is_created and part.may_be_committed
     if part.later_renamers and not needs_no_name:
         return Decision(part, conflicts=[conflicts.renamed_again(choice, part)])
     if not part.has_changes:
         return _stay(part)
 
-    # 1. No later change still stands: it becomes the earlier version, byte for byte.
+    # 1. The file has no later changes. Restore its earlier version, byte for byte.
     if part.earlier and not part.others:
         return _go_back(work, part, part.earlier, choice.strip)
 
-    # 2. The changes are taken out from among the later ones. `check.dependent_changes` then judges the result.
+    # 2. Take the chosen changes out, and keep the later ones. `check.dependent_changes` checks the result afterwards.
     merged = by_merge.reverted(work.tree, part, choice.writers) if part.may_be_committed else None
     if merged == part.now and part.paths.result == part.path:
-        return _stay(part)  # a later commit has reverted them
+        # A later commit has already reverted the chosen changes.
+        return _stay(part)
     if part.lines is not None and part.now.mode and merged != MISSING:
         lines, shared = part.lines, part.shared
         if merged and merged.content != hunks.remainder(lines, choice.strip).content:
-            # Through commits, a replay only guesses among equal lines. A clean merge overrules it.
+            # When a replay goes through commits, it has to guess among equal lines. So a clean merge overrules it.
             lines, shared = by_merge.lines_of(part, merged, choice.writers), None
         if part.is_created and _leaves_a_fragment(work, choice, part, lines):
             return Decision(part, conflicts=[conflicts.in_new_file(choice, part)])
         return _take_out_but_imports(work, part, lines, choice.strip)._replace(shared=shared)
     if merged and (merged.mode or part.now.mode):
-        # One side has changed only the file's name or mode, so no lines have to be divided.
+        # Either the chosen or the later changes affect only the file's name or mode, so no lines have to be separated.
         return Decision(part, _step(work, part, merged, None, None, raw=True))
 
-    # 3. It is binary, filtered or deleted, and others have changed it too.
+    # 3. The file is binary, filtered or deleted, and others have changed it too.
     return Decision(part, conflicts=[conflicts.in_one_piece(choice, part)])
 
 
 def _leaves_a_fragment(work: Work, choice: Choice, part: FilePart, lines: Sequence[Line]) -> bool:
-    """For a file that the turns created: do the later changes need the rest of it?"""
+    """Return true if undoing the turns that created this file would leave later changes that need the rest of it."""
     if _picks_single_lines(choice, part):
-        return False  # the rest stays, and is checked for dependencies
+        # The rest of the file stays, and is checked for dependencies.
+        return False
     if part.may_be_committed:
         return bool(hunks.remainder(lines, choice.strip).content)
     file = work.file(part.path)
     if file and file.origin:
-        return True  # it continues a deleted file
-    is_continued = choice.turns is not None and choice.turns.agent in choice.turns.names_of(part.others)
-    return is_continued and part.in_head == MISSING and not choice.request.force
+        # The file is a renamed version of a deleted file.
+        return True
+    agent_wrote_again = choice.turns is not None and choice.turns.agent in choice.turns.names_of(part.others)
+    return agent_wrote_again and part.in_head == MISSING and not choice.request.force
 
 
 def _picks_single_lines(choice: Choice, part: FilePart) -> bool:
-    """Are changes chosen one by one, within a range that does not cover the file?"""
+    """Return true if changes are chosen one by one, within line ranges none of which covers the whole file."""
     request = choice.request
     ranges = [lines for lines in request.lines if lines.path == part.path]
     if not (ranges and (request.lists_changes or request.changes)):
@@ -97,17 +111,20 @@ def _picks_single_lines(choice: Choice, part: FilePart) -> bool:
 
 
 def _go_back(work: Work, part: FilePart, earlier: EarlierVersion, strip: OwnerFilter) -> Decision:
+    """Return the decision to restore the ``earlier`` version."""
     step = _step(work, part, earlier.target, part.lines, earlier.owned, raw=earlier.raw)
     if step.target is None and step.state is None:
-        return _stay(part)  # it is as in HEAD already
+        # The file already equals HEAD's version.
+        return _stay(part)
     cut = None
-    if part.lines is not None:  # other files may need its names
+    # Other files may use names that this file loses, so the dependency check needs a cut.
+    if part.lines is not None:
         cut = replace(_cut(part, step, hunks.remainder(part.lines, strip), strip), is_earlier=True)
     return Decision(part, step, cut, earlier.span)
 
 
 def _take_out_but_imports(work: Work, part: FilePart, lines: Sequence[Line], strip: OwnerFilter) -> Decision:
-    """An import stays if other changes need it, or if it has gone along with another writer's commit."""
+    """Like `_take_out`, but keep an import that other changes need, or that another writer's commit has included."""
     head = part.in_head.content if part.in_head else None
     if head and not (part.may_be_committed or part.recorded):
         lines = shared_imports.keep_committed(lines, strip, head, frozenset({LATER}))
@@ -115,13 +132,15 @@ def _take_out_but_imports(work: Work, part: FilePart, lines: Sequence[Line], str
     decision = _take_out(work, part, shared.lines, strip)
     if decision.step:
         return decision._replace(step=decision.step._replace(kept_imports=tuple(shared.taken)))
-    # If nothing but a needed import is to be undone, the check says who needs it.
+    # If a needed import is all there is to undo, draft its removal anyway. The dependency check then reports who needs
+    # it.
     return _take_out(work, part, lines, strip) if shared.taken else decision
 
 
 def _take_out(work: Work, part: FilePart, lines: Sequence[Line], strip: OwnerFilter) -> Decision:
+    """Return the decision to take the chosen changes out of ``lines``, and to keep all other changes."""
     by_lines = hunks.remainder(lines, strip)
-    # HEAD's version can stand alone, unless it is itself built on the changes.
+    # HEAD's version is known to be consistent, unless it may itself be built on the chosen changes.
     sound_head = None if part.may_be_committed else part.in_head
     is_head = Blob(part.mode, by_lines.content) == sound_head
     by_version = None if is_head else _by_outdated_version(work, part, by_lines)
@@ -139,11 +158,14 @@ def _take_out(work: Work, part: FilePart, lines: Sequence[Line], strip: OwnerFil
     has_existed = by_version is not None or target == sound_head
     cut = replace(_cut(part, step, by_lines, strip), is_earlier=has_existed)
     if step.raw and target == part.now and step.path == part.path:
-        return _stay(part)._replace(cut=cut)  # the check tells who has overwritten the changes
+        # The undo would change nothing. Keep the cut, so that the dependency check can report who has overwritten the
+        # chosen changes.
+        return _stay(part)._replace(cut=cut)
     return Decision(part, step, cut, conflicts=part.obstacles)
 
 
 def _stay(part: FilePart) -> Decision:
+    """Return the decision to leave the file as it is, with any conflicts that explain why."""
     is_explained = part.obstacles or part.left or part.shared
     if part.lookalikes and not is_explained:
         return Decision(part, conflicts=[part.lookalikes])
@@ -151,30 +173,34 @@ def _stay(part: FilePart) -> Decision:
 
 
 def _by_outdated_version(work: Work, part: FilePart, by_lines: Remainder) -> Remainder | None:
-    """The version before the chosen changes, without what was undone since.
+    """Return the version before the chosen changes, without the older changes that were undone since.
 
-    Among repeated lines the owners do not always tell which ones stay, and where. This version does. It counts only
-    if ``by_lines`` differs from it in no more than order and surplus repeats.
+    ``by_lines`` is the result according to the line owners. If lines are repeated, the owners do not always show which
+    copies stay, and where. The earlier version does show that. It is used only if ``by_lines`` differs from it in
+    nothing but the order of lines and extra copies of lines. Otherwise the result is None.
     """
     if part.outdated is None:
         return None
     lines, undone = part.outdated
     rest = separation.without(lines, lambda owners: owners - undone)
-    code, expected = _code(rest.content), _code(by_lines.content)
+    code, expected = _count_code_lines(rest.content), _count_code_lines(by_lines.content)
     if code.keys() != expected.keys() or not code <= expected:
         return None
     if part.recorded and line_owners.owners(rest.lines) != line_owners.owners(by_lines.lines):
         return None
     paths = Paths(part.paths.base, part.paths.result, part.paths.result)
     dependencies = divide(work, [Cut(paths, rest.selection, rest.content, lambda owners: bool(owners - undone))])
-    # The earlier undo has already parted these changes, so the lack of a parser is no reason to refuse now.
+    # The earlier undo has already separated these changes, so the lack of a parser is no reason to refuse now.
     if any(dependency.reason != "unparsed" for dependency in dependencies):
         return None
     return rest
 
 
 def _as_recorded(part: FilePart, owned: Owned) -> Owned:
-    """The history has a file that stays renamed as a new one, in which the mover has added HEAD's lines."""
+    """Convert ``owned`` to the form in which the history records the file.
+
+    If a rename stays, the history treats the file as a new one, in which whoever renamed it has added HEAD's lines.
+    """
     if part.paths.base in ("", part.paths.result):
         return owned
     return Owned(line_owners.in_new_file(owned.lines or (), owned.whole, owned.whole))
@@ -185,7 +211,8 @@ def _step(
 ) -> UndoStep:
     path = part.path if target == MISSING else part.paths.result
     if part.recorded:
-        lines = part.recorded.lines  # a deleted file has none on record
+        # Use the recorded lines rather than ``lines``. For a deleted file they are None.
+        lines = part.recorded.lines
     state = work.store.file(work.worktree, path)
     return UndoStep(path, state, target, raw=raw, lines=lines, owned=owned, is_committed=part.may_be_committed)
 
@@ -195,5 +222,6 @@ def _cut(part: FilePart, step: UndoStep, rest: Remainder, strip: OwnerFilter) ->
     return Cut(paths, rest.selection, rest.content, lambda owners: bool(strip(owners)))
 
 
-def _code(content: bytes) -> Counter[tuple[bytes, ...]]:
+def _count_code_lines(content: bytes) -> Counter[tuple[bytes, ...]]:
+    """Count the lines that have a letter or digit, each in its canonical form."""
     return Counter(map(line_matching.canonical, filter(line_matching.is_significant, line_matching.split(content))))

@@ -1,4 +1,10 @@
-"""List the changes of a draft that can be chosen one by one."""
+"""List the changes of a drafted undo that the user can choose one by one.
+
+Each such change is an `Offer`: a hunk, or a change to a whole file, such as a rename. Start at `of`.
+
+The "owners" of a line are the agents or the user who added or removed it. The function ``strip`` removes the owners
+whose changes are undone from a set of owners.
+"""
 
 from __future__ import annotations
 
@@ -24,19 +30,27 @@ from synapse_git.history.storage.records import Place
 
 
 def of(work: Work, draft: Draft, strip: OwnerFilter, writers: Writers) -> Iterator[FileOffers]:
-    """One for each file of ``draft``. ``writers``: some that ``strip`` takes. Raises: CheckoutError."""
+    """Yield the offers for each file of ``draft``.
+
+    ``writers`` are some owners that ``strip`` removes. They mark the changed lines if the recorded owners do not fit.
+
+    Raises: CheckoutError.
+    """
     versions = FileVersions(work.store, work.tree)
     present = {path: steps.present_version(work, path) for path in sorted(draft.steps)}
     versions.check_out(present.values())
-    state = _digest(present)
+    digest_of_files = _digest(present)
     old_names = {step.moves_to for step in draft.steps.values()}
     for path, step in sorted(draft.steps.items()):
         if path not in old_names or present[path].mode:
-            yield FileOffers(work, versions, draft, step, strip, writers, state)
+            yield FileOffers(work, versions, draft, step, strip, writers, digest_of_files)
 
 
 def with_renames_linked(work: Work, draft: Draft) -> Draft:
-    """Join the halves of each rename by a sole writer, which the line owners have as two files."""
+    """Link the two steps that undo a rename, for each file that only one writer has changed.
+
+    The line owners show such a rename as a deleted file and an unrelated new file.
+    """
     linked = dict(draft.steps)
     old_names = {step.moves_to for step in draft.steps.values()}
     for file in work.files():
@@ -53,8 +67,12 @@ def with_renames_linked(work: Work, draft: Draft) -> Draft:
 class FileOffers:
     """The changes that the undo would take out of one file.
 
-    ``hunks``: empty if the file is one piece. ``whole``: all its changes, if they are more than its hunks.
-    ``state``: a digest of all files of the undo. It is a part of each id, so any write outdates them.
+    Attributes:
+        hunks: the offer for each hunk, with its position. Empty if the file can only be undone as a whole.
+        whole: an offer for all changes of the file, if the hunks do not cover them. Otherwise None.
+
+    The argument ``state`` is a digest of all files of the undo. It goes into each offer's id, so a write to any of
+    these files invalidates all ids.
     """
 
     def __init__(
@@ -74,15 +92,18 @@ class FileOffers:
         self._paths = Paths(self.path, self.path, self.path)
         self._state = state
         version = steps.present_version(work, self.path)
-        self._writing = draft.steps.get(step.moves_to, step)
+        # If a rename is undone, the step for the old name writes the content.
+        self._content_step = draft.steps.get(step.moves_to, step)
         self._now = versions.load(version) or Blob(version.mode, None)
-        if self._file and not self._writing.raw:
+        if self._file and not self._content_step.raw:
             self._now = Blob(self._file.mode, self._file.content)
-        self._target = _target(work, self._writing)
+        self._target = _target(work, self._content_step)
         is_replaced = not step.moves_to and any(other.moves_to == self.path for other in draft.steps.values())
         if is_replaced:
-            self._target = MISSING  # another file takes its place
-        is_ignored = bool(step.state and step.state.ignored)  # its content is never shown
+            # Another file gets this file's name.
+            self._target = MISSING
+        # The content of an ignored file is never shown.
+        is_ignored = bool(step.state and step.state.ignored)
         is_filtered = bool(self._file and self._file.is_filtered)
         self._is_text = steps.is_text(self._now) and not (is_ignored or is_filtered)
         self._texts = line_matching.split(self._now.content or b"")
@@ -101,14 +122,14 @@ class FileOffers:
 
     @property
     def has_overwritten_lines(self) -> bool:
-        """Has somebody else removed lines that the writer had added?"""
+        """True if somebody else has removed lines that the undone writer had added."""
         for line in self._lines:
             if line.added_by and not self._strip(line.added_by) and self._strip(line.removed_by):
                 return True
         return False
 
     def texts_of_changes(self) -> Iterator[tuple[Offer, Sequence[bytes], Sequence[bytes]]]:
-        """Each change of text, with the lines that it removed and those that it added."""
+        """Yield each offer that changes text, with the lines that the change removed and the lines that it added."""
         earlier = line_matching.split(self._target.content or b"")
         is_new = self._is_text and not self._target.mode
         is_deleted = steps.is_text(self._target) and not self._now.mode
@@ -120,7 +141,10 @@ class FileOffers:
             shift += count - (end - start)
 
     def only(self, chosen: Sequence[Offer]) -> tuple[UndoStep, Cut]:
-        """The step that undoes these hunks, or parts of hunks. The file keeps its name and mode."""
+        """Return the step and the cut that undo only the ``chosen`` hunks or parts of hunks.
+
+        The file keeps its name and mode.
+        """
         places, added = [], []
         for offer in chosen:
             if offer in self.hunks:
@@ -130,15 +154,19 @@ class FileOffers:
         lines = hunks.only_at(places, self._lines, self._strip, added)
         cut, rest = hunks.without(self._paths, lines, self._strip)
         file, owned = self._file, None
-        if file and not (file.origin or self._writing.raw) and self._lines == file.owned.lines:
+        if file and not (file.origin or self._content_step.raw) and self._lines == file.owned.lines:
             owned = file.owned._replace(lines=rest)
         target = Blob(self._now.mode, cut.content)
-        step = self._step._replace(target=target, raw=self._writing.raw, lines=lines, owned=owned)
+        step = self._step._replace(target=target, raw=self._content_step.raw, lines=lines, owned=owned)
         return step._replace(moves_to="", is_part=True), cut
 
     def _line_owners(self, cut: Cut | None, writers: Writers) -> Sequence[Line]:
-        """The known owners, if they explain the whole undo. They may not where it rewinds the file."""
-        for lines in (self._writing.lines, cut.lines if cut else None):
+        """Return the file's lines with owners from which the undo's result follows.
+
+        The known owners are used if they give that result. They may not if the undo restores an earlier version. Then
+        the changes are found by a diff, and attributed to ``writers``.
+        """
+        for lines in (self._content_step.lines, cut.lines if cut else None):
             if lines and line_owners.current(lines) == self._texts:
                 undone, _ = hunks.without(self._paths, lines, self._strip)
                 if undone.content == self._target.content:
@@ -146,9 +174,11 @@ class FileOffers:
         return hunks.by_diff(self._target.content or b"", self._now.content or b"", writers)
 
     def _hunks(self) -> Iterator[tuple[Offer, Place]]:
+        """Yield the offer for each hunk, with the hunk's position in the current file."""
         cut, _ = hunks.without(self._paths, self._lines, self._strip)
         texts, earlier = self._texts, line_matching.split(cut.content)
         adders = [line.added_by for line in self._lines if not line.removed_by]
+        # Add `shift` to a row of the current file to get the corresponding row of `earlier`.
         shift = 0
         for place in steps.places_of(cut):
             start, end, count = place
@@ -163,6 +193,7 @@ class FileOffers:
             yield self._offer("", *hunks.touched_lines(place, len(texts)), diff, added), place
 
     def _whole(self) -> Offer | None:
+        """Return the offer for the file as a whole, or None if the hunks cover all of its changes."""
         if self._step.moves_to:
             return self._offer(f"renamed from {repo_paths.show(self._step.moves_to)}")
         if not self._now.mode:
@@ -186,7 +217,11 @@ class FileOffers:
 
 
 def _inserted(old: Sequence[bytes], new: Sequence[bytes]) -> Iterator[int]:
-    """The indexes of the new lines that stand in no old line's place."""
+    """Yield the indexes of the ``new`` lines that are pure insertions, and replace no ``old`` line.
+
+    >>> list(_inserted([b"limit = 30"], [b"import os", b"limit = 25"]))
+    [0]
+    """
     pairs = line_matching.edited_pairs(old, new)
     wrapped = line_matching.rewrapped(old, new)
     for (old_above, new_above), (old_end, new_end) in pairwise([(-1, -1), *pairs, (len(old), len(new))]):
@@ -199,6 +234,7 @@ def _digest(value: object) -> str:
 
 
 def _target(work: Work, step: UndoStep) -> Blob:
+    """Return the version that ``step`` writes. A step without a target restores HEAD's version."""
     if step.target:
         return step.target
     file = work.file(step.path)

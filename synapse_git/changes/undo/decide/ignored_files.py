@@ -1,4 +1,8 @@
-"""The ignored files that an agent's turns created, destroyed or overwrote. Their undo restores them, or names them."""
+"""Handle the Git-ignored files that an agent created, destroyed or overwrote in the turns being undone.
+
+A "turn" is the agent's work on one prompt. If a turn overwrote ``.env``, for example, its undo restores the file where
+that is safe, and otherwise names the file in the report. Start at `added_to`.
+"""
 
 from __future__ import annotations
 
@@ -19,8 +23,12 @@ from synapse_git.history.storage.store import Stored
 
 
 def _overwritten(work: Work, chosen: ChosenTurns, pathspecs: Collection[str]) -> dict[str, list[Stored]]:
-    """By path, the entries since the turns first took something out of a file that they had not created."""
-    firsts: dict[str, int] = {}
+    """Return, by path, the history of each ignored file that the turns overwrote and had not created themselves.
+
+    Each history begins with the first entry in which the turns took something out of the file.
+    """
+    first_ids: dict[str, int] = {}
+    # For each file that the turns created, the id of their latest entry, as long as nobody else wrote in between.
     created: dict[str, int] = {}
     for stored in chosen.entries:
         entry, path = stored.entry, stored.path
@@ -31,8 +39,8 @@ def _overwritten(work: Work, chosen: ChosenTurns, pathspecs: Collection[str]) ->
         if not (entry.before and entry.before.mode) or (previous and previous.id == created[path]):
             created[path] = stored.id
         elif not entry.is_disposable:
-            firsts.setdefault(path, stored.id)
-    return {path: work.store.entries_from(work.worktree, path, firsts[path]) for path in sorted(firsts)}
+            first_ids.setdefault(path, stored.id)
+    return {path: work.store.entries_from(work.worktree, path, first_ids[path]) for path in sorted(first_ids)}
 
 
 def created(work: Work, chosen: ChosenTurns, pathspecs: Collection[str]) -> set[str]:
@@ -52,7 +60,10 @@ def created(work: Work, chosen: ChosenTurns, pathspecs: Collection[str]) -> set[
 
 
 def added_to(work: Work, chosen: ChosenTurns, pathspecs: Collection[str], draft: Draft) -> Draft:
-    """Add the overwritten ignored files to ``draft``. Each goes back, unless it was written since.
+    """Add the ignored files that the turns overwrote to ``draft``.
+
+    A file gets its earlier version back, unless it was written since or restoring it is unsafe. It is then only
+    reported.
 
     Raises: CheckoutError.
     """
@@ -60,17 +71,18 @@ def added_to(work: Work, chosen: ChosenTurns, pathspecs: Collection[str], draft:
     for path, history in _overwritten(work, chosen, pathspecs).items():
         entries = [stored.entry for stored in history]
         earlier, state = entries[0].before, work.store.file(work.worktree, path)
-        if earlier is None or path in draft.steps:  # a file may have been ignored for a part of the turn
+        # The draft may already have the file, if it was ignored for only a part of the turn.
+        if earlier is None or path in draft.steps:
             continue
         if state and state.copy.blob and (state.copy.mode, state.copy.blob) == (earlier.mode, earlier.blob):
             continue
-        is_alone = all(chosen.includes(stored) or _is_back(stored, history) for stored in history)
-        is_known = state.ignored if state else not os.path.lexists(work.tree.full(path))
-        # Only `recover` writes a database together with its log.
+        only_turns_wrote = all(chosen.includes(stored) or _is_undo_or_undone(stored, history) for stored in history)
+        is_state_known = state.ignored if state else not os.path.lexists(work.tree.full(path))
+        # A database must be restored together with its log, and only `synapse-git recover` does that.
         lost = versions.before(work.store, work.tree.root, history[0])
         logged_at = databases.logged_at(work.store, lost, max(chosen.start, earlier.at))
         has_log = logged_at or databases.standing_logs(lost.full)
-        if has_log or not (is_alone and is_known and any(map(_destroys, entries))):
+        if has_log or not (only_turns_wrote and is_state_known and any(map(_destroys, entries))):
             is_kept = work.store.blobs.is_intact(earlier.blob)
             updated.append(Updated(path, max(earlier.at, logged_at) if is_kept else 0.0))
         elif target := load(work, earlier):
@@ -87,30 +99,36 @@ def added_to(work: Work, chosen: ChosenTurns, pathspecs: Collection[str], draft:
 def _with_databases(
     work: Work, chosen: ChosenTurns, pathspecs: Collection[str], updated: list[Updated], handled: Collection[str]
 ) -> list[Updated]:
-    """Add or replace the row of each changed database that is not ``handled``. Its way back depends on its log too."""
-    own = []
+    """Return ``updated`` with a new row for each changed database, except those in ``handled``.
+
+    The row replaces any existing one, because the copy from which a database can be recovered also depends on its log.
+    """
+    own_entries = []
     for stored in chosen.entries:
         if stored.worktree == work.worktree and stored.entry.writer.may_be(chosen.agent):
-            own.append(stored)
-    changed = changed_databases.changes_by_path(work.store, own)
+            own_entries.append(stored)
+    changed = changed_databases.changes_by_path(work.store, own_entries)
     rows = [file for file in updated if file.path not in changed]
     for path, changes in changed.items():
         if path in handled or not matches(path, pathspecs):
             continue
-        if way := changed_databases.way_back(work.store, path, changes, chosen.start):
-            rows.append(Updated(path, way.at, way.is_outdated))
+        if recovery := changed_databases.way_back(work.store, path, changes, chosen.start):
+            rows.append(Updated(path, recovery.at, recovery.is_outdated))
     return sorted(rows, key=lambda file: file.path)
 
 
-def _is_back(stored: Stored, history: list[Stored]) -> bool:
-    """Is it an undo, or a change that a later undo has taken back?"""
+def _is_undo_or_undone(stored: Stored, history: list[Stored]) -> bool:
+    """Return true if the change is an undo, or if a later undo has reversed it."""
     undos = (later.entry for later in history if later.id > stored.id and later.entry.kind is EntryKind.UNDO)
-    earlier = {earlier.entry.before.blob for earlier in history if earlier.id <= stored.id and earlier.entry.before}
-    return stored.entry.kind is EntryKind.UNDO or any(undo.after.blob in earlier for undo in undos)
+    earlier_blobs = {older.entry.before.blob for older in history if older.id <= stored.id and older.entry.before}
+    return stored.entry.kind is EntryKind.UNDO or any(undo.after.blob in earlier_blobs for undo in undos)
 
 
 def _destroys(entry: Entry) -> bool:
-    """A database that changes during a command may hold a running server's data too, so that is not enough."""
+    """Return true if the change destroyed content, so that the undo should restore the file."""
     if entry.writer.how == "background" and entry.after.mode:
-        return False  # the person may have saved it, such as `.env` beside a dev server
+        # The file changed while a background job ran. The user may have saved it, as with `.env` while a dev server
+        # runs.
+        return False
+    # It is not enough that the file changed during a command. A database may have got a running server's data then too.
     return entry.kind is not EntryKind.UNDO and (entry.removal or bool(entry.victims) or not entry.writer.is_guess)

@@ -1,4 +1,8 @@
-"""The change that removed a block and the one that added it are one move. Undoing only one would lose or double it."""
+"""Keep the two halves of a moved block together in an undo.
+
+Moving a block shows as two changes (`Offer`s): one removes the block, and the other adds it elsewhere. Undoing only the
+addition would lose the block. Undoing only the removal would duplicate it.
+"""
 
 from __future__ import annotations
 
@@ -16,6 +20,7 @@ class MoveHalves:
 
     def __init__(self, files: Sequence[FileOffers]) -> None:
         self._files = files
+        # For each change that is part of a move, all changes of that move.
         self._moves: dict[Offer, frozenset[Offer]] = {}
         offers, removed, added = [], [], []
         for file in files:
@@ -30,17 +35,20 @@ class MoveHalves:
             self._moves.update(dict.fromkeys(move, move))
 
     def complete(self, chosen: Iterable[Offer]) -> set[Offer]:
-        """``chosen``, and the other halves of the moves among them."""
+        """Return ``chosen``, together with the other halves of any moves among them."""
         result = set(chosen)
         for file in self._files:
             for offer in file.offers:
-                # A file that is undone as a whole takes its hunks along.
+                # If a file is undone as a whole, all of its hunks count as chosen.
                 if offer in self._moves and (offer in result or file.whole in result):
                     result |= self._moves[offer]
         return result
 
     def labelled(self, offer: Offer) -> Offer:
-        """``offer`` with its `Offer.move`. Moved lines are not `Offer.added`: undoing them alone would lose them."""
+        """Return ``offer`` with `Offer.move` set, if it forms a move with other offers.
+
+        An offer with moved lines also gets an empty `Offer.added`, because undoing those lines alone would lose them.
+        """
         move = self._moves.get(offer)
         if move is None:
             return offer

@@ -1,4 +1,8 @@
-"""Narrow a draft to the changes that were chosen, by line or one by one."""
+"""Narrow the draft of an undo to the changes that the user chose, by line range or one by one.
+
+The changes that can be chosen are `Offer`s. A "part" of an offer is a range of its added lines, with an id such as
+``ab12:3-5``. An "obstacle" is a reason to refuse the whole undo. Start at `narrowed`.
+"""
 
 from __future__ import annotations
 
@@ -19,20 +23,21 @@ _SHOWN_PLACES = 10
 _PART_ID = re.compile(r"(\w+):([0-9]{1,9})-([0-9]{1,9})")
 
 _Chosen = Mapping[str, Sequence[Offer]]
-"""By path, the changes to undo."""
+"""The changes to undo, by path."""
 
 
 def other_ends(files: Sequence[FileOffers], request: UndoRequest) -> set[str]:
-    """The paths that ``request`` does not name, but that have the other half of a move which it does name."""
+    """Return the paths outside ``request`` that have the other half of a moved block which the request chooses."""
     named = [file for file in files if matches(file.path, request.pathspecs)]
     halves = MoveHalves(files).complete(_in_ranges(named, request.lines))
     return {offer.path for offer in halves} - {file.path for file in named}
 
 
 def narrowed(files: Sequence[FileOffers], request: UndoRequest, draft: Draft, unnamed: Collection[str]) -> Draft:
-    """A draft with only the chosen changes. ``unnamed``: the `other_ends`.
+    """Return a draft with only the chosen changes. ``unnamed`` is the result of `other_ends`.
 
-    Raises: UsageError, for an outdated choice.
+    Raises:
+        UsageError: if a chosen id is outdated.
     """
     moves = MoveHalves(files)
     parts = _parts_by_id(files, moves, request.changes)
@@ -48,7 +53,7 @@ def narrowed(files: Sequence[FileOffers], request: UndoRequest, draft: Draft, un
         wanted = moves.complete(_in_ranges(named, request.lines))
         chosen = _by_path(files, wanted, parts.values())
         draft = _with_missed_ranges(files, [lines for lines in request.lines if lines not in in_new_files], draft)
-    partial = {file.path for file in files if not _is_all(file, chosen[file.path], request, unnamed)}
+    partial = {file.path for file in files if not _is_fully_chosen(file, chosen[file.path], request, unnamed)}
     draft = _with_chosen_steps(files, chosen, partial, draft)
     labelled = [moves.labelled(offer) for file in files for offer in chosen[file.path]]
     return replace(draft, chosen=labelled, is_narrowed=bool(draft.is_narrowed or partial or request.lines))
@@ -64,18 +69,21 @@ def _by_path(files: Sequence[FileOffers], wanted: Collection[Offer], parts: Coll
 
 
 def _without_unchosen_obstacles(draft: Draft, chosen: _Chosen) -> Draft:
-    """After a choice by ids, only the files with a chosen change can stop the undo."""
+    """Drop the obstacles of the files without a chosen change. This applies when changes are chosen by id."""
     return replace(
         draft,
         is_narrowed=bool(draft.obstacles or draft.left),
         obstacles=[place for place in draft.obstacles if chosen.get(place.path)],
         cuts={path: cut for path, cut in draft.cuts.items() if path in draft.steps},
-        left=(),  # they were listed with the offers
+        # The changes that stay were already reported when the offers were listed.
+        left=(),
     )
 
 
 def _with_chosen_steps(files: Sequence[FileOffers], chosen: _Chosen, partial: Collection[str], draft: Draft) -> Draft:
     """Replace the steps of the ``partial`` files with ones that undo only the chosen changes."""
+    # This also drops the steps of files that exchange a name with a partial file. If such a file was chosen, it becomes
+    # an obstacle below.
     draft = draft.without(partial)
     steps, cuts, obstacles = dict(draft.steps), dict(draft.cuts), list(draft.obstacles)
     for file in files:
@@ -87,15 +95,18 @@ def _with_chosen_steps(files: Sequence[FileOffers], chosen: _Chosen, partial: Co
     return replace(draft, steps=steps, cuts=cuts, obstacles=obstacles)
 
 
-def _is_all(file: FileOffers, chosen: Sequence[Offer], request: UndoRequest, unnamed: Collection[str]) -> bool:
-    """Does the file's whole undo stand? It can be tied at a place that has no hunk, and so was not chosen."""
+def _is_fully_chosen(file: FileOffers, chosen: Sequence[Offer], request: UndoRequest, unnamed: Collection[str]) -> bool:
+    """Return true if all of the file is chosen, so that its step in the draft can be used as it is."""
     is_by_hunk = request.changes or file.path in unnamed or any(lines.path == file.path for lines in request.lines)
+    # Where somebody has overwritten the writer's lines, the full undo can have a conflict but no hunk. Choosing all
+    # hunks does not choose that place.
     if is_by_hunk and file.has_overwritten_lines:
         return file.whole in chosen
     return file.whole in chosen or chosen == file.offers
 
 
 def _by_id(files: Sequence[FileOffers], ids: Collection[str]) -> list[Offer]:
+    """Return the offers with these ids. Raises: UsageError, if an id is outdated."""
     chosen = []
     for file in files:
         chosen += [offer for offer in file.offers if offer.id in ids]
@@ -105,21 +116,21 @@ def _by_id(files: Sequence[FileOffers], ids: Collection[str]) -> list[Offer]:
 
 
 def _parts_by_id(files: Sequence[FileOffers], moves: MoveHalves, ids: Sequence[str]) -> dict[str, Offer]:
-    """Those of ``ids`` that name an `Offer.part`. Raises: UsageError."""
+    """Return, by id, the `Offer.part` for each of ``ids`` that names a part. Raises: UsageError."""
     parts = {}
-    for found in filter(None, map(_PART_ID.fullmatch, ids)):
-        hunk = moves.labelled(_by_id(files, [found[1]])[0])
-        part = hunk.part(int(found[2]), int(found[3]))
+    for id_match in filter(None, map(_PART_ID.fullmatch, ids)):
+        hunk = moves.labelled(_by_id(files, [id_match[1]])[0])
+        part = hunk.part(int(id_match[2]), int(id_match[3]))
         if part is None:
             raise UsageError(f"those lines cannot be undone without the rest of {hunk.place}. Nothing was undone")
-        parts[found[0]] = part
+        parts[id_match[0]] = part
     return parts
 
 
 def _parts_of_new_files(
     files: Sequence[FileOffers], moves: MoveHalves, ranges: Sequence[LineRange]
 ) -> dict[LineRange, Offer]:
-    """A new file has no hunks, so a range within it is offered as it is."""
+    """Return an offer for each range that covers only a part of a new file, since such a file has no hunks."""
     whole_files = {file.path: moves.labelled(file.whole) for file in files if file.whole}
     parts = {}
     for lines in ranges:
@@ -130,12 +141,12 @@ def _parts_of_new_files(
 
 
 def _in_ranges(files: Sequence[FileOffers], ranges: Sequence[LineRange]) -> list[Offer]:
-    """The changes that ``ranges`` choose. A file without a range was named as a whole."""
+    """Return the offers that ``ranges`` choose, and all offers of the files that have no range."""
     chosen = []
     for file in files:
-        own = [lines for lines in ranges if lines.path == file.path]
+        file_ranges = [lines for lines in ranges if lines.path == file.path]
         for offer in file.offers:
-            if not own or any(lines.chooses(offer) for lines in own):
+            if not file_ranges or any(lines.chooses(offer) for lines in file_ranges):
                 chosen.append(offer)
     return chosen
 
@@ -153,7 +164,7 @@ def _with_missed_ranges(files: Sequence[FileOffers], ranges: Sequence[LineRange]
         if offers or not reasons:
             reasons.append(KeptChange(lines.path, "no_change", line=lines.first, detail=_explain_miss(offers)))
         obstacles += reasons
-    # What stays elsewhere in these files was not asked for.
+    # In the files that have a range, the user did not ask about other changes. So do not report that those stay.
     paths = {lines.path for lines in ranges}
     return replace(draft, obstacles=obstacles, left=[place for place in draft.left if place.path not in paths])
 

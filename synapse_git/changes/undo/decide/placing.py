@@ -1,4 +1,7 @@
-"""Turn the decisions into one step for each path. One file may get the name that another gives up."""
+"""Turn an undo's decisions about files into one step for each path. Start at `draft`.
+
+Files and paths differ when renames are undone: one file may get the name that another file gives up.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +19,10 @@ from synapse_git.changes.undo.request import KeptChange
 
 
 class _Route(NamedTuple):
-    """A file goes from ``source`` to ``destination``. A path is '' where the file does not exist."""
+    """The move of one file from ``source`` to ``destination``, which may be equal.
+
+    ``source`` is empty if the file does not exist now, and ``destination`` is empty if the undo deletes it.
+    """
 
     source: str
     destination: str
@@ -25,7 +31,10 @@ class _Route(NamedTuple):
 
 
 def draft(work: Work, versions: FileVersions, decisions: Sequence[Decision]) -> Draft:
-    """A file whose earlier name is taken is an obstacle. Raises: CheckoutError."""
+    """Combine the decisions into a draft. A file whose earlier name is taken becomes an obstacle to the undo.
+
+    Raises: CheckoutError.
+    """
     obstacles: list[KeptChange] = []
     left: list[KeptChange] = []
     routes, cuts, steps = [], {}, {}
@@ -44,7 +53,7 @@ def draft(work: Work, versions: FileVersions, decisions: Sequence[Decision]) -> 
     for route in routes:
         for path in filter(None, (route.source, route.destination)):
             present[path] = present_version(work, path)
-    # A blocked file keeps its present name, which may block another one.
+    # A blocked file keeps its current name, which may block another file. So repeat until no file is blocked.
     while blocked := _blocked(routes, present):
         obstacles += map(_obstacle, blocked)
         routes = [route for route in routes if route not in blocked]
@@ -61,20 +70,26 @@ def draft(work: Work, versions: FileVersions, decisions: Sequence[Decision]) -> 
 
 
 def _step_at(work: Work, path: str, route: _Route, leaving: _Route | None) -> UndoStep:
-    """``route``: of the file that gets ``path``, or else of the one that has it now. ``leaving``: of the latter."""
+    """Return the step that writes or deletes ``path``.
+
+    Args:
+        route: the route of the file that gets ``path``. If no file does, the route of the file that has it now.
+        leaving: the route of the file that has ``path`` now, if any.
+    """
     step = route.step
     if step.path != path:
         step = UndoStep(path, work.store.file(work.worktree, path), MISSING, raw=True, is_committed=step.is_committed)
     is_other_file = route.source not in ("", path) or (leaving is not None and leaving is not route)
     if step.raw and is_other_file:
-        step = step._replace(lines=None)  # they say nothing about what is staged at this path
+        # The lines are those of another file, so they say nothing about what is staged at this path.
+        step = step._replace(lines=None)
     if leaving and leaving.destination not in ("", path):
         step = step._replace(moves_to=leaving.destination)
     return step
 
 
 def _blocked(routes: Sequence[_Route], present: Mapping[str, VersionRef]) -> list[_Route]:
-    """The files that would move to a path which another file keeps or gets."""
+    """Return the routes that would move a file to a path which another file keeps or gets."""
     occupants = Counter(path for path, version in present.items() if version.mode)
     occupants.subtract(route.source for route in routes if route.source)
     occupants.update(route.destination for route in routes if route.destination)
