@@ -1,1 +1,1 @@
-"""Stage 2: follow each file to its present name and content. The result is a `FilePart` for each."""
+"""Stage 2 of an undo: follow each file to its current name and content. The result is a `FilePart` per file."""

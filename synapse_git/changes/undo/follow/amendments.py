@@ -1,8 +1,13 @@
-"""Count what others have amended in the chosen turns' lines as the turns' own, so that it goes with them. Pure.
+"""Attribute others' amendments of an agent's lines to the turns being undone, so that both are undone together. Pure.
 
-That always holds for a commit's hooks, and on request for the person's corrections. Such a write is split in two:
-first its changes of the turns' lines, and then the rest, which keeps its writer.
-This goes by who wrote. `added_layout` goes by what was written, and so also covers a formatter in the editor.
+A "turn" is an agent's work on one prompt. Say a turn adds a line, and a commit hook reformats it. Undoing the turn
+should remove the reformatted line too. This always applies to commit hooks, and on request to the user's corrections.
+
+`take_along` splits such a write in two. The first part has the changes to the turns' lines, and counts as the turns'.
+The second part has the rest, and keeps its writer.
+
+This module decides by who wrote. `added_layout` decides by what was written, and so also covers a formatter in the
+editor.
 """
 
 from __future__ import annotations
@@ -21,11 +26,19 @@ from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import PERSON, Writer, Writers
 
 _Rule = Callable[[Sequence[Line], Hunk, Writer], list[bytes]]
-"""From the file's lines, a hunk and the turn: the hunk's old lines, with only the amendments applied."""
+"""A function that gets the file's lines, a hunk, and the writer that stands for the turns.
+
+It returns the hunk's old lines, with only the amendments of the turns' lines applied.
+"""
 
 
 class Amended(NamedTuple):
-    """``by_hooks``, ``corrections``: the texts of the lines that count as the turns' in ``writes``."""
+    """A file's writes, after amendments were attributed to the turns.
+
+    Attributes:
+        by_hooks: the texts of the lines that commit hooks wrote, and that now count as the turns'.
+        corrections: the texts of the lines that the user corrected, and that now count as the turns'.
+    """
 
     writes: Sequence[Write]
     by_hooks: frozenset[bytes] = frozenset()
@@ -35,13 +48,21 @@ class Amended(NamedTuple):
 def take_along(
     first: Blob, writes: Sequence[Write], turns: Writers, by_hooks: Collection[Write], *, with_corrections: bool
 ) -> Amended:
-    """``writes``: those since the version ``first``. ``by_hooks``: the ones that a commit's hooks have made."""
+    """Return ``writes``, with each amendment of the turns' lines split off and attributed to the turns.
+
+    Args:
+        first: the version of the file before ``writes``.
+        turns: the writers that stand for the turns being undone.
+        by_hooks: those of ``writes`` that commit hooks made.
+        with_corrections: also treat the user's corrections as amendments.
+    """
     if not (by_hooks or with_corrections):
         return Amended(writes)
-    turn = min(turns)  # stands for all of them
+    # The turns are undone together, so one of them can stand for all.
+    turn = min(turns)
     lines = line_owners.from_head(_texts(first))
     result = []
-    taken: dict[_Rule, set[bytes]] = {_rewritten_by_hooks: set(), _corrected: set()}
+    texts_by_rule: dict[_Rule, set[bytes]] = {_rewritten_by_hooks: set(), _corrected: set()}
     for write in writes:
         version = write.result
         if version is None or (version.mode and not steps.is_text(version)):
@@ -55,7 +76,7 @@ def take_along(
             before = line_owners.current(lines)
             amended = Blob(version.mode, _amended(lines, _texts(version), turn, rule))
             if _texts(amended) != before:
-                taken[rule] |= set(_texts(amended)).difference(before)
+                texts_by_rule[rule] |= set(_texts(amended)).difference(before)
                 result.append(Write(turn, amended))
                 lines = file_versions.written(lines, turn, _texts(amended), ())
                 if amended == version:
@@ -64,10 +85,11 @@ def take_along(
         writer = turn if write.writer in turns else write.writer
         after_undo = file_versions.after_undo(lines, write.undoes, _texts(version))
         lines = after_undo or file_versions.written(lines, writer, _texts(version), write.places)
-    return Amended(result, frozenset(taken[_rewritten_by_hooks]), frozenset(taken[_corrected]))
+    return Amended(result, frozenset(texts_by_rule[_rewritten_by_hooks]), frozenset(texts_by_rule[_corrected]))
 
 
 def _amended(lines: Sequence[Line], new: Sequence[bytes], turn: Writer, rule: _Rule) -> bytes:
+    """Return the content of ``lines`` with only those changes towards ``new`` that ``rule`` accepts as amendments."""
     present = [line for line in lines if not line.removed_by]
     texts = line_owners.current(present)
     for hunk in reversed(line_matching.hunks(texts, new)):
@@ -76,13 +98,16 @@ def _amended(lines: Sequence[Line], new: Sequence[bytes], turn: Writer, rule: _R
 
 
 def _rewritten_by_hooks(present: Sequence[Line], hunk: Hunk, turn: Writer) -> list[bytes]:
+    """Return the old lines of a commit hook's ``hunk``, with only the changes to the turn's lines applied."""
     old = present[hunk.start : hunk.end]
     # An insertion belongs to the lines around it.
     concerned = old or present[max(hunk.start - 1, 0) : hunk.end + 1]
     if all(line.added_by == {turn} for line in concerned):
         return list(hunk.new)
     texts = line_owners.current(old)
-    if len(old) == len(hunk.new):  # otherwise lines were wrapped or joined, which the replay follows better
+    # The hunk also has others' lines, so compare it line by line. If the number of lines differs, lines were wrapped or
+    # joined. Leave that to the later replay of the writes, which tracks it better.
+    if len(old) == len(hunk.new):
         for at_old, at_new in line_matching.edited_pairs(texts, hunk.new):
             if at_old == at_new and old[at_old].added_by == {turn}:
                 texts[at_old] = hunk.new[at_new]
@@ -90,19 +115,21 @@ def _rewritten_by_hooks(present: Sequence[Line], hunk: Hunk, turn: Writer) -> li
 
 
 def _corrected(present: Sequence[Line], hunk: Hunk, turn: Writer) -> list[bytes]:
+    """Return the old lines of the user's ``hunk``, with only the corrections of the turn's lines applied."""
     old = present[hunk.start : hunk.end]
-    around = line_corrections.enclosing_agents(reversed(present[: hunk.start]), present[hunk.end :])
+    enclosing_agents = line_corrections.enclosing_agents(reversed(present[: hunk.start]), present[hunk.end :])
     if any(not line.added_by and line_matching.is_significant(line.text) for line in old):
-        around = frozenset()  # the edit of an older line is no correction, even between two of the turn's
-    found = line_corrections.find(dict(enumerate(old)), dict(enumerate(hunk.new)), around)
-    arriving = [hunk.new[row] for row in sorted(found.added) if turn in found.added[row]]
+        # Editing a line from before the turn is not a correction, even if it lies between two of the turn's lines.
+        enclosing_agents = frozenset()
+    corrections = line_corrections.find(dict(enumerate(old)), dict(enumerate(hunk.new)), enclosing_agents)
+    corrected_texts = [hunk.new[row] for row in sorted(corrections.added) if turn in corrections.added[row]]
     texts = []
     for row, line in enumerate(old):
-        if turn not in found.removed.get(row, ()):
+        if turn not in corrections.removed.get(row, ()):
             texts.append(line.text)
-        elif arriving:
-            texts.append(arriving.pop(0))
-    return texts + arriving
+        elif corrected_texts:
+            texts.append(corrected_texts.pop(0))
+    return texts + corrected_texts
 
 
 def _texts(version: Blob) -> list[bytes]:

@@ -1,6 +1,7 @@
-"""Find what has changed in a checkout since a turn, committed or not.
+"""Find the files of a checkout that have changed since a given time, whether or not the changes are committed.
 
-It compares contents and needs no commit of the turn, which an amend, a rebase or a squash would replace.
+An undo uses this to see what has happened since the changes that it takes out. The search compares contents. It does
+not need the commit that has those changes, which an amend, a rebase or a squash may have replaced.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ from synapse_git.repo import commit_lists, refs
 
 
 class ChangedFiles:
-    """``since``: a Unix time. Methods may raise `CheckoutError`."""
+    """The files that differ from their version at the Unix time ``since``. Methods may raise `CheckoutError`."""
 
     def __init__(self, work: Work, versions: FileVersions, since: float) -> None:
         self._work = work
@@ -26,7 +27,7 @@ class ChangedFiles:
 
     @cached_property
     def files(self) -> list[FileStep]:
-        """Each changed file, then and now."""
+        """For each changed file, its version at ``since`` and its current version."""
         paths = {file.path for file in self._work.files()}
         paths.update(self._committed_paths())
         changed = []
@@ -37,11 +38,13 @@ class ChangedFiles:
         return changed
 
     def _version_then(self, path: str) -> VersionRef:
+        """Return the version that the file had at ``since``."""
         in_base = VersionRef.of_git(path, index.file_at(self._work.tree, self.base, path))
         for stored in self._work.store.entries_of(self._work.worktree, path):
             if stored.entry.at > self._since:
                 continue
-            # The last entry counts, unless a commit has changed the file between it and that time.
+            # This is the last history entry up to `since`. Use its result, unless a commit changed the file between the
+            # entry and `since`.
             is_after_base = stored.entry.at >= int(self._since)
             if is_after_base or self._versions.at_head(stored) == in_base:
                 return self._versions.change(stored).after
@@ -50,13 +53,14 @@ class ChangedFiles:
 
     @cached_property
     def base(self) -> str:
-        """HEAD at that time, or as near to it as is known. The reflog counts whole seconds."""
+        """The commit that HEAD pointed to at ``since``, or the nearest known one. The reflog counts whole seconds."""
         moves = refs.head_log(self._work.tree.git_dir, MAX_HEAD_MOVES)
         for move in moves:
             if move.at < int(self._since):
                 return move.commit
         if not self._head:
             return ""
+        # The reflog does not reach back that far. Go by the dates of the commits.
         before = int(self._since) - 1
         if dated := commit_lists.ids(self._work.tree.root, self._head, first_parent=True, until=before, limit=1):
             return dated[0]

@@ -1,4 +1,8 @@
-"""Read from a file's entries whether a writer was the last to change it. Functions may raise `CheckoutError`."""
+"""Find out from a file's history entries whether the writer being undone was the last to change it.
+
+If so, the undo can restore the exact version from before that writer's changes. A "writer" is an agent or the user. The
+function ``strip`` removes the undone writer from a set of writers. Functions may raise `CheckoutError`.
+"""
 
 from __future__ import annotations
 
@@ -18,19 +22,27 @@ from synapse_git.history.storage.records import Copy, Entry, EntryKind
 from synapse_git.history.storage.store import Stored
 
 _MAX_ENTRIES = 500
-# These only repeat a version that an older entry has made.
+# Entries of these kinds only repeat a version that an older entry has produced.
 REPEATING = (EntryKind.UNDO, EntryKind.RECOVERY, EntryKind.COPY)
 
 
 class LastWrites(NamedTuple):
-    """The writer's last changes of a file in a row, oldest first. ``are_all``: it has no earlier ones there."""
+    """The latest consecutive changes of a file by one writer.
+
+    Attributes:
+        entries: the changes, oldest first.
+        are_all: the writer has no earlier uncommitted changes in the file.
+    """
 
     entries: Sequence[Entry]
     are_all: bool
 
 
 def find(work: Work, path: str, file: FileWork | None, strip: OwnerFilter) -> LastWrites | None:
-    """None if somebody else has written the file last. ``file``: None if it is as in HEAD."""
+    """Return the writer's latest consecutive changes of ``path``, or None if somebody else wrote the file last.
+
+    ``file`` is None if the file equals HEAD's version.
+    """
     entries: list[Entry] = []
     chain = _leading_to_now(work, path, file)
     for entry in chain:
@@ -45,12 +57,16 @@ def find(work: Work, path: str, file: FileWork | None, strip: OwnerFilter) -> La
 
 
 def involves_git(entry: Entry) -> bool:
-    """Then the version before it is no way back: it belongs to another HEAD, or its changes are in the stash."""
+    """Return true if HEAD's version changed along with ``entry``, or if the entry records a stash.
+
+    An undo cannot restore the version before such an entry. That version belongs to another HEAD, or its changes are in
+    the stash.
+    """
     return entry.rebased or entry.kind is EntryKind.STASH
 
 
 def owners_before(work: Work, entry: Entry, file: FileWork | None) -> Owned | None:
-    """The line owners of the text that ``entry`` replaced, if it has kept them."""
+    """Return who owned each line of the version that ``entry`` replaced, or None if the entry does not record that."""
     if entry.ownership is None or entry.before is None:
         return None
     content = in_gits_form(work.store.blobs.get(entry.before.blob) or b"", file)
@@ -59,28 +75,36 @@ def owners_before(work: Work, entry: Entry, file: FileWork | None) -> Owned | No
 
 
 def in_gits_form(content: bytes, file: FileWork | None) -> bytes:
+    """Convert CRLF line endings to LF, if Git stores ``file`` differently from the working copy."""
     return content.replace(b"\r\n", b"\n") if file and file.state.stored else content
 
 
 def outdated_version(work: Work, file: FileWork, earlier_path: str, strip: OwnerFilter) -> Outdated | None:
-    """None unless another writer was undone since the writer's first change, and nobody's later change stands."""
+    """Return the version before the writer's first change, if it has changes of others that were undone since.
+
+    Say Ana edits a file, Ben edits it too, and Ana's changes are undone. The version before Ben's changes still has
+    Ana's lines. The result marks those lines, so that Ben's undo can leave them out.
+
+    Return None if no other writer was undone since, or if the file still has a later change by somebody else.
+    """
     entries: list[Stored] = []
     for path in {file.path, earlier_path}:
         entries += _since_clean(work, path)
     first = None
-    undone = later = NOBODY
+    undone = later_writers = NOBODY
     for stored in sorted(entries, key=lambda stored: stored.id):
         entry = stored.entry
         if first is None:
             if entry.kind is not EntryKind.UNDO and _is_chosen(entry, strip):
                 first = stored
         elif entry.undone_turns:
-            return None  # the owners do not tell one turn from another
+            # Only some turns (prompts) of an agent were undone. The line owners name the agent, but not the turn.
+            return None
         elif entry.undone:
             undone |= entry.undone.ownership.owners - file.owned.writers
         else:
-            later |= {entry.writer}
-    if first is None or first.path != earlier_path or not undone or strip(later) - undone:
+            later_writers |= {entry.writer}
+    if first is None or first.path != earlier_path or not undone or strip(later_writers) - undone:
         return None
     before = owners_before(work, first.entry, file)
     if before is None or before.lines is None or _in_head(before.lines) != _in_head(file.owned.lines or ()):
@@ -89,12 +113,13 @@ def outdated_version(work: Work, file: FileWork, earlier_path: str, strip: Owner
 
 
 def _leading_to_now(work: Work, path: str, file: FileWork | None) -> Iterator[Entry]:
-    """The changes that have made the present content out of HEAD's, newest first. Undone ones are skipped."""
+    """Yield the changes that led from HEAD's version to the current content, newest first. Skip undone changes."""
     content = _identity(file.state.copy) if file else None
     at_head = file.state.base if file else None
     for stored in islice(work.store.entries_of(work.worktree, path), _MAX_ENTRIES):
         entry = stored.entry
-        if content is None:  # the file is as in HEAD, which only the last entry can explain
+        # The file equals HEAD's version. Only the newest entry can explain how it got there.
+        if content is None:
             if not entry.clean:
                 return
             content, at_head = _identity(entry.after), entry.at_head
@@ -109,6 +134,7 @@ def _leading_to_now(work: Work, path: str, file: FileWork | None) -> Iterator[En
 
 
 def _since_clean(work: Work, path: str) -> Iterator[Stored]:
+    """Yield the file's entries, newest first, back to the last one that started from HEAD's version."""
     for stored in islice(work.store.entries_of(work.worktree, path), _MAX_ENTRIES):
         yield stored
         if stored.entry.is_from_head:

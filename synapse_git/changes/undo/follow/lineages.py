@@ -1,7 +1,10 @@
-"""Follow a file to its present name, through recorded changes and through commits.
+"""Follow a file to its current name, through recorded changes and through commits.
 
-The history has a rename as a deletion and a new file, which are paired here. A rename that came with other commits,
-as by a pull, has no entries. It is taken from Git's log, or found by the content.
+Say an agent edits a.py, and somebody later renames it to b.py. The undo of that edit has to write b.py. The edit
+history records a rename as two entries, a deletion and a creation, which this module pairs up. A rename that arrived
+with other commits, as in a pull, has no entries. It is taken from Git's log, or found by comparing contents.
+
+Start at `Lineages.starting_at`. The "chosen" turns are those being undone. A turn is an agent's work on one prompt.
 """
 
 from __future__ import annotations
@@ -27,15 +30,20 @@ from synapse_git.repo import lfs, refs
 from synapse_git.repo.committed_renames import CommittedRenames
 from synapse_git.repo.git_objects import TreeEntry
 
-# The two halves of a rename are recorded within this time, or in one call.
+# The deletion and the creation of a rename are recorded in one tool call, or else within this many seconds.
 _SAME_RENAME_S = 2.0
 _MAX_ENTRIES = 20_000
-# A file that was renamed and edited at once is compared with this many entries of new files, the nearest in time.
+# If a file was renamed and edited at once, compare it with at most this many new files, the nearest in time.
 _MAX_ARRIVALS = 20
 
 
 class Rename(NamedTuple):
-    """``stored``: None if it is not on record. ``stays_in_head``: it is committed, and the undo spares commits."""
+    """One rename of a file.
+
+    Attributes:
+        stored: the history entry for the new name, or None if the rename was not recorded.
+        stays_in_head: the rename is committed, and the undo leaves committed changes alone.
+    """
 
     old: str
     new: str
@@ -44,9 +52,11 @@ class Rename(NamedTuple):
 
 
 class Lineage(NamedTuple):
-    """``changes``: oldest first. A rename is one of them, from the version at the old path to that at the new.
+    """The history of one file, across its renames.
 
-    ``is_replaced``: the file is deleted, and another one has had its last path since.
+    Attributes:
+        changes: oldest first. A rename is one change, from the version at the old path to the version at the new path.
+        is_replaced: the file was deleted, and another file has had its last path since.
     """
 
     changes: Sequence[FileStep]
@@ -59,7 +69,7 @@ class Lineage(NamedTuple):
 
     @property
     def lasting_renames(self) -> list[Rename]:
-        """Those since the last one that `stays_in_head`, without any that the next one has reversed."""
+        """The renames after the last one that `stays_in_head`. A rename and its reversal are both left out."""
         lasting: list[Rename] = []
         reversed_by_call: dict[str, Rename] = {}
         for rename in self.renames:
@@ -68,7 +78,8 @@ class Lineage(NamedTuple):
                 lasting.clear()
             elif lasting and lasting[-1].old == rename.new:
                 reversed_by_call[call] = lasting.pop()
-            elif call.startswith(REDO_CALL):  # the rename is its first maker's again
+            elif call.startswith(REDO_CALL):
+                # A redo repeats a rename that an undo reversed. Credit it to whoever made the original rename.
                 lasting.append(reversed_by_call.get(UNDO_CALL + call.removeprefix(REDO_CALL), rename))
             else:
                 lasting.append(rename)
@@ -81,19 +92,21 @@ class Lineage(NamedTuple):
 
     @property
     def paths(self) -> list[str]:
-        """Oldest first."""
+        """The names that the file has had, oldest first."""
         return [self.changes[0].before.path, *(rename.new for rename in self.renames)]
 
 
-# The changes of one path, up to its next deletion.
+# A "stay" is the time that one file spends at one path: the changes of the path up to and including its next deletion.
 _Stay = list[FileStep]
 
 
 class Lineages:
-    """In one checkout, from the chosen turns on. Methods may raise `CheckoutError`.
+    """Follows the files of one checkout, from the chosen turns on. Methods may raise `CheckoutError`.
 
-    ``through_commits``: a committed rename counts like any other. Otherwise a rename is followed only if it is on
-    record, and all or nothing of it is committed. ``chosen``: the entries to undo, also those of removed worktrees.
+    Args:
+        chosen: the history entries to undo, including those of worktrees that have been removed.
+        through_commits: follow a committed rename like any other. If false, a rename is followed only if it was
+            recorded, and is either fully committed or not committed at all.
     """
 
     def __init__(
@@ -106,15 +119,18 @@ class Lineages:
         self._through_commits = through_commits
         self._chosen_ids = {stored.id for stored in chosen}
         self._chosen_paths = {stored.path for stored in chosen}
-        self._elsewhere = [stored for stored in chosen if stored.worktree != work.worktree]
-        self._later = ChangedFiles(work, versions, turns.start)
+        self._in_other_worktrees = [stored for stored in chosen if stored.worktree != work.worktree]
+        self._changed_since = ChangedFiles(work, versions, turns.start)
         self._commits = CommittedRenames(work.tree.root, work.tree.objects)
         self._head = refs.head(work.tree.git_dir)
-        # By the id of each creation that has been followed, that of its deletion.
-        self._followed: dict[int, int] = {}
+        # For each rename found so far, the id of its deletion entry, keyed by the id of its creation entry.
+        self._deletion_by_creation: dict[int, int] = {}
 
     def starting_at(self, first_ids: Mapping[str, int]) -> list[Lineage]:
-        """The files that were at these paths, from the entries with these ids on. No change is in two of them."""
+        """Return the lineages of the files that were at the given paths. No change is in two lineages.
+
+        ``first_ids`` maps each path to the id of the entry at which to start.
+        """
         lineages = self._by_entries(first_ids)
         if not self._through_commits:
             return lineages
@@ -124,17 +140,21 @@ class Lineages:
         while waiting:
             lineage = waiting.popleft()
             if lineage.entries[0].id in seen:
-                continue  # a commit has renamed an earlier file to this one
+                # A commit has renamed an earlier file to this one, so that file's lineage already has these entries.
+                continue
             lineage, successors = self._by_commits(lineage)
             seen.update(stored.id for stored in lineage.entries)
             followed.append(lineage)
             waiting += successors
         return followed
 
-    # ---- renames without entries ----
+    # ---- renames that the history has not recorded ----
 
     def _by_commits(self, lineage: Lineage) -> tuple[Lineage, list[Lineage]]:
-        """``lineage``, continued wherever its file vanishes, and the other files that have had its names since."""
+        """Continue ``lineage`` under a new name wherever its file vanishes without a recorded rename.
+
+        Also return the lineages of other files that have had its old names since.
+        """
         successors = []
         count = last_id = 0
         while count < len(lineage.changes):
@@ -152,7 +172,10 @@ class Lineages:
         return lineage, successors
 
     def _vanishes(self, version: VersionRef, rest: Sequence[FileStep]) -> bool:
-        """Is the file gone from its path after ``version``, or replaced by another? ``rest``: the later changes."""
+        """Return true if the file is gone from its path after ``version``, or was replaced by another file.
+
+        ``rest`` has the changes after ``version``. A deletion by the chosen turns or by an undo does not count.
+        """
         if not version.mode:
             return False
         if len(rest) == 1 and not rest[0].after.mode and (deletion := rest[0].stored):
@@ -161,8 +184,8 @@ class Lineages:
         return not self._versions.is_same(version, following) and not self._is_same_file(version, following)
 
     def _renamed_to(self, version: VersionRef) -> str:
-        """The present path of a file that has vanished after ``version``. '' if there is no other one."""
-        path = self._commits.follow(version.path, self._later.base, self._head)
+        """Return the current path of a file that vanished after ``version``, or '' if no other path is found."""
+        path = self._commits.follow(version.path, self._changed_since.base, self._head)
         is_name_used = bool(present_version(self._work, version.path).mode)
         renamed = present_version(self._work, path)
         if path != version.path and renamed.mode and (not is_name_used or self._is_same_file(version, renamed)):
@@ -170,9 +193,10 @@ class Lineages:
         latest = self._work.store.latest_entries_of(self._work.worktree, path, limit=1)
         if is_name_used or any(stored.entry.kind is EntryKind.UNDO for stored in latest):
             return ""
-        # The rename may be uncommitted, or squashed into the commit that added the file.
+        # Git's log shows no usable rename. The rename may be uncommitted, or squashed into the commit that added the
+        # file. So look for a new file with similar content.
         created = {}
-        for then, now, _ in self._later.files:
+        for then, now, _ in self._changed_since.files:
             if not then.mode and now.path not in self._chosen_paths:
                 created[now.path] = now
         texts = self._texts(version)
@@ -180,7 +204,7 @@ class Lineages:
         return similar[0] if similar else ""
 
     def _continued_at(self, path: str, changes: Sequence[FileStep], last_id: int) -> Lineage:
-        """The file with ``changes``, and with those that it has had at ``path`` after the entry ``last_id``."""
+        """Return a lineage of ``changes``, a rename to ``path``, and the changes there after the entry ``last_id``."""
         later: Sequence[FileStep] = ()
         for lineage in self._by_entries({path: last_id + 1}):
             if lineage.paths[-1] == path and not lineage.is_replaced:
@@ -190,7 +214,8 @@ class Lineages:
             joined = [*changes, FileStep(old, present_version(self._work, path))]
         elif later[0].before.mode:
             joined = [*changes, FileStep(old, later[0].before), *later]
-        else:  # its arrival is on record as a new file
+        else:
+            # The history recorded the file's arrival at `path` as a creation. Turn that change into the rename.
             joined = [*changes, later[0]._replace(before=old), *later[1:]]
         renames = []
         for before, after, stored in joined:
@@ -198,13 +223,14 @@ class Lineages:
                 renames.append(Rename(before.path, after.path, stored))
         return Lineage(joined, renames)
 
-    # ---- renames on record ----
+    # ---- renames that the history has recorded ----
 
     def _by_entries(self, first_ids: Mapping[str, int]) -> list[Lineage]:
+        """Return the lineages that follow from the history's entries alone, by chaining stays together."""
         by_path = self._stays_by_path(first_ids)
         stays = {_id(stay[0]): stay for stay in chain.from_iterable(by_path.values())}
-        # By the id of a deletion, that of the entry with which its file goes on.
-        links = {deletion: creation for creation, deletion in self._followed.items() if creation in stays}
+        # Map the id of each deletion to the id of the entry with which the same file continues.
+        links = {deletion: creation for creation, deletion in self._deletion_by_creation.items() if creation in stays}
         for at_path in by_path.values():
             for earlier, later in pairwise(at_path):
                 if self._is_recreated(earlier[-1], later[0]):
@@ -222,7 +248,7 @@ class Lineages:
         return lineages
 
     def _stays_by_path(self, first_ids: Mapping[str, int]) -> dict[str, list[_Stay]]:
-        """Read these paths, and those to which their files were renamed."""
+        """Return the stays at the given paths, and at the paths to which their files were renamed."""
         by_path: dict[str, list[_Stay]] = {}
         read_from: dict[str, int] = {}
         waiting = deque(sorted(first_ids.items()))
@@ -234,18 +260,19 @@ class Lineages:
             by_path[path] = _split_after_deletions(self._changes(path, first_id))
             for stay in by_path[path]:
                 if creation := self._successor(stay[:-1], stay[-1]):
-                    self._followed[creation.id] = _id(stay[-1])
+                    self._deletion_by_creation[creation.id] = _id(stay[-1])
                     waiting.append((creation.path, creation.id))
         return by_path
 
     def _is_recreated(self, deletion: FileStep, creation: FileStep) -> bool:
-        """Is the next file at a path the deleted one, rather than another that has taken its name?"""
-        if _id(creation) in self._followed:
+        """Return true if the next file at a path is the deleted file again, and not another that took its name."""
+        if _id(creation) in self._deletion_by_creation:
             return False
-        was_renamed = _id(deletion) in self._followed.values()
+        was_renamed = _id(deletion) in self._deletion_by_creation.values()
         return not was_renamed or self._is_same_file(deletion.before, creation.after)
 
     def _joined(self, route: Sequence[_Stay], by_path: Mapping[str, list[_Stay]]) -> Lineage:
+        """Join the stays of one file into a lineage. A deletion and a creation at another path become one rename."""
         changes = list(route[0])
         renames = []
         for arrival, *rest in route[1:]:
@@ -259,8 +286,9 @@ class Lineages:
         return Lineage(changes, renames, is_replaced=route[-1] is not by_path[changes[-1].after.path][-1])
 
     def _changes(self, path: str, first_id: int) -> list[FileStep]:
+        """Return the changes of ``path`` from the entry ``first_id`` on, without those that cancel out."""
         entries = self._work.store.entries_from(self._work.worktree, path, first_id)
-        entries += [stored for stored in self._elsewhere if stored.path == path and stored.id >= first_id]
+        entries += [stored for stored in self._in_other_worktrees if stored.path == path and stored.id >= first_id]
         changes = [self._change(stored) for stored in sorted(entries, key=lambda stored: stored.id)]
         changes = round_trips.without_redone(self._versions, self._turns, changes)
         changes = round_trips.without_undone(self._versions, self._turns, changes, self._may_drop)
@@ -268,20 +296,27 @@ class Lineages:
         return round_trips.without_repeated_deletions(changes)
 
     def _may_drop(self, undone: Stored) -> bool:
-        """Without a later commit and its undo, the chosen changes would look uncommitted."""
+        """Return true if a later change and its undo may both be dropped from the file's history.
+
+        If a commit lies in between, dropping them would make the chosen changes look uncommitted.
+        """
         return self._through_commits or self.has_same_head(undone)
 
     def _change(self, stored: Stored) -> FileStep:
         change = self._versions.change(stored)
         if not (self._through_commits and stored.entry.discarded_by_move):
             return change
-        # What other commits brought into the file with a reset is not the writer's change.
+        # A reset to other commits discarded the file's changes. What those commits brought into the file is not the
+        # writer's change. So let the change end at the version that HEAD had before the reset.
         mode, _, blob = stored.entry.base.partition(" ")
         in_head = TreeEntry(int(mode, 8), blob) if blob else None
         return change._replace(after=VersionRef.of_git(stored.path, in_head))
 
     def _successor(self, earlier: Sequence[FileStep], change: FileStep) -> Stored | None:
-        """If ``change`` is a deletion, the creation of the file that took over its content."""
+        """If ``change`` is the deletion half of a rename, return the entry that created the file under its new name.
+
+        ``earlier`` has the changes of the same stay before ``change``.
+        """
         deletion, old = change.stored, change.before
         if deletion is None or change.after.mode or not old.mode:
             return None
@@ -297,19 +332,22 @@ class Lineages:
             if is_committed and self._through_commits:
                 # A file that was overwritten has a history of its own.
                 arrival = self._versions.change(creation)
+                # If the entry overwrote an existing file, that file has a history of its own, and is not this one.
                 return _is_creation(creation.entry) or self._versions.is_same(arrival.before, arrival.after)
             if is_committed:
                 return self._is_in_head(creation.path)
-            # The rename of a file that HEAD never had is committed with its new name alone.
+            # If HEAD never had the old name, a commit of the rename contains only the new name.
             return self.has_same_head(creation) or not self._is_in_head(deletion.path)
 
-        # If a rename is committed at once, the new file is never seen missing. Then only its content tells.
+        # First look for exactly the deleted content. If a rename is committed at once, the history never sees the new
+        # path missing, and its entry is not a creation. Then only the content identifies it.
         equal = self._arrivals_by_blob.get(old.blob, ())
         exact = list(filter(may_follow, equal))
         if not is_committed:
             exact = [stored for stored in exact if _is_creation(stored.entry)]
         if exact:
             return min(exact, key=lambda stored: _distance(stored, deletion))
+        # Otherwise look for a new file with similar content. Try files with the same base name first.
         candidates = [stored for stored in self._arrivals if _is_creation(stored.entry) and may_follow(stored)]
         name = deletion.path.rpartition("/")[2]
         candidates.sort(key=lambda stored: (stored.path.rpartition("/")[2] != name, _distance(stored, deletion)))
@@ -322,7 +360,11 @@ class Lineages:
         return same_file.is_same(self._texts(old), self._texts(new))
 
     def _may_follow(self, creation: Stored, deletion: Stored, *, spans_calls: bool) -> bool:
-        is_taken = self._followed.get(creation.id, deletion.id) != deletion.id
+        """Return true if the two entries may be the halves of one rename, judging by their writers and timing.
+
+        With ``spans_calls``, the entries need not be from the same tool call or moment.
+        """
+        is_taken = self._deletion_by_creation.get(creation.id, deletion.id) != deletion.id
         if is_taken or creation.entry.writer.agents != deletion.entry.writer.agents:
             return False
         if deletion.entry.call or creation.entry.call:
@@ -334,6 +376,7 @@ class Lineages:
         return (is_same_moment or spans_calls) and creation.path != deletion.path
 
     def _stays_in_head(self, creation: Stored) -> bool:
+        """Return true if the rename that ends in ``creation`` is committed, and the undo leaves commits alone."""
         if self._through_commits:
             return False
         return self._is_in_head(creation.path) and not (creation.entry.before and self.has_same_head(creation))
@@ -342,12 +385,12 @@ class Lineages:
         return index.file_at(self._work.tree, self._head, path) is not None
 
     def has_same_head(self, stored: Stored) -> bool:
-        """Has HEAD the same version of this path as when the change was made?"""
+        """Return true if HEAD has the same version of this path as when the change was made."""
         entry = index.file_at(self._work.tree, self._head, stored.path)
         return (stored.entry.at_head or "").partition(" ")[2] == (entry.id if entry else "")
 
     def _texts(self, version: VersionRef) -> list[bytes]:
-        """Its lines without their ends, which Git may store otherwise than the file has them."""
+        """Return the lines of ``version`` without line endings, since Git may store other endings than the file has."""
         content = (self._versions.load(version) or MISSING).content or b""
         if version.in_git and lfs.is_pointer(content):
             content = lfs.content(self._work.tree.common_dir, content, HISTORY_MAX_FILE_BYTES) or content
@@ -355,9 +398,9 @@ class Lineages:
 
     @cached_property
     def _arrivals(self) -> list[Stored]:
-        """The entries of new files, and of those that were taken to be as in HEAD."""
+        """The entries that may be the second half of a rename: creations, and edits of HEAD's version."""
         entries = self._work.store.recent_entries(self._work.worktree, after=self._since - 1, among_last=_MAX_ENTRIES)
-        entries += self._elsewhere
+        entries += self._in_other_worktrees
         return [stored for stored in entries if _is_creation(stored.entry) or _is_first_edit(stored.entry)]
 
     @cached_property
@@ -382,7 +425,11 @@ def _split_after_deletions(changes: Sequence[FileStep]) -> list[_Stay]:
 
 
 def _distance(creation: Stored, deletion: Stored) -> tuple[bool, int]:
-    """A reset records both halves of a rename again, and its creation may be as near to the first deletion."""
+    """Return a sort key that is lowest for the creation that best fits ``deletion``.
+
+    A reset records both halves of a rename again, and its creation may be just as near to the original deletion. So
+    prefer a creation that Git caused in the same way as the deletion (`Entry.moved`).
+    """
     return creation.entry.moved != deletion.entry.moved, abs(creation.id - deletion.id)
 
 

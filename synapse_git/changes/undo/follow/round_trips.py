@@ -1,4 +1,8 @@
-"""Drop the changes of one path that cancel out. Left in, a deletion and its reversal would look like renames."""
+"""Drop the changes in the history of one path that cancel each other out.
+
+This happens before renames are detected. Otherwise a deletion and its reversal, such as the stash of a new file and its
+pop, would look like renames. Each function takes and returns changes, oldest first.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +17,7 @@ from synapse_git.history.storage.store import Stored
 
 
 def without_redone(versions: FileVersions, turns: ChosenTurns, changes: Sequence[FileStep]) -> list[FileStep]:
-    """An undo and its exact reversal."""
+    """Drop each undo that is directly followed by a recovery which reverses it exactly, and drop that recovery."""
     result: list[FileStep] = []
     for change in changes:
         follows_undo = bool(result) and _kind(result[-1]) is EntryKind.UNDO
@@ -28,9 +32,13 @@ def without_redone(versions: FileVersions, turns: ChosenTurns, changes: Sequence
 def without_undone(
     versions: FileVersions, turns: ChosenTurns, changes: Sequence[FileStep], may_drop: Callable[[Stored], bool]
 ) -> list[FileStep]:
-    """The changes of other turns, and the undo that has taken them back exactly."""
+    """Drop the changes of turns that an earlier undo has reversed exactly, and drop that undo.
+
+    A turn is an agent's work on one prompt. The changes of ``turns``, which are being undone now, are kept.
+    """
     result: list[FileStep] = []
-    # A recovery that is left may reverse an undo before it, which the replay then needs.
+    # A recovery that is still in the list may reverse an undo before it. That undo is needed to work out who wrote each
+    # line, so drop nothing while a recovery lies ahead.
     recoveries_ahead = sum(_kind(change) is EntryKind.RECOVERY for change in changes)
     for change in changes:
         recoveries_ahead -= _kind(change) is EntryKind.RECOVERY
@@ -49,7 +57,10 @@ def without_undone(
 
 
 def without_stashing(versions: FileVersions, changes: Sequence[FileStep]) -> list[FileStep]:
-    """A stash and its pop become one change, or none. Apart, they would look like a rename and its reversal."""
+    """Merge a stash and its pop into one change, or drop both if the file ends up as it was.
+
+    Left separate, they would look like a rename and its reversal.
+    """
     result: list[FileStep] = []
     stash_at = None
     for change in changes:
@@ -69,7 +80,10 @@ def without_stashing(versions: FileVersions, changes: Sequence[FileStep]) -> lis
 
 
 def without_repeated_deletions(changes: Sequence[FileStep]) -> list[FileStep]:
-    """When a reset takes back the commit of a deletion, the missing file is recorded as deleted again."""
+    """Drop the second record of one deletion.
+
+    When a reset takes back the commit of a deletion, the history records the missing file as deleted again.
+    """
     result: list[FileStep] = []
     for change in changes:
         is_repeated = bool(result) and not result[-1].after.mode and not change.after.mode
@@ -79,12 +93,13 @@ def without_repeated_deletions(changes: Sequence[FileStep]) -> list[FileStep]:
 
 
 def _may_be_reset(entry: Entry) -> bool:
-    is_typed_by_agent = bool(entry.writer.agents) and entry.author.how != "git"
-    return entry.is_from_head and entry.kind is not EntryKind.UNDO and not is_typed_by_agent
+    """Return true if the entry may have been caused by a reset, rather than by an undo or an agent's own edit."""
+    is_agents_edit = bool(entry.writer.agents) and entry.author.how != "git"
+    return entry.is_from_head and entry.kind is not EntryKind.UNDO and not is_agents_edit
 
 
 def _continued(pop: Stored, stash: FileStep) -> Stored:
-    """``pop`` as the entry of a change that began before ``stash``."""
+    """Return ``pop``, altered to describe one change from the version before ``stash`` to the version after the pop."""
     before = stash.stored.entry.before if stash.stored else None
     return pop._replace(entry=replace(pop.entry, before=before, moved="head"))
 

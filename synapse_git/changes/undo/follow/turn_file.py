@@ -1,4 +1,9 @@
-"""Collect the facts about the chosen turns in one file. Line owners have no times, so its changes are replayed."""
+"""Collect the facts that are needed to undo the chosen turns in one file. Start at `TurnFile.part`.
+
+A "turn" is an agent's work on one prompt, and the "chosen" turns are those being undone. The history records who added
+or removed each line (its "owners"), but not in which turn. So the file is "replayed": its recorded changes are applied
+again, with each turn as a separate writer.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +36,13 @@ _NO_VERSION = "it is a submodule, or the history lacks one of its versions. Use 
 
 
 class TurnFile:
-    """``may_be_committed``: HEAD may have some of the turns' changes, and those are chosen too."""
+    """One file that the chosen turns have changed.
+
+    Args:
+        lineage: the file's changes and renames.
+        may_be_committed: HEAD may have some of the turns' changes, and those are to be undone too.
+        is_filtered: Git converts the file with a filter, so it cannot be undone line by line.
+    """
 
     def __init__(
         self,
@@ -52,23 +63,23 @@ class TurnFile:
         self._may_be_committed = may_be_committed
         self._is_filtered = is_filtered
         self._path = lineage.paths[-1]
-        self._own = [stored.entry for stored in lineage.entries if turns.includes(stored)]
+        self._chosen_entries = [stored.entry for stored in lineage.entries if turns.includes(stored)]
         self._state = work.store.file(work.worktree, self._path)
         self._now = self._present_version()
         self._uncommitted = Uncommitted(work, versions, turns, lineage)
-        # HEAD may have some of the turns' changes, and those stay.
-        self._spares_commits = self._uncommitted.head_has_moved and not may_be_committed
+        # True if HEAD may have some of the turns' changes, and those must stay.
+        self._keeps_committed = self._uncommitted.head_has_moved and not may_be_committed
 
     @property
     def versions(self) -> list[VersionRef]:
-        """All that `part` loads."""
+        """The versions that `part` will load, so that the caller can load them in advance."""
         versions = [self._now, self._uncommitted.head, self._uncommitted.head_then]
         for change in self._lineage.changes:
             versions += [change.before, change.after]
         return versions
 
     def part(self) -> FilePart:
-        """Raises: CheckoutError."""
+        """Return the facts about the chosen turns in this file. Raises: CheckoutError."""
         paths = Paths(self._lineage.path_in_head, self._path_without_turns(), self._path if self._now.mode else "")
         part = FilePart(self._path, paths, is_filtered=self._is_filtered)
         if self._is_inherited():
@@ -80,27 +91,29 @@ class TurnFile:
             left=self._committed_rest(),
             may_be_committed=self._may_be_committed,
             is_from_git=self._is_from_git(),
-            is_guessed=any(map(_is_guessed, self._own)),
+            is_guessed=any(map(_is_guessed, self._chosen_entries)),
             may_hold_a_save=self._may_hold_a_save(),
         )
         if self._may_be_committed and any(map(self._work.is_hidden, self._lineage.paths)):
             return replace(part, obstacles=[KeptChange(self._path, "failed", detail=_HIDDEN)])
         part = replace(part, later_renamers=self._later_renamers(), lookalikes=self._lookalikes())
-        changes = self._uncommitted.changes() if self._spares_commits else self._lineage.changes
+        changes = self._uncommitted.changes() if self._keeps_committed else self._lineage.changes
         if not changes:
             return part
-        part = self._with_versions(part, self._versions.without_gaps([*changes, FileStep(self._now, self._now)])[:-1])
+        # A closing step at the current version makes `without_gaps` add any unrecorded change since the last entry.
+        gapless = self._versions.without_gaps([*changes, FileStep(self._now, self._now)])[:-1]
+        part = self._with_versions(part, gapless)
         return self._with_owners(part, part.timeline) if part.timeline else part
 
     def _may_hold_a_save(self) -> bool:
-        """Can the undo take out content that the person saved while a command of these turns ran?"""
+        """Return true if the undo may take out content that the user saved while a command of these turns ran."""
         is_as_in_head = self._state is None
         if not self._now.mode or (is_as_in_head and not self._may_be_committed):
             return False
-        return any(_is_guessed(entry) and not _only_discards(entry) for entry in self._own)
+        return any(_is_guessed(entry) and not _only_discards(entry) for entry in self._chosen_entries)
 
     def _with_versions(self, part: FilePart, changes: Sequence[FileStep]) -> FilePart:
-        """Add the version before ``changes``, and the writes since."""
+        """Add to ``part`` the version before ``changes``, the writes since, and the replayed lines."""
         request, head = self._choice.request, self._uncommitted.head
         first, now = self._versions.load(changes[0].before), self._versions.load(self._now)
         if first is None or now is None:
@@ -111,7 +124,8 @@ class TurnFile:
         amended = writes.of(first, changes, with_corrections=request.with_corrections and not request.actor)
         has_writes = any(write.writer in self._turns.writers for write in amended.writes)
         if not has_writes and part.paths.result == self._path:
-            return part  # the changes are undone or discarded
+            # The turns' changes were already undone or discarded.
+            return part
         span = TimeSpan.before(changes[0].stored.entry) if changes[0].stored else None
         lines = None if self._is_filtered else file_versions.replayed(first, amended.writes)
         return replace(
@@ -128,18 +142,20 @@ class TurnFile:
         )
 
     def _with_owners(self, part: FilePart, timeline: Timeline) -> FilePart:
-        """Add whose changes still stand, in the file and in each line."""
+        """Add to ``part`` who else still has changes in the file, and who owns each line."""
         strip, undone = self._turns.strip, self._turns.undone_since
         others = strip(frozenset(write.writer for write in timeline.writes))
         if part.lines is None:
             return replace(part, others=others)
-        # The undo of an earlier turn has left no entry here if a later turn had already deleted its lines.
+        # Say an earlier turn added lines, a later turn deleted them, and the earlier turn was then undone. That undo
+        # did not change this file, and left no entry here. So apply it to the replayed lines now.
         lines = file_versions.after_undo(part.lines, undone, line_owners.current(part.lines)) or part.lines
         if others <= {UNDO, PUT_ASIDE, *undone} and not strip(line_owners.owners(lines)):
             others = NOBODY
         part = replace(part, others=others, lines=None, mode=part.now.mode)
-        if self._spares_commits:
-            part = replace(part, earlier=None)  # that version also lacks what was committed since
+        if self._keeps_committed:
+            # The earlier version cannot be restored, because it also lacks what was committed since.
+            part = replace(part, earlier=None)
             uncommitted = self._uncommitted.lines(lines)
             if uncommitted is None:
                 return part
@@ -148,31 +164,39 @@ class TurnFile:
         elif others and timeline.first.mode and self._work.records_modes:
             part = replace(part, mode=_others_mode(timeline.first, timeline.writes, others))
         if self._lineage.is_replaced:
-            return part  # the lines at its path are another file's
+            # The file was deleted, and the lines at its path belong to another file.
+            return part
         part = replace(part, is_creation_undone=self._is_creation_undone(others), outdated=self._outdated(timeline))
         return self._with_lines(part, lines, timeline.writes)
 
     # ---- the lines ----
 
     def _with_lines(self, part: FilePart, replayed: Sequence[Line], writes: Sequence[Write]) -> FilePart:
-        """The turns also get the layout that a formatter has added to their lines."""
+        """Add the lines and their owners to ``part``.
+
+        Layout that a formatter added to the turns' lines counts as theirs.
+        """
         turns = self._turns
-        standing, has_undone_lines = _without_undone(replayed, turns.writers)
+        remaining, has_undone_lines = _without_undone(replayed, turns.writers)
         as_written = MISSING
         for write in takewhile(lambda write: write.writer in turns.writers, writes):
             as_written = write.result or MISSING
-        lines = added_layout.given_to_turns(standing, turns.strip, as_written.content or b"")
-        layout = {old.text for old, new in zip(standing, lines, strict=True) if old != new}
+        lines = added_layout.given_to_turns(remaining, turns.strip, as_written.content or b"")
+        layout = {old.text for old, new in zip(remaining, lines, strict=True) if old != new}
         part = replace(part, lines=lines, taken_along=part.taken_along | layout)
         if sharers := added_layout.sharers(lines, turns.strip):
             part = replace(part, shared=KeptChange(self._path, "shared", turns.names_of(sharers)))
         if has_undone_lines or any(line_refactorings.replaced(lines)):
-            # An undo has taken the turns' lines, or others have replaced those that the turns only reformatted.
+            # It is known why the turns' lines are missing: an undo took them out, or others replaced lines that the
+            # turns had only reformatted. So do not report that they were written again.
             part = replace(part, lookalikes=None)
         return part
 
     def _brought_back(self) -> set[bytes]:
-        """The lines that the undo of a later commit may have restored. They are on record as its actor's."""
+        """Return the lines that the undo of a later commit may have restored.
+
+        The history attributes such lines to whoever ran that undo, so they would wrongly count as somebody else's.
+        """
         if not self._choice.request.committed:
             return set()
         since = self._work.store.entries_from(self._work.worktree, self._path, self._lineage.entries[0].id)
@@ -183,16 +207,20 @@ class TurnFile:
         return set()
 
     def _outdated(self, timeline: Timeline) -> Outdated | None:
+        """Return the lines from before the chosen turns, if they include changes that were undone since.
+
+        Return None if the file has a later change that was not undone, or if committed changes must stay.
+        """
         earlier = list(takewhile(lambda write: write.writer not in self._turns.writers, timeline.writes))
         later = self._turns.strip(frozenset(write.writer for write in timeline.writes[len(earlier) :]))
         undone = NOBODY.union(*(write.undoes for write in timeline.writes))
-        if self._spares_commits or not undone or later - undone - {UNDO}:
+        if self._keeps_committed or not undone or later - undone - {UNDO}:
             return None
         lines = file_versions.replayed(timeline.first, earlier)
         return Outdated(lines, undone) if lines else None
 
     def _places_of(self, texts: Collection[bytes], lines: Sequence[Line]) -> list[LineRange]:
-        """Where the turns have lines with these texts."""
+        """Return the ranges in which the turns have added lines with these ``texts``."""
         places: list[LineRange] = []
         for number, line in enumerate((line for line in lines if not line.removed_by), 1):
             if line.text not in texts or not line.added_by & self._turns.writers:
@@ -204,8 +232,11 @@ class TurnFile:
         return places
 
     def _earlier_owners(self) -> Owned | None:
-        """A filtered file has no lines that would keep the shares of several writers."""
-        owners = self._own[0].owners
+        """Return the owners from before the turns, if this is a filtered file in which several writers had changes.
+
+        A filtered file has no line owners from which those writers could be worked out after the undo.
+        """
+        owners = self._chosen_entries[0].owners
         if self._is_filtered and not self._may_be_committed and len(names_of(owners)) > 1:
             return Owned(None, owners)
         return None
@@ -216,7 +247,7 @@ class TurnFile:
         if self._lineage.is_replaced:
             return VersionRef(self._path)
         if self._is_filtered and self._state is None:
-            # Git's version lacks what the filter strips, so the last copy is better while the file matches it.
+            # Git's version lacks what the filter strips. Prefer the history's last copy, if the file still matches it.
             last = self._lineage.changes[-1].after
             copy = self._versions.load(last)
             if copy and copy.content == hidden_content.read(self._work.tree, self._path):
@@ -224,7 +255,7 @@ class TurnFile:
         return present_version(self._work, self._path)
 
     def _path_without_turns(self) -> str:
-        """The file's name without the turns. A later rename by somebody else stays."""
+        """Return the name that the file gets when the turns are undone. A later rename by somebody else stays."""
         path = self._path
         for rename in reversed(self._lineage.lasting_renames):
             if not self._turns.includes(rename.stored):
@@ -233,13 +264,16 @@ class TurnFile:
         return path
 
     def _is_from_git(self) -> bool:
-        """Git's version stands in for each one that was clean, since the history has no copy of those."""
+        """Return true if any version of the file may be read from Git, and not from the history.
+
+        The history keeps no copy of a version that equals HEAD's.
+        """
         if self._may_be_committed:
             return True
         return any(change.before.in_git or change.after.in_git for change in self._lineage.changes)
 
     def _is_creation_undone(self, others: Writers) -> bool:
-        """Is the file new, and have undos taken the lines with which it was created?"""
+        """Return true if the file is new, and earlier undos have taken out the lines with which it was created."""
         if self._uncommitted.head.mode or UNDO not in others:
             return False
         for stored in self._work.store.entries_of(self._work.worktree, self._path):
@@ -250,12 +284,16 @@ class TurnFile:
     # ---- why changes stay ----
 
     def _is_inherited(self) -> bool:
+        """Return true if the file has changes that the agent took over from an ended session, and may not undo here."""
         if self._choice.takes_inherited or not self._turns.is_inherited or self._state is None:
             return False
         return any(owner.inherited for owner in self._state.ownership.owners)
 
     def _was_just_undone(self) -> bool:
-        """Is the file as this very undo of a commit has left it? A second one could take somebody's equal lines."""
+        """Return true if the same committed turns were already undone, and the file has not changed since.
+
+        A second undo could take out equal lines that belong to somebody else.
+        """
         last = self._lineage.changes[-1]
         if not (self._may_be_committed and last.stored and self._turns.undone_by(last.stored) >= self._turns.writers):
             return False
@@ -263,19 +301,26 @@ class TurnFile:
         return not took_uncommitted_lines and self._versions.is_same(last.after, self._now)
 
     def _committed_rest(self, *, is_all_uncommitted: bool = False) -> list[KeptChange]:
+        """Report the turns' changes that stay because they are committed."""
         return [] if self._may_be_committed else self._uncommitted.left(is_all=is_all_uncommitted)
 
     def _lookalikes(self) -> KeptChange | None:
-        """If the file has lines like the turns' and the replay finds none of theirs, they were written again."""
+        """Return a "written_again" report if the file has lines that look like the turns' lines.
+
+        The report is used only if the replay finds no line of the turns. Somebody must then have written the lines
+        again.
+        """
         if self._may_be_committed or self._state is None:
             return None
-        if self._spares_commits and any(stored.entry.kind is EntryKind.UNDO for stored in self._lineage.entries):
-            return None  # they are committed, and the undo of a later commit has brought them back
+        if self._keeps_committed and any(stored.entry.kind is EntryKind.UNDO for stored in self._lineage.entries):
+            # The lines are committed, and the undo of a later commit has brought them back.
+            return None
         if self._uncommitted.shows_in(self._now, since=self._lineage.changes[0].before):
             return KeptChange(self._path, "written_again")
         return None
 
     def _later_renamers(self) -> Writers:
+        """Return who renamed the file again after the chosen turns had renamed it."""
         turns, renamers = self._turns, NOBODY
         for rename in dropwhile(lambda rename: not turns.includes(rename.stored), self._lineage.lasting_renames):
             renamers |= {turns.writer_of(rename.stored) if rename.stored else LATER}
@@ -283,9 +328,18 @@ class TurnFile:
 
 
 def _without_undone(lines: Sequence[Line], turns: Writers) -> tuple[list[Line], bool]:
-    """An undo of an earlier turn may have taken out what the turns wrote. What that replaced stays out too.
+    """Keep a replaced line from coming back, if an earlier undo has already removed its replacement.
 
-    Also returns whether there is such a place.
+    The undo of an earlier turn may have taken out the lines that ``turns`` wrote. The lines that those had replaced
+    must stay out too, so they are marked as removed by `UNDO`.
+
+    Return the lines, and whether there is any such block.
+
+    >>> from synapse_git.history.lines.writers import Writer
+    >>> turn, undo = frozenset({Writer(("turn 2",))}), frozenset({UNDO})
+    >>> lines, has_undone = _without_undone([Line(b"old", NOBODY, turn), Line(b"new", turn, undo)], turn)
+    >>> lines[0].removed_by == undo, has_undone
+    (True, True)
     """
     result = []
     has_undone_lines = False
@@ -303,7 +357,7 @@ def _without_undone(lines: Sequence[Line], turns: Writers) -> tuple[list[Line], 
 
 
 def _others_mode(first: Blob, writes: Sequence[Write], others: Writers) -> int:
-    """The mode that another writer set last, or else that of ``first``."""
+    """Return the file mode that one of ``others`` set last, or else the mode of ``first``."""
     mode = previous = first.mode
     for write in writes:
         if write.result and write.result.mode:
@@ -314,10 +368,12 @@ def _others_mode(first: Blob, writes: Sequence[Write], others: Writers) -> int:
 
 
 def _is_guessed(entry: Entry) -> bool:
+    """Return true if the change is attributed to the agent only because of its timing."""
     return entry.author.is_probable and entry.kind is not EntryKind.RECOVERY
 
 
 def _only_discards(entry: Entry) -> bool:
-    """Was the file deleted or reset? If HEAD's version changed too, a commit may have taken new content."""
+    """Return true if the change only deleted the file or reset it to HEAD's version."""
+    # If HEAD's version changed too (`rebased`), the file may equal HEAD because new content was committed.
     is_reset = entry.clean and not entry.is_from_head and not entry.rebased
     return is_reset or not entry.after.mode

@@ -1,4 +1,8 @@
-"""Find the files that the chosen turns have changed, and the turns' part in each."""
+"""Find the files that the turns being undone have changed, and collect the facts about each as a `FilePart`.
+
+A "turn" is an agent's work on one prompt. To learn which turn wrote which line, `TurnFile` "replays" a file's recorded
+changes.
+"""
 
 from __future__ import annotations
 
@@ -16,12 +20,15 @@ from synapse_git.history.storage.store import Stored
 
 
 def find(work: Work, versions: FileVersions, choice: Choice, turns: ChosenTurns) -> list[FilePart]:
-    """In the files that Git does not ignore. Raises: CheckoutError."""
+    """Return a `FilePart` for each requested file that the turns changed, except ignored files.
+
+    Raises: CheckoutError.
+    """
     request = choice.request
     entries = _chosen_entries(work, turns, with_committed=request.committed)
     follower = Lineages(work, versions, turns, entries, through_commits=request.committed)
-    # A replay begins with the earlier turns that were undone since. Otherwise it would bring back a line of theirs
-    # which the chosen turns had removed or moved.
+    # Start each replay at the earlier turns that have been undone since. Otherwise, if the chosen turns had removed or
+    # moved a line of such a turn, this undo would bring that line back.
     first_ids: dict[str, int] = {}
     for stored in (*filter(follower.has_same_head, turns.undone_entries()), *entries):
         first_ids.setdefault(stored.path, stored.id)
@@ -45,8 +52,10 @@ def find(work: Work, versions: FileVersions, choice: Choice, turns: ChosenTurns)
 
 
 def _chosen_entries(work: Work, turns: ChosenTurns, *, with_committed: bool) -> list[Stored]:
+    """Return the history entries of the turns' changes that this undo covers."""
     worktrees = {work.worktree}
-    if with_committed:  # the work of a removed worktree may have landed here
+    # The commits of a worktree that has been removed may have been merged into this checkout.
+    if with_committed:
         for worktree in work.store.worktrees():
             if not os.path.lexists(f"{worktree.root}/.git"):
                 worktrees.add(worktree.id)
@@ -60,13 +69,17 @@ def _chosen_entries(work: Work, turns: ChosenTurns, *, with_committed: bool) -> 
 
 
 def _may_be_committed(work: Work, follower: Lineages, lineage: Lineage) -> bool:
+    """Return true if HEAD may have some of the changes in ``lineage``."""
     if work.file(lineage.paths[-1]) is None or any(rename.stored is None for rename in lineage.renames):
         return True
     return not all(stored.worktree == work.worktree and follower.has_same_head(stored) for stored in lineage.entries)
 
 
 def _filtered(work: Work, paths: set[str], *, with_clean: bool) -> set[str]:
-    """Those of ``paths`` that Git converts. ``with_clean``: also those that are as HEAD has them."""
+    """Return those of ``paths`` that Git converts with a filter.
+
+    Files that equal HEAD's version are considered only if ``with_clean`` is true.
+    """
     filtered = {file.path for file in work.files() if file.path in paths and file.is_filtered}
     if with_clean:
         filtered.update(filters.with_clean_filter(work.tree.root, work.tree.may_be_converted(paths)))

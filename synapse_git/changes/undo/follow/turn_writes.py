@@ -1,4 +1,8 @@
-"""Give each change of a file the writer that it has in a replay, and drop the changes that cancel out."""
+"""Prepare a file's recorded changes for a replay: give each its writer, and drop those that cancel out.
+
+A "replay" applies the changes again to learn who wrote each line. In it, each "turn" (an agent's work on one prompt) is
+a separate writer. `LATER` is the writer of whatever came with other commits, as in a pull.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +22,13 @@ from synapse_git.history.storage.records import Entry, EntryKind, Move
 
 
 class TurnWrites(NamedTuple):
-    """For one file. ``in_head``: what HEAD has of it now. ``may_be_committed``: the replay goes through commits."""
+    """Converts the changes of one file into the writes of a replay.
+
+    Attributes:
+        turns: the turns being undone.
+        in_head: HEAD's current version of the file.
+        may_be_committed: HEAD may have some of the turns' changes, so the replay goes through commits.
+    """
 
     versions: FileVersions
     turns: ChosenTurns
@@ -26,19 +36,23 @@ class TurnWrites(NamedTuple):
     may_be_committed: bool
 
     def of(self, first: Blob, changes: Sequence[FileStep], *, with_corrections: bool) -> Amended:
-        """``changes``: without gaps, from the version ``first`` to the present one. Raises: CheckoutError."""
+        """Return the writes to replay for ``changes``.
+
+        ``changes`` must lead from the version ``first`` to the current version without gaps. Raises: CheckoutError.
+        """
         redone = self._undos_and_redos(changes)
         writes, by_hooks = [], []
         for change, following in zip_longest(changes, changes[1:]):
             if change.stored and change.stored.id in redone:
-                # Like a stash and its pop, the pair leaves each line its writer.
+                # Treat an undo and its reversal like a stash and its pop, so that each line keeps its writer.
                 writes.append(Write(PUT_ASIDE, self.versions.load(change.after), moved=redone[change.stored.id]))
                 continue
             writes.append(self._write(change))
             if self._is_by_hooks(change, following):
                 by_hooks.append(writes[-1])
         if self.may_be_committed:
-            # A later version that was not kept is no obstacle, since the next one has its changes too.
+            # If the content of somebody else's write was not kept, skip that write. The next version has its changes
+            # too.
             writes = [write for write in writes if write.result or write.writer in self.turns.writers]
             writes = self._without_absences(first, writes)
         writes = file_versions.without_detours(first, writes, self.turns.writers)
@@ -52,14 +66,16 @@ class TurnWrites(NamedTuple):
         places = stored.entry.places if stored else ()
         writer, undoes = self.turns.writer_of(stored), self.turns.undone_by(stored)
         if self.may_be_committed and undoes and undoes <= self.turns.writers:
-            # It may have taken only the uncommitted changes. The lines that it brought back are the turns' too.
+            # This is an earlier undo of the same turns, which may have taken out only their uncommitted changes. The
+            # lines that it brought back belong to the turns too.
             writer = min(undoes)
         return Write(writer, result, places, undoes, change.moved)
 
     def _undos_and_redos(self, changes: Sequence[FileStep]) -> dict[int, Move]:
-        """By id, the undos that a recovery has reversed, and those recoveries.
+        """Map the entry id of each undo that a recovery has reversed to "stash", and that recovery's id to "pop".
 
-        `round_trips` has dropped the exact pairs. These have other changes between them, and so must be replayed.
+        `round_trips` has already dropped the pairs that cancel out exactly. The remaining pairs have other changes
+        between them, and so must be replayed.
         """
         entries = [change.stored for change in changes if change.stored]
         moves: dict[int, Move] = {}
@@ -69,6 +85,7 @@ class TurnWrites(NamedTuple):
         return moves
 
     def _is_by_hooks(self, change: FileStep, following: FileStep | None) -> bool:
+        """Return true if a commit hook seems to have made ``change``. ``following`` is the next change, if any."""
         if self.turns.includes(change.stored):
             return False
         if change.stored:
@@ -77,7 +94,8 @@ class TurnWrites(NamedTuple):
                 return entry.kind is EntryKind.HOOK
             if entry.writer.agents and not entry.writer.is_guess:
                 return False
-        # In the person's commit, a hook's write looks like a save. So it counts only if it changes nothing but layout.
+        # When the user commits, a hook's write looks like a save in the editor. So it counts as a hook's only if its
+        # result was committed, and it changed nothing but layout.
         committed = self.in_head
         if following and following.stored:
             committed = self.versions.at_head(following.stored)
@@ -86,18 +104,21 @@ class TurnWrites(NamedTuple):
         return self._code(change.before) == self._code(change.after)
 
     def _code(self, version: VersionRef) -> tuple[bytes, tuple[bytes, ...]]:
+        """Return the text of ``version`` without its layout, and its string literals."""
         content = (self.versions.load(version) or file_versions.MISSING).content or b""
         return line_matching.unwrapped(content), line_matching.strings(content)
 
     def _without_absences(self, first: Blob, writes: Sequence[Write]) -> list[Write]:
-        """Skip the time that the checkout spent on commits without the turns, as on main before their merge.
+        """Drop the writes from the time that the checkout spent on commits without the turns' changes.
 
-        Otherwise their lines would count as deleted, and as written anew by the merge.
+        For example, the user switches to main, and then merges the turns' branch. The turns' lines would otherwise
+        count as deleted by the switch, and as newly written by the merge.
         """
         if sum(write.writer == LATER for write in writes) < 2:
             return list(writes)
         result: list[Write] = []
         footprint, previous = Footprint(first, first), first
+        # The index in `result` of the write with which the turns' changes left the checkout.
         left_at = None
         for write in writes:
             version = write.result or previous
@@ -116,6 +137,7 @@ class TurnWrites(NamedTuple):
 
 
 def _came_with_head(entry: Entry) -> bool:
-    """The recorder marks such a change only in an agent's call, and records the person's pull as a save."""
-    is_persons_save = entry.kind is EntryKind.EDIT and not entry.writer.agents
-    return entry.kind is EntryKind.HEAD_MOVE or (is_persons_save and entry.rebased)
+    """Return true if Git changed the file along with HEAD, as in a pull."""
+    # The history marks such a change only during an agent's tool call. It records the user's pull as a save.
+    is_users_save = entry.kind is EntryKind.EDIT and not entry.writer.agents
+    return entry.kind is EntryKind.HEAD_MOVE or (is_users_save and entry.rebased)

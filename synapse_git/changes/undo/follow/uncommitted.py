@@ -1,4 +1,8 @@
-"""Tell which of the turns' changes of a file HEAD does not have. Without ``--committed``, only those are undone."""
+"""Find out which of the turns' changes to a file are not committed. Without ``--committed``, only those are undone.
+
+"The turns" are those being undone. A turn is an agent's work on one prompt. A "replay" applies a file's recorded
+changes again, and marks each line with the turn or writer that added or removed it.
+"""
 
 from __future__ import annotations
 
@@ -21,10 +25,12 @@ from synapse_git.repo import refs
 
 
 class Uncommitted:
-    """Tells which of the turns' changes to one file are not committed.
+    """The uncommitted part of the turns' changes to one file. Methods may raise `CheckoutError`.
 
-    ``head``, ``head_then``: HEAD's version of the file now, and before the turns. May raise `CheckoutError`.
-    ``head_has_moved``: HEAD has had several versions of it since, so some of the turns may be committed.
+    Attributes:
+        head: HEAD's current version of the file.
+        head_then: HEAD's version of the file before the turns.
+        head_has_moved: HEAD's version has changed since, so some of the turns' changes may be committed.
     """
 
     def __init__(self, work: Work, versions: FileVersions, turns: ChosenTurns, lineage: Lineage) -> None:
@@ -33,19 +39,23 @@ class Uncommitted:
         self._turns = turns
         self._lineage = lineage
         self._path = lineage.paths[-1]
-        self._own = [change for change in lineage.changes if turns.includes(change.stored)]
+        self._chosen_changes = [change for change in lineage.changes if turns.includes(change.stored)]
         path = lineage.path_in_head
         self.head = VersionRef.of_git(path, index.file_at(work.tree, refs.head(work.tree.git_dir), path))
         self.head_then, self.head_has_moved = self.head, False
         if lineage.renames and path == lineage.paths[0]:
-            return  # an uncommitted rename is followed only while HEAD is as it was
+            # The file has an uncommitted rename. Such a rename is followed only if HEAD's version has not changed.
+            return
         entries = lineage.entries
         previous = work.store.entry_before(entries[0]) if entries[0].entry.rebased else None
         self.head_then = versions.at_head(previous or entries[0])
         self.head_has_moved = {self.head_then, *map(versions.at_head, entries)} != {self.head}
 
     def changes(self) -> list[FileStep]:
-        """From the first chosen one that can be uncommitted. What came before the file was last clean cannot."""
+        """Return the file's changes, starting at the turns' first change that may be uncommitted.
+
+        A change from before the file last equalled HEAD's version cannot be uncommitted.
+        """
         if self._work.store.file(self._work.worktree, self._path) is None or self._came_back_from_commit:
             return []
         changes = self._lineage.changes
@@ -54,40 +64,50 @@ class Uncommitted:
         return list(dropwhile(lambda change: not self._turns.includes(change.stored), since_clean))
 
     def lines(self, replayed: Sequence[Line]) -> list[Line] | None:
-        """``replayed`` without the marks of the changes that HEAD has by now. None if that is unknown."""
+        """Return ``replayed``, with the changes that HEAD now has no longer marked. Return None if that is unknown."""
         if self._starts_right_after_commit():
             return list(replayed)
         return self._by_full_replay(replayed) or self._by_recorded_owners(replayed)
 
     def is_all(self, replayed: Sequence[Line], uncommitted: Sequence[Line]) -> bool:
-        """Is nothing of the turns committed? ``uncommitted``: what `lines` has made of ``replayed``."""
-        return self._own[0] in self.changes() and self._own_lines(uncommitted) == self._own_lines(replayed)
+        """Return true if none of the turns' changes is committed. ``uncommitted`` is ``lines(replayed)``."""
+        return self._chosen_changes[0] in self.changes() and self._own_lines(uncommitted) == self._own_lines(replayed)
 
     def left(self, *, is_all: bool) -> list[KeptChange]:
-        """Says so if a commit keeps some of the changes. ``is_all``: the lines have shown that none does."""
+        """Return a report if some of the turns' changes stay because of a commit.
+
+        ``is_all`` is true if the lines have already shown that none of the changes is committed.
+        """
         if self._lineage.changes[-1].moved == "stash" and self.head_then.mode and not self.head.mode:
-            # Commits have renamed the file, and a pop has put the lines there.
+            # While the changes were in the stash, commits renamed the file. A pop has put the lines into the renamed
+            # file.
             return [KeptChange(self._path, "written_again")]
         for rename in self._lineage.renames:
             if rename.stays_in_head and self._turns.includes(rename.stored):
                 return [KeptChange(self._path, "committed")]
         if is_all or not self.head_has_moved:
             return []
-        first, since = self._own[0], self.head_then
+        first, since = self._chosen_changes[0], self.head_then
         if first.stored and first.stored.entry.was_by_git:
-            since = first.before  # a resolution may only remove lines of the conflict, which HEAD never had
+            # The turns resolved a conflict. That may only have removed lines which HEAD never had, so compare with the
+            # conflicted version.
+            since = first.before
         if self.shows_in(self.head, since=since) or self._came_back_from_commit:
             return [KeptChange(self._path, "committed")]
         return []
 
     def shows_in(self, version: VersionRef, *, since: VersionRef) -> bool:
-        """Has ``version`` gained or lost, against ``since``, any line that the turns added or removed?"""
-        own, is_same = self._own, self._versions.is_same
+        """Return true if ``version`` shows any of the turns' changes, compared with ``since``.
+
+        That is, it has gained a line that the turns added, or has lost a line that they removed.
+        """
+        own, is_same = self._chosen_changes, self._versions.is_same
         if is_same(version, since) or is_same(own[0].before, own[-1].after):
             return False
         was_stashed = any(change.stored and change.stored.entry.kind is EntryKind.STASH for change in own)
         if not was_stashed and is_same(version, own[-1].after):
             return True
+        # For each text, how many copies the turns added (positive) or removed (negative) in total.
         net = Counter[bytes]()
         for change in own:
             net.update(self._texts(change.after))
@@ -101,33 +121,36 @@ class Uncommitted:
 
     @cached_property
     def _came_back_from_commit(self) -> bool:
-        """Has the undo of a later, committed turn brought back lines of the turns?
+        """True if the undo of a later, committed turn has brought back lines of the turns.
 
-        HEAD lacks those lines, but has the code around them. Taking out only them would break it.
+        HEAD lacks those lines, so they look uncommitted. But HEAD has the code around them, and taking out only those
+        lines would break that code.
         """
-        versions, last = self._versions, self._own[-1]
+        versions, last = self._versions, self._chosen_changes[-1]
         if last.stored is None:
             return False
-        added = self._texts(last.after) - self._texts(self._own[0].before)
+        added = self._texts(last.after) - self._texts(self._chosen_changes[0].before)
         for stored in self._work.store.entries_from(self._work.worktree, self._path, last.stored.id):
-            is_standing_undo = stored.entry.kind is EntryKind.UNDO and stored.status
-            if not is_standing_undo or versions.at_head(stored) == versions.at_head(last.stored):
+            is_undo_in_effect = stored.entry.kind is EntryKind.UNDO and stored.status
+            if not is_undo_in_effect or versions.at_head(stored) == versions.at_head(last.stored):
                 continue
             undo = versions.change(stored)
             before, after, in_head = self._texts(undo.before), self._texts(undo.after), self._texts(self.head)
             returned = (after - before) & (after - in_head) & added
-            if taken := before - after:
-                was_committed = bool(taken & (in_head - self._texts(self.head_then)))
-            else:  # the later turn only deleted, which HEAD cannot show
+            if removed_by_undo := before - after:
+                was_committed = bool(removed_by_undo & (in_head - self._texts(self.head_then)))
+            else:
+                # The later turn only deleted lines, so HEAD has no line of it to look for.
                 was_committed = self.shows_in(self.head, since=self.head_then)
             if returned and was_committed:
                 return True
         return False
 
     def _starts_right_after_commit(self) -> bool:
-        """Was the first change made to HEAD's version, before the history saw the file clean?
+        """Return true if the first change started from HEAD's version, before the history had noticed the commit.
 
-        Then nothing of the replay is committed. A full replay would give new blank lines to committed turns.
+        Then none of the replayed changes is committed. `_by_full_replay` would attribute new blank lines to committed
+        turns.
         """
         changes = self.changes()
         if not changes or self._lineage.renames:
@@ -138,7 +161,11 @@ class Uncommitted:
         return self._versions.is_same(first.before, self.head)
 
     def _by_full_replay(self, lines: Sequence[Line]) -> list[Line] | None:
-        """Among equal lines, only a replay with the earlier turns tells which ones a commit of some turns has had."""
+        """Return the lines from a replay that includes the earlier turns, or None if that replay does not fit.
+
+        If a commit has only some of the turns, and the file has equal lines, only such a replay shows which are
+        committed.
+        """
         if self._lineage.renames or UNDO in line_owners.owners(lines):
             return None
         exact = self._turns.by_turn.replay(self._path)
@@ -147,6 +174,10 @@ class Uncommitted:
         return exact if self._own_lines(exact) <= self._own_lines(lines) else None
 
     def _by_recorded_owners(self, lines: Sequence[Line]) -> list[Line] | None:
+        """Return ``lines`` without the marks of committed changes, judging by the history's own record of each line.
+
+        That record marks only uncommitted changes. Return None if it is missing, or has another number of lines.
+        """
         file = self._work.file(self._path)
         recorded = file.owned.lines if file else None
         if recorded is None or len(line_owners.current(recorded)) != len(line_owners.current(lines)):
@@ -163,7 +194,8 @@ class Uncommitted:
                 if line.added_by and not line.removed_by:
                     additions += 1
                     committed_additions += is_in_head
-            # A removal is uncommitted if it is on record, or if all that replaced the line is uncommitted.
+            # A removal is uncommitted if the record has it, or if all the lines that replaced the removed line are
+            # uncommitted.
             is_uncommitted = additions and not committed_additions
             for line in block:
                 if not line.removed_by or is_uncommitted or line.text.rstrip() in removed:
@@ -171,7 +203,7 @@ class Uncommitted:
         return result
 
     def _own_lines(self, lines: Sequence[Line]) -> Counter[tuple[bytes, bool]]:
-        """The text of each line that the turns have added or removed, and whether they have added it."""
+        """Count the lines that the turns added or removed, keyed by the text and by whether it was added."""
         own = Counter[tuple[bytes, bool]]()
         for line in lines:
             is_added = bool(line.added_by & self._turns.writers)
@@ -186,7 +218,10 @@ class Uncommitted:
 
 
 def _as_entry(change: FileStep) -> Entry:
-    """A rename continues the file, although its entry is that of a new one."""
+    """Return the history entry of ``change``, or a neutral placeholder for a rename or an unrecorded change.
+
+    A rename is recorded as the creation of a new file. That entry would wrongly end the search for earlier changes.
+    """
     if change.stored is None or change.before.path != change.after.path:
         return Entry(at=0.0, late=True)
     return change.stored.entry

@@ -1,4 +1,8 @@
-"""Find a writer's part in each file. The recorded line owners have it, so nothing is replayed."""
+"""Collect the facts that are needed to undo all uncommitted changes of one writer, as a `FilePart` per file.
+
+A "writer" is an agent or the user. The history already records who added or removed each line (its "owners"), so the
+changes need not be replayed. The function ``strip`` removes the undone writer from a set of owners. Start at `find`.
+"""
 
 from __future__ import annotations
 
@@ -27,24 +31,25 @@ from synapse_git.repo.git_objects import GITLINK
 
 
 def find(work: Work, versions: FileVersions, choice: Choice) -> list[FilePart]:
-    """Raises: CheckoutError."""
+    """Return a `FilePart` for each requested file that the writer has changed. Raises: CheckoutError."""
     request = choice.request
     files = {file.path: file for file in work.files()}
-    own = {}
+    writers_files = {}
     for path, file in files.items():
         if matches(path, request.pathspecs) and any(map(request.selects, file.owned.writers)):
-            own[path] = file
-    new_names = {file.origin.file.path: path for path, file in own.items() if file.origin}
-    earlier = WriterVersions(work, versions, choice, files).find(own, new_names)
+            writers_files[path] = file
+    new_names = {file.origin.file.path: path for path, file in writers_files.items() if file.origin}
+    earlier_versions = WriterVersions(work, versions, choice, files).find(writers_files, new_names)
     for old_name, new_name in list(new_names.items()):
-        if old_name in earlier and earlier[new_name].target not in (None, MISSING):
-            del new_names[old_name]  # the rename overwrote another file, so each path gets its own version back
+        if old_name in earlier_versions and earlier_versions[new_name].target not in (None, MISSING):
+            # The rename overwrote another file, so each path gets its own earlier version back.
+            del new_names[old_name]
     parts = []
-    for path in sorted({*own, *earlier} - new_names.keys()):
+    for path in sorted({*writers_files, *earlier_versions} - new_names.keys()):
         if path not in files:
-            # It is as in HEAD, because the writer has moved or discarded the person's work.
+            # The file equals HEAD's version, because the writer has moved or discarded the user's changes in it.
             source = path if present_version(work, path).mode else ""
-            parts.append(FilePart(path, Paths(source, path, source), has_changes=True, earlier=earlier[path]))
+            parts.append(FilePart(path, Paths(source, path, source), has_changes=True, earlier=earlier_versions[path]))
             continue
         file = files[path]
         part = _begin_part(choice, file)
@@ -52,14 +57,15 @@ def find(work: Work, versions: FileVersions, choice: Choice) -> list[FilePart]:
         if is_renamed and not choice.strip(file.owned.whole):
             # The rename is undone, and the others' lines go back to the old name with the file.
             part = replace(part, paths=part.paths._replace(result=part.paths.base))
-        if part.paths.result in earlier:
-            parts.append(_with_earlier(work, part, file, earlier[part.paths.result], choice.strip))
+        if part.paths.result in earlier_versions:
+            parts.append(_with_earlier(work, part, file, earlier_versions[part.paths.result], choice.strip))
         else:
             parts.append(_by_owners(work, part, file, choice.strip, is_renamed=is_renamed))
     return parts
 
 
 def _begin_part(choice: Choice, file: FileWork) -> FilePart:
+    """Return a `FilePart` with the facts that do not depend on how the file is undone."""
     staying = choice.strip(file.owned.writers)
     spared = list(filter(choice.request.selects, staying))
     left = []
@@ -80,10 +86,12 @@ def _begin_part(choice: Choice, file: FileWork) -> FilePart:
 
 
 def _with_earlier(work: Work, part: FilePart, file: FileWork, earlier: EarlierVersion, strip: OwnerFilter) -> FilePart:
+    """Complete ``part`` for a file that goes back to the ``earlier`` version."""
     left = [*part.left, *_shared_lines(file, strip)]
     owners = earlier.owned.owners if earlier.owned else NOBODY
     if file.is_filtered and strip(owners) != owners:
-        # That version has older changes of the writer. Those can be undone after the others'.
+        # The earlier version has older changes by the same writer. Those can be undone only after the other writers'
+        # changes.
         left.append(KeptChange(file.path, "filtered", names_of(strip(owners)), detail=ONE_PIECE))
     is_from_git = earlier.target is None and (bool(file.base) or _others_wrote(work, file, strip))
     return replace(
@@ -97,10 +105,12 @@ def _with_earlier(work: Work, part: FilePart, file: FileWork, earlier: EarlierVe
 
 
 def _by_owners(work: Work, part: FilePart, file: FileWork, strip: OwnerFilter, *, is_renamed: bool) -> FilePart:
+    """Complete ``part`` from the recorded owners, for a file that has no earlier version to go back to."""
     others = strip(file.owned.writers)
     if others == file.owned.writers:
         return part
-    if file.origin and not is_renamed:  # it is a second copy of a renamed file
+    # The file is a second copy of a renamed file.
+    if file.origin and not is_renamed:
         return replace(part, has_changes=True, others=others)
     if GITLINK in (file.mode, file.base and file.base.mode):
         return replace(part, left=[*part.left, KeptChange(file.path, "submodule")])
@@ -126,16 +136,23 @@ def _by_owners(work: Work, part: FilePart, file: FileWork, strip: OwnerFilter, *
 
 
 def _in_one_piece(part: FilePart, file: FileWork, strip: OwnerFilter) -> FilePart:
+    """Complete ``part`` for a file that others have changed too, and that cannot be undone line by line."""
     owners = file.owned.owners
     others = names_of(strip(owners))
-    if all(strip(frozenset({owner})) for owner in owners):  # one of several agents wrote it
+    # No change is certainly the writer's: one of several agents made it. Keep the content, and only remove the writer
+    # from the owners.
+    if all(strip(frozenset({owner})) for owner in owners):
         relabel = UndoStep(file.path, file.state, part.now, owned=Owned(None, strip(owners)))
         return replace(part, relabels=[relabel], left=[*part.left, KeptChange(file.path, "shared", others)])
     return replace(part, has_changes=True, others=strip(owners), is_filtered=file.is_filtered)
 
 
 def _relabel_deleted(old: FileWork, strip: OwnerFilter) -> UndoStep:
-    """Somebody else's rename stays. The record of the old name forgets which lines the writer had removed."""
+    """Return a step that removes the writer from the record of a renamed file's old name.
+
+    Somebody else made the rename, so it stays. But the record must no longer show the lines that the writer had
+    removed.
+    """
     removals = []
     for hunk in old.owned.removals:
         if owners := strip(hunk.owners):
@@ -144,10 +161,12 @@ def _relabel_deleted(old: FileWork, strip: OwnerFilter) -> UndoStep:
 
 
 def _shared_lines(file: FileWork, strip: OwnerFilter) -> list[KeptChange]:
+    """Report the lines that stay because they belong to other writers as well as to the undone one."""
     sharers = NOBODY
     for line in file.divisible_lines or ():
         if not line.added_by and len(line.removed_by) > 1:
-            continue  # one has removed it and the other has moved its block, so it comes back at the new place
+            # One writer removed this line, and the other moved its block. The line comes back at the block's new place.
+            continue
         for owners in filter(None, (line.added_by, line.removed_by)):
             if strip(owners) != owners:
                 sharers |= strip(owners)
@@ -155,6 +174,7 @@ def _shared_lines(file: FileWork, strip: OwnerFilter) -> list[KeptChange]:
 
 
 def _flaws_of_owners(file: FileWork, strip: OwnerFilter) -> Iterator[KeptChange]:
+    """Yield the reasons why the recorded owners cannot be relied on to undo this file."""
     rest = hunks.remainder(file.owned.lines or (), strip)
     for line, touch_up in line_owners.touch_ups(rest.lines):
         if line.touch_up and not (touch_up.committed or strip(touch_up.by)):
@@ -166,7 +186,10 @@ def _flaws_of_owners(file: FileWork, strip: OwnerFilter) -> Iterator[KeptChange]
 
 
 def _others_wrote(work: Work, file: FileWork, strip: OwnerFilter) -> bool:
-    """Has anybody else saved the new file, if only with content that has no owners since a filter hides it?"""
+    """Return true if anybody else has saved this new file.
+
+    That includes a save of content that a filter hides from Git, which therefore has no owners.
+    """
     for stored in work.store.entries_of(work.worktree, file.path):
         if stored.entry.kind is not EntryKind.UNDO and strip(frozenset({stored.entry.writer})):
             return True

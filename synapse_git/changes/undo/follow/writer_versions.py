@@ -1,8 +1,13 @@
-"""Find the version before a writer, for each file in which no later change stands.
+"""Find the files that the undo of a writer can restore to their exact version from before that writer's changes.
 
-Line owners do not show all that a writer has done. It may have moved or overwritten others' lines, exchanged the
-names of files, or changed a binary file. The earlier version is exact in these cases. But lines that moved between two
-files must go back at both ends or at neither, so the files are judged together.
+That is possible if the file has no later change by anybody else. A "writer" is an agent or the user. The alternative is
+to take out the writer's lines according to the "line owners", the record of who added or removed each line. But line
+owners do not show everything. The writer may have moved or overwritten others' lines, swapped the names of files, or
+changed a binary file. In these cases the earlier version is exact.
+
+Lines that moved between two files must go back in both files or in neither. So `WriterVersions.find` judges all files
+together. In this module, "code" means the fingerprints (texts without layout) of the lines that have a letter or digit.
+The function ``strip`` removes the undone writer from a set of owners.
 """
 
 from __future__ import annotations
@@ -31,10 +36,13 @@ from synapse_git.repo.git_objects import GITLINK, TreeEntry
 
 
 class _Candidate(NamedTuple):
-    """``owners``: who had changes in the ``earlier`` version. ``code``: the fingerprints of its lines.
+    """An earlier version that a file might go back to.
 
-    ``moved_in``: others' lines that the file has, and that version lacks.
-    ``moved_out``: others' lines that only that version has, and that the writer has not overwritten.
+    Attributes:
+        owners: who had uncommitted changes in that version.
+        code: the fingerprints of that version's lines.
+        moved_in: others' lines that the file has now, and that the earlier version lacks.
+        moved_out: others' lines that only the earlier version has, and that the writer has not overwritten.
     """
 
     earlier: EarlierVersion
@@ -45,7 +53,10 @@ class _Candidate(NamedTuple):
 
 
 class WriterVersions:
-    """``files``: all changed files, by path. Methods may raise `CheckoutError`."""
+    """Finds the earlier versions for the undo of one writer. Methods may raise `CheckoutError`.
+
+    ``files`` has all files with uncommitted changes, by path.
+    """
 
     def __init__(self, work: Work, versions: FileVersions, choice: Choice, files: Mapping[str, FileWork]) -> None:
         self._work = work
@@ -57,54 +68,62 @@ class WriterVersions:
         self._present_owners = NOBODY.union(*(file.state.ownership.owners for file in files.values()))
 
     def find(self, own: Collection[str], new_names: Mapping[str, str]) -> dict[str, EarlierVersion]:
-        """By path. ``own``: the files with lines of the writer. ``new_names``: the renamed ones, by their old names."""
+        """Return the earlier version of each path that can safely go back to it.
+
+        Args:
+            own: the paths of the files that have lines of the writer.
+            new_names: the new path of each renamed file, keyed by its old path.
+        """
         renames = {old: new for old, new in new_names.items() if not self._strip(self._files[new].owned.whole)}
-        written = self._choice.named_trails(renames)
-        undisturbed = self._undisturbed(written)
-        paths = {*own, *written}.difference(new_names).union(renames)
+        named_trails = self._choice.named_trails(renames)
+        undisturbed = self._undisturbed(named_trails)
+        paths = {*own, *named_trails}.difference(new_names).union(renames)
         candidates = {}
         for path in paths:
             if path in undisturbed:
-                candidate = self._before(path, written[path].own)
+                candidate = self._before(path, named_trails[path].own)
             else:
                 candidate = self._before_last_writes(path, is_old_name=path in renames)
             if candidate:
                 candidates[path] = candidate
         for path in self._with_returning_removals(candidates, renames):
             del candidates[path]
-        # A file that drops out may be the other end of another move.
+        # Drop the candidates that would undo only half of a move or rename. A dropped file may be the other end of
+        # another move, so repeat until none is dropped.
         while True:
             is_last_everywhere = not self._choice.request.pathspecs and paths & self._files.keys() <= candidates.keys()
-            halves = self._half_moves(candidates, undisturbed, is_last_everywhere=is_last_everywhere)
-            for both in renames.items():
-                if not all(path in candidates for path in both):
-                    halves.update(candidates.keys() & both)
-            if not halves:
+            half_moves = self._half_moves(candidates, undisturbed, is_last_everywhere=is_last_everywhere)
+            for old_and_new in renames.items():
+                if not all(path in candidates for path in old_and_new):
+                    half_moves.update(candidates.keys() & old_and_new)
+            if not half_moves:
                 return {path: candidate.earlier for path, candidate in candidates.items()}
-            for path in halves:
+            for path in half_moves:
                 del candidates[path]
 
     # ---- one file ----
 
     def _undisturbed(self, written: Mapping[str, Trail]) -> set[str]:
-        """The paths that had only the person's work, and that nobody but the agent has changed since."""
-        persons = trails.in_persons_files(self._work, written)
-        if not any(trail.own[0].before for trail in persons.values()):
-            return set()  # all began as in HEAD, to which the line owners lead too
-        # These calls may have moved lines to a place where somebody has edited or undone them since.
-        continued: set[str] = set()
+        """Return the paths that had no changes but the user's, and that only the undone agent has changed since."""
+        users_trails = trails.in_persons_files(self._work, written)
+        if not any(trail.own[0].before for trail in users_trails.values()):
+            # All of these files started from HEAD's version, which the line owners lead back to as well.
+            return set()
+        # Collect the tool calls that may have moved lines to a file in which somebody has edited or undone them since.
+        disturbed_calls: set[str] = set()
         for trail in self._choice.trails.values():
             is_untracked = not trail.own[0].at_head
             if any(is_untracked or entry.kind is EntryKind.UNDO for entry in trail.others):
-                continued.update(entry.call for entry in trail.own)
+                disturbed_calls.update(entry.call for entry in trail.own)
         paths = set()
-        for path, trail in persons.items():
-            is_continued = trail.others or any(entry.call in continued for entry in trail.own)
-            if not is_continued and self._has_only_plain_edits(path, trail):
+        for path, trail in users_trails.items():
+            is_disturbed = trail.others or any(entry.call in disturbed_calls for entry in trail.own)
+            if not is_disturbed and self._has_only_plain_edits(path, trail):
                 paths.add(path)
         return paths
 
     def _has_only_plain_edits(self, path: str, trail: Trail) -> bool:
+        """Return true if the writer's changes involve no filter, merge, stash, move of HEAD, undo or recovery."""
         file, in_head = self._files.get(path), self._in_head(path)
         if (file and file.is_filtered) or trail.own[0].author.how == "git":
             return False
@@ -115,26 +134,36 @@ class WriterVersions:
         return True
 
     def _before_last_writes(self, path: str, *, is_old_name: bool) -> _Candidate | None:
+        """Return the version before the writer's latest consecutive changes, or None if it cannot be used.
+
+        ``is_old_name`` is true if the writer has renamed the file away from ``path``.
+        """
         file = self._files.get(path)
         last = last_writes.find(self._work, path, file, self._strip)
         if last is None:
             return None
         if file is None:
-            is_loss = any(entry.victims for entry in last.entries)  # that is for `recover`
+            # If the writer destroyed others' changes, it is up to `synapse-git recover` to bring them back.
+            is_loss = any(entry.victims for entry in last.entries)
             return self._before(path, last.entries) if last.are_all and not is_loss else None
         is_plain_deletion = not file.mode and (is_old_name or not self._strip(file.owned.writers))
         if file.divisible_lines is None and not is_plain_deletion:
             return self._before_one_piece(file, last)
         for _, touch_up in line_owners.touch_ups(file.owned.lines or ()):
             if touch_up.committed and not self._strip(touch_up.by):
-                return None  # the earlier version lacks a rename that is committed by now
+                # The writer's rename of an identifier has been committed since, and the earlier version lacks it.
+                return None
         candidate = self._before(path, last.entries) if last.are_all else None
         if candidate and self._was_adopted(file, last.entries[0], candidate):
             return None
         return candidate
 
     def _before_one_piece(self, file: FileWork, last: LastWrites) -> _Candidate | None:
-        """Here the earlier version may have older changes of the writer, since there is no other way back."""
+        """Return the version before ``last``, for a file that cannot be undone line by line.
+
+        That version may have older changes by the writer. It is accepted because such a file cannot be undone any other
+        way.
+        """
         first, others = last.entries[0], self._strip(file.owned.writers)
         if others == file.owned.writers:
             return None
@@ -142,7 +171,8 @@ class WriterVersions:
             return self._before(file.path, last.entries) if last.are_all and not others else None
         has_overwritten = bool(others) or any(entry.victims for entry in last.entries)
         if not file.is_filtered and not (has_overwritten and self._strip(first.owners)):
-            return None  # nobody else has work in it, so it goes back to HEAD
+            # Nobody else has changes in the file, so it goes back to HEAD's version.
+            return None
         target = steps.load(self._work, first.before)
         if target is None:
             return None
@@ -154,14 +184,15 @@ class WriterVersions:
         return _Candidate(earlier, first.owners, frozenset(_code_of(target.content)))
 
     def _before(self, path: str, entries: Sequence[Entry]) -> _Candidate | None:
-        """The version before ``entries``. None if it is not kept."""
+        """Return the version before ``entries`` as a candidate, or None if the history has not kept it."""
         first, file, in_head = entries[0], self._files.get(path), self._in_head(path)
         is_out_of_sight = file is None and self._work.store.file(self._work.worktree, path)
         if is_out_of_sight or GITLINK in (in_head and in_head.mode, file and file.mode):
             return None
         earlier = EarlierVersion(None, TimeSpan.before(first), raw=False)
         if first.before is None and not (file and self._strip(file.owned.writers)):
-            return _Candidate(earlier)  # nobody else has written it
+            # Nobody else has written the file, so it goes back to HEAD's version.
+            return _Candidate(earlier)
         head = self._versions.load(VersionRef.of_git(path, in_head)) or MISSING
         version = steps.load(self._work, first.before) if first.before else head
         if version is None:
@@ -178,19 +209,29 @@ class WriterVersions:
         return _Candidate(earlier, first.owners, frozenset(code), frozenset(moved_in), frozenset(moved_out))
 
     def _as_earlier(self, file: FileWork | None, first: Entry, version: Blob, by_owners: Blob) -> EarlierVersion:
+        """Return ``version``, which the entry ``first`` replaced, with its line owners if they are known.
+
+        ``by_owners`` is the result that taking out the writer's lines would give.
+        """
         owned = None
-        if first.owners <= self._present_owners:  # otherwise somebody has been given the lines since
+        # If an owner from that time no longer owns anything, the lines have been given to somebody else since, and the
+        # stored owners are outdated.
+        if first.owners <= self._present_owners:
             owned = last_writes.owners_before(self._work, first, file)
         stored = Blob(version.mode, last_writes.in_gits_form(version.content or b"", file))
         if file and file.divisible_lines and not file.origin and stored == by_owners:
-            # In Git's form, an undo of single hunks can go by the line owners too.
+            # Both methods give the same result. Return it in the form that Git stores, so that an undo of single hunks
+            # can use the line owners too.
             rest = hunks.remainder(file.divisible_lines, self._strip)
             owned = owned or Owned(rest.lines, self._strip(file.owned.whole))
             return EarlierVersion(stored, TimeSpan.before(first), raw=False, owned=owned)
         return EarlierVersion(version, TimeSpan.before(first), owned=owned)
 
     def _was_adopted(self, file: FileWork, first: Entry, candidate: _Candidate) -> bool:
-        """Have changes got another writer than their entries say? Then the line owners count."""
+        """Return true if changes now have another owner than their history entries say, as after `synapse-git adopt`.
+
+        The line owners are then right, and the earlier version must not be used.
+        """
         strip = self._strip
         owners_then = set(names(first.owners))
         has_new_owner = not owners_then.issuperset(names(strip(file.owned.owners)))
@@ -205,7 +246,9 @@ class WriterVersions:
             if not run.added_by:
                 newly_removed -= _code(run.texts)
         if returning & newly_removed.keys():
-            return True  # a deletion by the writer is somebody else's now
+            # The earlier version would bring back a line that the writer deleted, but that deletion is now somebody
+            # else's.
+            return True
         has_lost_owner = not owners_then.issubset(names(file.owned.owners))
         own = _code(line.text for line in lines if line.added_by and not line.removed_by and not strip(line.added_by))
         return has_lost_owner and bool(returning & own.keys())
@@ -213,8 +256,8 @@ class WriterVersions:
     # ---- moves between files ----
 
     def _with_returning_removals(self, candidates: Mapping[str, _Candidate], renames: Mapping[str, str]) -> set[str]:
-        """The paths whose earlier version has a line that somebody else has removed under another name."""
-        removed = self._removed_under_passing_names()
+        """Return the paths whose earlier version has a line that somebody else removed under another file name."""
+        removed = self._removed_under_interim_names()
         paths = set()
         for path, candidate in candidates.items():
             if path in renames and self._reverts_others_removal(candidate.earlier, self._files[renames[path]]):
@@ -226,7 +269,7 @@ class WriterVersions:
         return paths
 
     def _reverts_others_removal(self, earlier: EarlierVersion, renamed: FileWork) -> bool:
-        """Would the ``earlier`` version of the old name bring back a line that somebody else has removed?
+        """Return true if the ``earlier`` version of the old name would bring back a line that somebody else removed.
 
         After two renames, the entries of the first and the last name do not show what was done in between.
         """
@@ -241,10 +284,11 @@ class WriterVersions:
         removed = (line.text for line in renamed.owned.lines or () if self._strip(line.removed_by))
         return any(line_matching.fingerprint(text) in returning for text in removed)
 
-    def _removed_under_passing_names(self) -> set[bytes]:
-        """The code that others have removed from files which the writer made, and has moved on since.
+    def _removed_under_interim_names(self) -> set[bytes]:
+        """Return the code that others removed from files which the writer created, and has renamed or deleted since.
 
-        The line owners have no record of an uncommitted line that its own writer has removed.
+        This is read from the entries, because the line owners keep no record of an uncommitted line that was removed by
+        the same writer who added it.
         """
         removed: set[bytes] = set()
         for trail in self._choice.trails.values():
@@ -261,7 +305,11 @@ class WriterVersions:
     def _half_moves(
         self, candidates: Mapping[str, _Candidate], undisturbed: Collection[str], *, is_last_everywhere: bool
     ) -> set[str]:
-        """The paths whose earlier version would lose others' lines, or bring some back that must stay away."""
+        """Return the paths whose earlier version would lose others' lines, or bring back lines that must not return.
+
+        ``is_last_everywhere`` is true if the undo covers all files, and each changed file of the writer has a
+        candidate.
+        """
         returning: set[bytes] = set()
         leaving: set[bytes] = set()
         for candidate in candidates.values():
@@ -275,25 +323,29 @@ class WriterVersions:
             lost = candidate.moved_in - returning
             unexplained = candidate.moved_out - leaving
             if unexplained & staying:
-                halves.add(path)  # they would be there twice
+                # The returning lines also stay in another file, so they would exist twice.
+                halves.add(path)
             elif lost and unexplained:
-                continue  # the writer has changed the others' lines where they are
+                # The writer has edited the others' lines within this file, and has not moved them.
+                continue
             elif lost:
                 halves.add(path)
             elif unexplained and path not in undisturbed:
-                # They may have been edited at the other end, or their writer may have been undone.
+                # Lines would return that leave no other file. They may have been edited after the move, or their
+                # writer's changes may have been undone.
                 is_writers_doing = is_last_everywhere and candidate.owners <= self._present_owners
                 if not is_writers_doing:
                     halves.add(path)
         return halves
 
     def _by_owners(self, file: FileWork | None) -> Blob | None:
-        """The text file without the writer's lines."""
+        """Return the file without the writer's lines, or None if it cannot be undone line by line."""
         if file is None or file.divisible_lines is None:
             return None
         return Blob(file.mode, hunks.remainder(file.divisible_lines, self._strip).content)
 
     def _others_code(self, file: FileWork | None) -> set[bytes]:
+        """Return the fingerprints of the lines that others have added, as they would be after the undo."""
         if file is None or not file.owned.lines:
             return set()
         rest = hunks.remainder(file.owned.lines, self._strip)

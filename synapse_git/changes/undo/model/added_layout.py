@@ -1,6 +1,11 @@
-"""Give the undone turns the layout that a formatter has added to their lines, so that it goes with them. Pure.
+"""Undo a formatter's layout changes together with the lines that they were applied to. Pure.
 
-The replay already does so for a line that was only indented or wrapped.
+Say an agent adds a function, and a formatter puts blank lines around it. Undoing the agent's turn (its work on one
+prompt) should remove the blank lines too, so `given_to_turns` attributes them to that turn. A line that was only
+indented or wrapped is already attributed to the turn before this module sees it.
+
+The "owners" of a line are those who added or removed it. The function ``strip`` removes the turns being undone from a
+set of owners. A "block" is a run of consecutive changed lines.
 """
 
 from __future__ import annotations
@@ -17,13 +22,14 @@ from synapse_git.history.lines.writers import NOBODY, Writers
 
 
 def given_to_turns(lines: Sequence[Line], strip: OwnerFilter, written: bytes) -> list[Line]:
-    """Give the turns the layout that a formatter has added to their lines.
+    """Return ``lines``, with the layout that a formatter added to the turns' lines attributed to the turns.
 
-    The same lines, some with other owners. ``written``: the file as the turns left it, before anybody else wrote.
+    Only owners change. ``written`` is the file as the turns left it, before anybody else wrote to it.
     """
     result = list(lines)
     if not strip(line_owners.owners(lines)):
-        return result  # nobody else has written here
+        # Nobody else has changes in the file.
+        return result
     for indexes in separation.blocks(lines):
         block = lines[indexes.start : indexes.stop]
         owners = line_owners.owners(block)
@@ -37,7 +43,7 @@ def given_to_turns(lines: Sequence[Line], strip: OwnerFilter, written: bytes) ->
 
 
 def with_new_indentation(lines: Sequence[Line], strip: OwnerFilter) -> list[Line]:
-    """If somebody has indented the whole file anew, repeat that on the lines that the undo brings back."""
+    """If somebody has reindented the whole file, reindent the lines that the undo brings back in the same way."""
     if not strip(line_owners.owners(lines)):
         return list(lines)
     models = _reindented(lines, strip)
@@ -53,7 +59,10 @@ def with_new_indentation(lines: Sequence[Line], strip: OwnerFilter) -> list[Line
 
 
 def _reindented(lines: Sequence[Line], strip: OwnerFilter) -> dict[bytes, Line]:
-    """For each indentation that others have replaced by the same new one everywhere, a line that has the new one."""
+    """Map each indentation that others have replaced to a line that has the new indentation.
+
+    An indentation is included only if it was replaced by the same new one everywhere.
+    """
     old = [line for line in lines if not line.added_by and strip(line.removed_by)]
     new = [line for line in lines if strip(line.added_by) and not line.removed_by]
     pairs = [(line, line) for line in lines if not line_owners.is_changed(line)]
@@ -64,24 +73,27 @@ def _reindented(lines: Sequence[Line], strip: OwnerFilter) -> dict[bytes, Line]:
         if before.text.strip():
             outcomes.setdefault(indentation(before.text), {})[indentation(after.text)] = after
     models = {}
-    for earlier, by_indentation in outcomes.items():
-        if earlier and earlier not in by_indentation and len(by_indentation) == 1:
-            (models[earlier],) = by_indentation.values()
+    for old_indentation, by_indentation in outcomes.items():
+        if old_indentation and old_indentation not in by_indentation and len(by_indentation) == 1:
+            (models[old_indentation],) = by_indentation.values()
     return models
 
 
 def sharers(lines: Sequence[Line], strip: OwnerFilter) -> Writers:
-    """Who owns a line together with the turns, as after joining it with one of theirs."""
-    found = NOBODY
+    """Return the others who own a line together with the turns, as after joining it with a line of their own."""
+    co_owners = NOBODY
     for line in lines:
         others = strip(line.added_by)
         if others != line.added_by and not line.removed_by:
-            found |= others
-    return found
+            co_owners |= others
+    return co_owners
 
 
 def _is_only_rewrapped(block: Sequence[Line], written: bytes) -> bool:
-    """Does the block have the text that the turns left, at the indentation of the lines that would come back?"""
+    """Return true if the block has the text that the turns wrote, apart from how its lines are wrapped.
+
+    The block must also have the same indentation as the lines that the undo would bring back.
+    """
     now = b"".join(line_owners.current(block))
     earlier = b"".join(line.text for line in block if not line.added_by)
     text = unwrapped(now)
@@ -96,10 +108,21 @@ def _owned_by(line: Line, turns: Writers) -> Line:
 
 
 def _with_blank_lines(block: Sequence[Line], turns: Writers) -> list[Line]:
-    """New blank lines beside the turns' lines become theirs, unless they are also beside another writer's new text."""
+    """Attribute to the turns the blank lines that others have added next to the turns' lines.
+
+    Blank lines that are also next to another writer's new text keep their owner.
+
+    >>> from synapse_git.history.lines.writers import PERSON, Writer
+    >>> turn = frozenset({Writer(("turn 1",))})
+    >>> block = [Line(b"import os", turn), Line(b"", frozenset({PERSON}))]
+    >>> _with_blank_lines(block, turn)[1].added_by == turn
+    True
+    """
     earlier_texts = {unwrapped(line.text) for line in block if not line.added_by}
     if any(not line.added_by and not line.text.strip() and line.removed_by - turns for line in block):
-        return list(block)  # they may be older blank lines, with other line ends or without trailing spaces
+        # Somebody else has removed an older blank line here. The new blank lines may be the older ones, with other line
+        # endings or without trailing spaces.
+        return list(block)
     present = [index for index, line in enumerate(block) if not line.removed_by]
 
     def is_others_blank(position: int) -> bool:
@@ -110,9 +133,9 @@ def _with_blank_lines(block: Sequence[Line], turns: Writers) -> list[Line]:
     for is_blank, group in groupby(range(len(present)), is_others_blank):
         run = list(group)
         neighbours = [block[present[near]] for near in (run[0] - 1, run[-1] + 1) if 0 <= near < len(present)]
-        staying = [line for line in neighbours if not line.added_by <= turns]
-        is_beside_new_text = any(unwrapped(line.text) not in earlier_texts for line in staying)
-        if is_blank and staying != neighbours and not is_beside_new_text:
+        others_neighbours = [line for line in neighbours if not line.added_by <= turns]
+        is_beside_new_text = any(unwrapped(line.text) not in earlier_texts for line in others_neighbours)
+        if is_blank and others_neighbours != neighbours and not is_beside_new_text:
             for index in present[run[0] : run[-1] + 1]:
                 result[index] = _owned_by(block[index], turns)
     return result

@@ -1,4 +1,4 @@
-"""The decisions for all files of an undo, before they are checked."""
+"""Hold the decisions for all files of an undo, before they are checked."""
 
 from __future__ import annotations
 
@@ -14,11 +14,18 @@ from synapse_git.changes.undo.request import KeptChange, Offer, Updated
 
 @dataclass(frozen=True)
 class Draft:
-    """All mappings are by path. ``obstacles``: they stop the whole undo. ``left``: these do not.
+    """An undo that is worked out but not yet checked. All mappings are keyed by path.
 
-    ``earlier``: the files that go back to a version which they have really had, and when that was.
-    ``ignored``: see `UndoResult`. ``chosen``: the changes that were asked for singly.
-    ``is_narrowed``: other changes of the writer may stay.
+    Attributes:
+        parts: the facts about each file.
+        steps: what to write to each path.
+        cuts: for each text file, which lines the result keeps. Used to check for dependencies.
+        earlier: the files that go back to a version which they once had, and when they had it.
+        obstacles: the reasons to refuse the whole undo.
+        left: the changes that stay, without stopping the undo.
+        ignored: the Git-ignored files that were changed, and that stay as they are.
+        chosen: the changes that were asked for one by one.
+        is_narrowed: only some changes were chosen, so others by the same writer may stay.
     """
 
     parts: Sequence[FilePart]
@@ -32,7 +39,7 @@ class Draft:
     is_narrowed: bool = False
 
     def without(self, paths: Iterable[str]) -> Draft:
-        """A draft that leaves these files as they are, and every file that would exchange a name with one."""
+        """Return a draft that leaves these files unchanged, along with every file linked to them by renames."""
         linked = defaultdict[str, list[str]](list)
         for step in self.steps.values():
             if step.moves_to:

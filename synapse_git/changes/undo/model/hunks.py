@@ -1,4 +1,9 @@
-"""Divide the undo of one text file into hunks, and work out the file with only some of them undone. Pure."""
+"""Divide the undo of one text file into hunks, and work out the file with only some of them undone. Pure.
+
+A file is a list of `Line`s, which includes removed lines. Each has "owners": the writers (agents or the user) who added
+or removed it. The function ``strip`` removes the writers being undone from a set of owners. To undo only some hunks,
+`only_at` renames the writer in all other hunks, so that ``strip`` leaves those alone.
+"""
 
 from __future__ import annotations
 
@@ -16,12 +21,13 @@ from synapse_git.history.lines.line_touch_ups import TouchUp
 from synapse_git.history.lines.writers import NOBODY, Writer, Writers
 from synapse_git.history.storage.records import Place
 
-# The changes that stay count as another writer's, so that `divide` checks them like anybody's.
+# A prefix for the writer's name on the changes that stay. They then count as another writer's, so `divide` checks
+# whether they depend on the undone changes.
 _SPARED = "\0spared "
 
 
 def by_diff(old: bytes, new: bytes, writers: Writers) -> list[Line]:
-    """The line owners of ``new``, if ``writers`` have made it out of ``old``."""
+    """Return the lines with their owners, as if ``writers`` had changed ``old`` into ``new``."""
     texts = line_matching.split(old)
     lines: list[Line] = []
     done = 0
@@ -34,12 +40,15 @@ def by_diff(old: bytes, new: bytes, writers: Writers) -> list[Line]:
 
 
 def remainder(lines: Sequence[Line], strip: OwnerFilter) -> separation.Remainder:
-    """The file without the stripped changes, whatever was built on them. Returning lines follow a new indentation."""
+    """Return the file without the changes that ``strip`` removes, even if other changes depend on them.
+
+    If somebody has reindented the file since, the lines that come back get the new indentation.
+    """
     return separation.without(added_layout.with_new_indentation(lines, strip), strip)
 
 
 def without(paths: Paths, lines: Sequence[Line], strip: OwnerFilter) -> tuple[Cut, list[Line]]:
-    """The file without the stripped changes, as `divide` takes it, and its line owners."""
+    """Return the file without the changes that ``strip`` removes: as a `Cut` for `divide`, and as lines with owners."""
     rest = remainder(lines, strip)
     cut = Cut(paths, rest.selection, rest.content, lambda owners: bool(strip(owners)))
     return cut, [_relabelled(line, real_writer) for line in rest.lines]
@@ -48,7 +57,15 @@ def without(paths: Paths, lines: Sequence[Line], strip: OwnerFilter) -> tuple[Cu
 def only_at(
     places: Sequence[Place], lines: Sequence[Line], strip: OwnerFilter, added: Sequence[int] = ()
 ) -> list[Line]:
-    """``lines``, relabelled so that ``strip`` takes only the changes at ``places``, and the ``added`` rows."""
+    """Return ``lines``, relabelled so that ``strip`` removes only the changes at ``places`` and in the ``added`` rows.
+
+    Rows are those of the current file, counted from 0. Here Ana has added two lines, and only the second is chosen:
+
+    >>> ana = frozenset({Writer(("ana",))})
+    >>> lines = only_at([(1, 2, 0)], [Line(b"one", ana), Line(b"two", ana)], lambda owners: owners - ana)
+    >>> [line.added_by == ana for line in lines]
+    [False, True]
+    """
 
     def spare(writer: Writer) -> Writer:
         if strip(frozenset({writer})) == {writer}:
@@ -59,7 +76,7 @@ def only_at(
     rows: set[int] = set()
     for start, end, _ in places:
         rows.update(range(start, end))
-    # A removed line counts at the row below it.
+    # A removed line has no row, and counts as being at the row below it. So the row after a hunk is included too.
     gaps = rows.union(end for _, end, _ in places)
     rows.update(added)
     result = []
@@ -73,12 +90,13 @@ def only_at(
 
 
 def only_differing(texts: Sequence[bytes], lines: Sequence[Line], strip: OwnerFilter) -> list[Line]:
-    """`only_at` the places where the file differs from ``texts``."""
+    """Like `only_at`, for the places where the current file differs from ``texts``."""
     differences = line_matching.hunks(line_owners.current(lines), texts)
     return only_at([(hunk.start, hunk.end, len(hunk.new)) for hunk in differences], lines, strip)
 
 
 def is_spared(writer: Writer) -> bool:
+    """Return true if `only_at` has relabelled ``writer`` to keep its change."""
     return any(agent.startswith(_SPARED) for agent in writer.agents)
 
 
@@ -89,7 +107,13 @@ def real_writer(writer: Writer) -> Writer:
 
 
 def touched_lines(place: Place, line_count: int) -> tuple[int, int]:
-    """The first and last line number of a hunk. A deletion has those of its neighbours."""
+    """Return the first and last line number of a hunk. For a deletion, return those of the lines around it.
+
+    >>> touched_lines((2, 5, 1), line_count=10)
+    (3, 5)
+    >>> touched_lines((2, 2, 1), line_count=10)
+    (2, 3)
+    """
     start, end, _ = place
     if start < end:
         return start + 1, end

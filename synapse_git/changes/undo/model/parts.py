@@ -1,4 +1,9 @@
-"""What is known about one file of an undo. It has the same form for turns, committed or not, and for a writer."""
+"""Hold what is known about one file of an undo, as a `FilePart`.
+
+The "chosen" changes are those to undo. They are all uncommitted changes of one writer (an agent or the user), or the
+changes of some turns, committed or not. A turn is an agent's work on one prompt. `FilePart` has the same form in all of
+these cases.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +22,10 @@ from synapse_git.history.storage.file_owners import Owned
 
 
 class EarlierVersion(NamedTuple):
-    """The version before the chosen changes. ``span``: when the file had it. The other fields are as in `UndoStep`."""
+    """The version of a file before the chosen changes.
+
+    ``span`` is when the file had this version. The other fields are as in `UndoStep`.
+    """
 
     target: Blob | None
     span: TimeSpan | None = None
@@ -26,14 +34,19 @@ class EarlierVersion(NamedTuple):
 
 
 class Outdated(NamedTuple):
-    """The ``lines`` before the chosen changes, among which those of ``undone`` have been undone since."""
+    """The version of a file before the chosen changes, when it has changes that were undone since.
+
+    Attributes:
+        lines: the lines of that version, with their owners.
+        undone: the writers whose changes were undone since.
+    """
 
     lines: Sequence[Line]
     undone: Writers
 
 
 class Timeline(NamedTuple):
-    """``writes`` lead from ``first``, the version before the chosen turns, to the present one."""
+    """The version of a file before the chosen turns (``first``), and the ``writes`` from there to the current one."""
 
     first: Blob
     writes: Sequence[Write]
@@ -41,63 +54,66 @@ class Timeline(NamedTuple):
 
 @dataclass(frozen=True)
 class FilePart:
-    """The facts about the chosen changes in one file. `decide.decision` says what follows from them."""
+    """The facts about the chosen changes in one file. `decide.decision` decides from them what the file becomes."""
 
-    # The file's present name, also if it is deleted.
+    # The file's current name, or its last name if it is deleted.
     path: str
-    # Its name before all changes in `lines` (`base`), without the chosen changes (`result`), and now (`whole`).
+    # The file's name before all changes in `lines` (`base`), after the undo (`result`), and now (`whole`).
     paths: Paths
     _: KW_ONLY
     # False if no chosen change is in the file any more, or its versions cannot be read.
     has_changes: bool = False
-    # Whose changes stand besides the chosen ones, and are not in `earlier`.
+    # The writers of other changes that the file still has, and that `earlier` lacks.
     others: Writers = NOBODY
-    # Who has renamed the file after the chosen changes did.
+    # The writers who renamed the file again after the chosen changes had renamed it.
     later_renamers: Writers = NOBODY
 
     now: Blob = MISSING
     in_head: Blob | None = None
     # None if the file never had a version that lacks just the chosen changes and the later ones.
     earlier: EarlierVersion | None = None
-    # Set if no later change stands, but older ones were undone since, which `earlier` still has.
+    # Set if the file has no later change, but `earlier` has older changes that were undone since.
     outdated: Outdated | None = None
-    # None in the undo of a writer.
+    # The file's writes since the chosen turns began. None if all changes of a writer are undone.
     timeline: Timeline | None = None
 
-    # Who added and removed each line. None if the file cannot be divided.
+    # The lines, with who added and removed each. None if the file cannot be undone line by line.
     lines: Sequence[Line] | None = None
-    # Set if `lines` are the recorded owners, in Git's form. Otherwise they are replayed, in the worktree's form.
+    # Set if `lines` come from the owners that the history has recorded, and have the text as Git stores it. Otherwise
+    # they come from replaying the file's changes, and have the text as it is in the worktree.
     recorded: Owned | None = None
-    # Who owns a line together with the chosen turns.
+    # Reports the other writers who own a line together with the chosen turns.
     shared: KeptChange | None = None
     # The file's mode without the chosen changes.
     mode: int = 0
-    # It is a new file, and undos have taken the lines with which it was created.
+    # True if the file is new, and earlier undos have taken out the lines with which it was created.
     is_creation_undone: bool = False
     is_filtered: bool = False
 
-    # What makes these facts incomplete or unreliable, such as a missing copy. It stops the undo.
+    # Problems that make these facts incomplete or unreliable, such as a missing copy. They stop the undo.
     obstacles: Sequence[KeptChange] = ()
-    # Set if the file has lines like the chosen ones. If none of them goes, they were written again.
+    # Set if the file has lines that look like the chosen ones. If the undo finds no line to take out, this reports that
+    # somebody has written the lines again.
     lookalikes: KeptChange | None = None
-    # What stays in any case.
+    # Reports the changes that stay in any case.
     left: Sequence[KeptChange] = ()
-    # Steps that only take the writer's name off changes which stay.
+    # Steps that keep a file's content, and only remove the writer from the owners of changes that stay.
     relabels: Sequence[UndoStep] = ()
 
-    # Others' lines that go along with the chosen ones, and where the person's corrections are among them.
+    # The texts of others' lines that are undone along with the chosen changes.
     taken_along: frozenset[bytes] = frozenset()
+    # The positions of the user's corrections among those lines.
     corrections: Sequence[LineRange] = ()
     # HEAD may have some of the chosen changes.
     may_be_committed: bool = False
-    # A version comes from Git, and so lacks what a clean filter strips.
+    # True if a version is read from Git, and so lacks what a clean filter strips.
     is_from_git: bool = False
     # Some of the changes are only probably the writer's.
     is_guessed: bool = False
-    # Those changes have left content that the person may have saved. A reset or a deletion leaves none.
+    # True if those uncertain changes have left content that the user may have saved. A reset or a deletion leaves none.
     may_hold_a_save: bool = False
 
     @property
     def is_created(self) -> bool:
-        """Have the chosen turns created the file?"""
+        """True if the chosen turns created the file."""
         return self.timeline is not None and not self.timeline.first.mode

@@ -1,4 +1,4 @@
-"""What an undo makes of each path."""
+"""Describe what an undo writes to each path (`UndoStep`), and load the file versions that it needs."""
 
 from __future__ import annotations
 
@@ -20,14 +20,19 @@ ONE_PIECE = "Git converts it with a filter, so it cannot be divided. First undo 
 
 
 class UndoStep(NamedTuple):
-    """The file, recorded as ``state``, becomes ``target``; None stands for HEAD's version.
+    """The write or deletion of one path in an undo.
 
-    ``raw``: the target is in the worktree's form, not in the one that Git stores.
-    ``lines``: the line owners before, if it is text. ``owned``: the owners afterwards, if they are known.
-    ``moves_to``: the path whose step takes over the content that this file has now.
-    ``places``: where a divided text changes. ``is_part``: only some of its hunks are undone.
-    ``is_committed``: HEAD may have some of what is undone.
-    ``kept_imports``: the names whose imports stay, since other changes need them.
+    Attributes:
+        state: what the edit history has recorded about the file now, if anything.
+        target: the version that the file gets. None stands for HEAD's version.
+        raw: ``target`` is in the form that the worktree has, not in the form that Git stores.
+        lines: for a text file, who added or removed each line, before the undo.
+        owned: who owns the file's changes after the undo, if that is known.
+        moves_to: if a rename is undone, the path whose step takes over this file's content.
+        places: the positions of the undone hunks, if the file keeps other changes.
+        is_part: only some of the file's hunks were chosen.
+        is_committed: HEAD may have some of the undone changes.
+        kept_imports: the names whose imports stay, because other changes need them.
     """
 
     path: str
@@ -50,26 +55,26 @@ class UndoStep(NamedTuple):
 
 
 class TimeSpan(NamedTuple):
-    """When a file had a version, in Unix seconds."""
+    """The period during which a file had a certain version, in Unix seconds."""
 
     start: float
     end: float
 
     @classmethod
     def before(cls, entry: Entry) -> TimeSpan:
-        """Of the version that ``entry`` replaced."""
+        """Return the period of the version that ``entry`` replaced."""
         return cls(entry.before.at if entry.before else 0.0, entry.at)
 
 
 def present_version(work: Work, path: str) -> VersionRef:
-    """The file as the history has last seen it. Raises: CheckoutError."""
+    """Return the version of the file that the edit history saw last, or else HEAD's. Raises: CheckoutError."""
     if state := work.store.file(work.worktree, path):
         return VersionRef.of_copy(path, state.copy)
     return VersionRef.of_git(path, file_at(work.tree, refs.head(work.tree.git_dir), path))
 
 
 def load(work: Work, copy: Copy) -> Blob | None:
-    """An earlier version in the worktree's form; None if its content was not kept."""
+    """Return the content of an earlier version as the worktree had it, or None if the history has not kept it."""
     if not copy.mode:
         return Blob(0, b"")
     content = work.store.blobs.get(copy.blob) if copy.blob and not copy.outdated else None
@@ -77,6 +82,7 @@ def load(work: Work, copy: Copy) -> Blob | None:
 
 
 def is_kept(copy: Copy) -> bool:
+    """Return true if this version can be restored. A missing file needs no stored content."""
     return not copy.mode or (bool(copy.blob) and not copy.outdated)
 
 
@@ -85,12 +91,15 @@ def is_text(blob: Blob) -> bool:
 
 
 def places_of(cut: Cut) -> tuple[Place, ...]:
-    """Where the result differs from the whole file."""
-    now, then = cut.whole.content.split(b"\n"), cut.result.content.split(b"\n")
+    """Return the hunks in which the result of ``cut`` differs from the current file.
+
+    Each is the start and end row in the current file, counted from 0, and the number of lines that replace those rows.
+    """
+    current_lines, result_lines = cut.whole.content.split(b"\n"), cut.result.content.split(b"\n")
     common = []
     for row, index in enumerate(cut.whole.indexes):
         result_row = cut.result.rows.get(index)
-        if result_row is not None and now[row : row + 1] == then[result_row : result_row + 1]:
+        if result_row is not None and current_lines[row : row + 1] == result_lines[result_row : result_row + 1]:
             common.append((row, result_row))
     places = []
     start = result_start = 0
