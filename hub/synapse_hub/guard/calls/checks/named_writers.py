@@ -1,6 +1,8 @@
-"""Find whose changes `synapse-git commit --of NAME`, `undo NAME` or `split --of NAME` would take, before it runs.
+"""Find whose changes `synapse-git commit --of NAME`, `undo NAME` or `split --of NAME` would take.
 
-That lets the person be asked at once. The commands check again, so a form that is not recognised here gains nothing.
+An agent may need the user's approval to take the uncommitted changes of another "writer" (an agent or the user). This
+check runs before the command, so that the user can be asked at once. The commands check again when they run, so an
+agent gains nothing by a spelling that is not recognised here.
 """
 
 from __future__ import annotations
@@ -25,31 +27,31 @@ from synapse_hub.guard.rules.model.owners import OWN
 from synapse_hub.shell.model.command import ShellCommand, Word
 from synapse_hub.shell.model.options import all_values, arguments
 
-# As in `undo NAME -- a.py:3-9`.
+# The line ranges at the end of a path, such as `:3-9` in `undo NAME -- a.py:3-9`.
 _LINES = re.compile(r":\d[\d,-]*$")
 
 
 def findings(ctx: CheckContext, commands: Sequence[ShellCommand]) -> Iterator[Finding]:
-    """Look at those of ``commands`` that name another writer. Raises: SynapseError."""
-    for called in filter(None, map(own_commands.own_call, commands)):
-        given = arguments(called.words, "C agent hub of turn since m message F file from at")
-        writers = [name for name in all_values(called.words, "of") if name]
-        specs = called.words[called.words.index("--") + 1 :] if given.after else []
-        match [] if given.has("h", "help") else given.operands:
+    """Yield findings for each command that would take another writer's changes. Raises: SynapseError."""
+    for own_call in filter(None, map(own_commands.own_call, commands)):
+        parsed = arguments(own_call.words, "C agent hub of turn since m message F file from at")
+        writers = [name for name in all_values(own_call.words, "of") if name]
+        specs = own_call.words[own_call.words.index("--") + 1 :] if parsed.after else []
+        match [] if parsed.has("h", "help") else parsed.operands:
             case ["commit", *operands] if writers:
-                # Beside --turn, an operand may be a further turn.
-                if work := _work_of_others(ctx, called, writers, specs if given.has("turn") else operands):
-                    yield from work.of_commit(writers)
-            case ["undo", str(writer), *_] if not given.has("dry-run", "committed", "with-doubtful"):
-                if work := _work_of_others(ctx, called, [writer], specs):
-                    yield from work.of_undo(writer)
+                # With --turn, an operand may be another turn, so only the words after `--` count as paths.
+                if chosen_files := _work_of_others(ctx, own_call, writers, specs if parsed.has("turn") else operands):
+                    yield from chosen_files.of_commit(writers)
+            case ["undo", str(writer), *_] if not parsed.has("dry-run", "committed", "with-doubtful"):
+                if chosen_files := _work_of_others(ctx, own_call, [writer], specs):
+                    yield from chosen_files.of_undo(writer)
             case ["split", *_] if writers:
-                if work := _work_of_others(ctx, called, writers, ()):
-                    yield from work.of_split(writers[-1])
+                if chosen_files := _work_of_others(ctx, own_call, writers, ()):
+                    yield from chosen_files.of_split(writers[-1])
 
 
 class _ChosenFiles:
-    """The uncommitted changes in the files that a command names, or in all."""
+    """The uncommitted changes in the files that a command names, or in all files if it names none."""
 
     def __init__(self, ctx: CheckContext, here: Checkout, paths: Sequence[str]) -> None:
         self._ctx = ctx
@@ -66,8 +68,10 @@ class _ChosenFiles:
 
     def of_commit(self, writers: Sequence[str]) -> Iterator[Finding]:
         sessions, agent = self._ctx.sessions, self._ctx.agent
-        has_own = agent in writers or any(sessions.is_left_over([name], agent) for name in writers if name != YOU)
-        is_joint = has_own and YOU not in writers
+        includes_own_changes = agent in writers or any(
+            sessions.is_left_over([name], agent) for name in writers if name != YOU
+        )
+        is_joint = includes_own_changes and YOU not in writers
         for writer in dict.fromkeys(writers):
             paths = self._paths_of(writer)
             if not (is_joint and self._is_joined(writer, paths)):
@@ -81,7 +85,9 @@ class _ChosenFiles:
         if not paths or holder == OWN:
             return
         yield Finding(f"synapse-git {action}", NamedWork(action, ctx.place(here), holder, tuple(paths), is_joint))
-        if holder.is_live:  # no approval outranks an explicit claim, so nobody is asked in vain
+        # The user's approval does not override an explicit claim (one that was asked for, not taken by an edit). Report
+        # such claims now, so that the user is not asked about a command that would be refused anyway.
+        if holder.is_live:
             claimed = [path for path in paths if not ctx.claims.is_held_only_by_edits(ctx.agent, here, path)]
             yield from claim_findings.of_others(ctx, here, in_tree(claimed, here), is_edit=False)
 
@@ -89,7 +95,10 @@ class _ChosenFiles:
         return [file.path for file in self._files if any(map(written_by(writer), file.owners))]
 
     def _received_from(self, writer: str) -> Iterator[str]:
-        """The files with lines that ``writer`` has passed to the caller. An undo of the writer takes those too."""
+        """Yield the files with lines that the calling agent has taken over from ``writer``, as in a handoff.
+
+        An undo of ``writer`` removes those lines too.
+        """
         recorded = self._ctx.unfinished(self._here)
         for file in self._files:
             undone = filter(UndoRequest(writer).selects, recorded[file.path].ownership.owners)
@@ -97,16 +106,22 @@ class _ChosenFiles:
                 yield file.path
 
     def _is_joined(self, partner: str, paths: Sequence[str]) -> bool:
-        """Has one rewritten the other's lines in all these files? Git's hook counts that as building on them."""
+        """Return true if, in each of ``paths``, the agent or ``partner`` has rewritten lines of the other.
+
+        Git's hook counts such a rewrite as building on the other writer's lines.
+        """
         joined = moves.joined_files(self._work.lines(), written_by(self._ctx.agent))
         return all(any(map(written_by(partner), joined.get(path, ()))) for path in paths)
 
 
 def _work_of_others(
-    ctx: CheckContext, called: OwnCall, writers: Sequence[str], specs: Sequence[Word]
+    ctx: CheckContext, own_call: OwnCall, writers: Sequence[str], specs: Sequence[Word]
 ) -> _ChosenFiles | None:
-    """None if the command runs outside a guarded checkout, or names only writers whose work the agent may take."""
-    directory = own_commands.own_step(*called).directory
+    """Return the files with uncommitted changes that match the pathspecs ``specs``, or all without ``specs``.
+
+    Return None if the command runs outside a guarded checkout, or if the agent may take the changes of all ``writers``.
+    """
+    directory = own_commands.own_step(*own_call).directory
     here = ctx.checkout(directory) if directory else None
     if not here or all(owners.of_named(writer, ctx.view, here.outer.root) == OWN for writer in writers):
         return None

@@ -1,7 +1,8 @@
 """Refuse ``gh pr merge NUMBER --delete-branch`` if it may remove a worktree that somebody needs.
 
-gh removes the worktree that has the pull request's branch. Only the forge knows which branch a number stands for, so
-the agent is asked to name it. That form is then judged as ``git worktree remove`` is.
+That command also removes the worktree in which the pull request's branch is checked out. Only the forge (such as
+GitHub) knows which branch a number stands for, so the agent is asked to name the branch instead. A merge that names its
+branch is checked in the same way as ``git worktree remove``.
 """
 
 from __future__ import annotations
@@ -23,7 +24,7 @@ from synapse_hub.shell.model.effects import UNKNOWN_REVISION, EndsPullRequest, R
 
 
 def check(ctx: CheckContext, commands: Sequence[ShellCommand]) -> None:
-    """Refuse such a merge among ``commands``. Raises: Denied, CheckoutError."""
+    """Refuse a merge by number that may remove a worktree which is still needed. Raises: Denied, CheckoutError."""
     for command in commands:
         step = forge_commands.forge_step(command)
         if not step or EndsPullRequest(UNKNOWN_REVISION, removes_worktree=True) not in step.effects:
@@ -34,21 +35,22 @@ def check(ctx: CheckContext, commands: Sequence[ShellCommand]) -> None:
 
 
 def _check_worktrees(ctx: CheckContext, here: Checkout, command: ShellCommand) -> None:
-    lines = mainlines.read(here.common_dir)
+    main_branches = mainlines.read(here.common_dir)
     effects = [effect for step in ctx.steps for effect in step.effects]
-    # A worktree that the line removes by its name has been judged already.
-    judged = {path for effect in effects if isinstance(effect, Removes) for path in effect.paths}
+    # If the command line also removes a worktree by name, that removal has been checked already.
+    already_checked = {path for effect in effects if isinstance(effect, Removes) for path in effect.paths}
     for branch, root in forge_effects.other_worktrees(here.git_dir).items():
-        if root in judged or not forge_effects.may_have_pull_request(lines, ctx.refs(here), branch):
+        if root in already_checked or not forge_effects.may_have_pull_request(main_branches, ctx.refs(here), branch):
             continue
         if _would_be_stopped(ctx, root):
             raise Denied(_explain(command, branch, root))
 
 
 def _would_be_stopped(ctx: CheckContext, root: str) -> bool:
-    """Would ``git worktree remove`` be stopped? Nobody is asked about a dirty worktree, which Git refuses to remove."""
+    """Return true if the guard would refuse ``git worktree remove`` for ``root``, or would ask the user first."""
     verdict = verdict_on_removal(ctx, root)
     if verdict is Permission.ASK:
+        # Git itself refuses to remove a worktree with uncommitted changes, so there is no need to ask about one.
         return not git.output(root, "status", "--porcelain", "--ignore-submodules")
     return verdict is not Permission.ALLOW
 
@@ -61,5 +63,5 @@ def _explain(command: ShellCommand, branch: str, root: str) -> Explanation:
     )
     words = forge_commands.with_selector(command, "BRANCH")
     named_form = " ".join("…" if word is None else texts.shell(word) for word in words)
-    way = f"Name the branch instead (`gh pr list` shows it):  {named_form}"
-    return Explanation(reason, (way, KEEP_THE_BRANCH))
+    advice = f"Name the branch instead (`gh pr list` shows it):  {named_form}"
+    return Explanation(reason, (advice, KEEP_THE_BRANCH))

@@ -1,4 +1,8 @@
-"""Refuse to remove a worktree whose code the main checkout's virtualenv imports, after an install in that worktree."""
+"""Refuse to remove a worktree from which the main checkout's virtualenv imports the project.
+
+An editable install (``pip install -e .``) in a linked worktree can repoint the main checkout's virtualenv at that
+worktree. The virtualenv then stops working when the worktree is removed.
+"""
 
 from __future__ import annotations
 
@@ -18,9 +22,13 @@ from synapse_hub.shell.model.effects import EndsPullRequest, Removes, RemovesWor
 def check_removal(
     notices: Notices, run: HookRun, steps: Sequence[Step], on_unrepaired: Callable[[Checkout], None]
 ) -> None:
-    """Refuse once to remove or move such a worktree. Raises: Denied, CheckoutError.
+    """Refuse the first attempt to remove or move such a worktree, and say how to repair the virtualenv.
 
-    ``on_unrepaired`` is called with the agent's checkout if the agent repeats the call without the repair.
+    Args:
+        on_unrepaired: called with the agent's checkout if the agent repeats the call without the repair.
+
+    Raises:
+        Denied, CheckoutError.
     """
     removals = (Removes, RemovesWorktree, EndsPullRequest)
     removing = [step for step in steps if any(isinstance(effect, removals) for effect in step.effects)]
@@ -29,11 +37,12 @@ def check_removal(
     folders = [os.path.realpath(path) for path in paths if os.path.isdir(path)]
     if not folders or not run.home:
         return
-    for found in leads_back.repointed(run.home.common_dir):
-        if not any(repo_paths.covers(folder, found.worktree) for folder in folders):
+    for repointed in leads_back.repointed(run.home.common_dir):
+        if not any(repo_paths.covers(folder, repointed.worktree) for folder in folders):
             continue
-        if notices.remember_if_new(run.agent, f"removal of {found.worktree} under {found.virtualenv}"):
-            ways = (found.repair, "Then repeat the call. It is refused only this once.")
-            raise Denied(Explanation(f"{found.problem}, and would stop working without it.", ways))
-        # The agent has not repaired it, and the turn's end cannot find it once the worktree is gone.
+        if notices.remember_if_new(run.agent, f"removal of {repointed.worktree} under {repointed.virtualenv}"):
+            advice = (repointed.repair, "Then repeat the call. It is refused only this once.")
+            raise Denied(Explanation(f"{repointed.problem}, and would stop working without it.", advice))
+        # The agent has repeated the call without repairing the virtualenv. Report that now: once the worktree is gone,
+        # the check at the end of the agent's turn can no longer detect the problem.
         on_unrepaired(run.home)

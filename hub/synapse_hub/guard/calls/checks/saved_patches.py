@@ -1,4 +1,9 @@
-"""Whose uncommitted lines go when a patch, a here-document, a stash or `synapse-git diff` is applied in reverse."""
+"""Find whose uncommitted lines would be lost when a patch is applied in reverse.
+
+Say Ana saves `git diff` to a file, and later runs `git apply -R` on that file. If the diff includes Ben's uncommitted
+lines, those are discarded too. The patch may come from a file, a here-document, `git stash show -p` or `synapse-git
+diff`. Start reading at `findings`.
+"""
 
 from __future__ import annotations
 
@@ -31,22 +36,32 @@ _HUNK = re.compile(rb"(?m)^@@.*\n((?:[-+ \\].*\n?|\r?\n)*)")
 
 
 class _Hunk(NamedTuple):
-    """``found``: the lines that it expects in the file, of which those at ``taken`` go. ``restored``: those it adds."""
+    """One hunk of a patch, read in the direction in which it is applied.
 
-    found: list[bytes]
-    taken: list[int]
+    Attributes:
+        expected: the lines that must be in the file, including the context.
+        removed_at: the indexes in ``expected`` of the lines that the hunk removes.
+        restored: the lines that the hunk adds.
+    """
+
+    expected: list[bytes]
+    removed_at: list[int]
     restored: set[bytes]
 
 
 def findings(ctx: CheckContext, commands: Sequence[ShellCommand]) -> Iterator[Finding]:
-    """Find those losses. A reversed ``git diff`` of the same line is an effect of its step. Raises: CheckoutError."""
+    """Yield a finding for each command whose patch would discard somebody else's lines. Raises: CheckoutError.
+
+    ``git diff | git apply -R`` is not handled here: the command's `Step` already has that discard among its effects.
+    """
     for command in commands:
         applied = reversed_patches.application(command)
         here = ctx.checkout(applied.directory) if applied else None
         if not applied or not here:
             continue
+        # `command.applies` is the earlier command of the same command line that prints the patch, if there is one.
         if command.applies is None:
-            changed = [file for text in _texts(command, applied) for file in _by_text(ctx, here, applied, text)]
+            changed = [file for text in _patch_texts(command, applied) for file in _by_text(ctx, here, applied, text)]
         elif command.applies.program == "synapse-git" and applied.is_reverse:
             changed = [*_by_writer(ctx, here, command.applies)]
         elif patch := _stashed_patch(here, command.applies):
@@ -61,12 +76,12 @@ def findings(ctx: CheckContext, commands: Sequence[ShellCommand]) -> Iterator[Fi
 
 
 def _by_writer(ctx: CheckContext, here: Checkout, diff: ShellCommand) -> Iterator[File]:
-    """The files of ``synapse-git diff [WRITER] [-- PATH…]``, each with the owners whose changes that prints."""
+    """Yield the files in ``synapse-git diff [WRITER] [-- PATH…]``, each with the owners of the changes shown."""
     words = [word or "" for word in diff.words[2:]]
     separator = words.index("--") if "--" in words else len(words)
     given = arguments(words[:separator], "turn agent C")
     if not given.operands and given.has("turn", "last"):
-        return  # only the history knows whose turn that is
+        return  # the command names no writer, and only the edit history knows whose turn it means
     unfinished = ctx.unfinished(here)
     for path in pathspecs.matching(here, diff.directory, words[separator + 1 :] or EVERYTHING, unfinished):
         owners = ctx.owners(unfinished[path].ownership.owners, here)
@@ -78,7 +93,7 @@ def _by_writer(ctx: CheckContext, here: Checkout, diff: ShellCommand) -> Iterato
 
 
 def _stashed_patch(here: Checkout, show: ShellCommand) -> bytes:
-    """What a ``git stash show -p`` prints; empty for another command."""
+    """Return the patch that ``git stash show -p`` prints, or b'' if ``show`` is another command."""
     revision = reversed_patches.shown_stash(show)
     stash = git.commit_id(here.root, revision) if revision else ""
     if not stash:
@@ -91,7 +106,7 @@ def _stashed_patch(here: Checkout, show: ShellCommand) -> bytes:
     return os.fsencode("\n".join(patches))[:HISTORY_MAX_FILE_BYTES]
 
 
-def _texts(command: ShellCommand, applied: Application) -> Iterator[bytes]:
+def _patch_texts(command: ShellCommand, applied: Application) -> Iterator[bytes]:
     yield from (os.fsencode(text) for text in command.input if "\n" in text)
     for path in filter(os.path.isfile, applied.files):
         with suppress(OSError):
@@ -99,10 +114,11 @@ def _texts(command: ShellCommand, applied: Application) -> Iterator[bytes]:
 
 
 def _by_text(ctx: CheckContext, here: Checkout, applied: Application, patch: bytes) -> Iterator[File]:
-    """The files that a unified diff takes back, each with the owners of the lines that go."""
+    """Yield the files in which ``patch`` is applied in reverse, each with the owners of the changes undone."""
     parts = _FILE_HEADER.split(patch)
     for old, new, body in zip(parts[1::3], parts[2::3], parts[3::3], strict=True):
-        was_saved_reversed = old.startswith(b"b/")  # by `git diff -R`
+        # `git diff -R` swaps the `a/` and `b/` prefixes. Such a patch undoes changes when it is applied forwards.
+        was_saved_reversed = old.startswith(b"b/")
         if applied.is_reverse == was_saved_reversed:
             continue
         path = _target(here, applied, old if new == b"/dev/null" else new)
@@ -118,45 +134,48 @@ def _by_text(ctx: CheckContext, here: Checkout, applied: Application, patch: byt
 
 
 def _target(here: Checkout, applied: Application, header: bytes) -> str:
-    """The file that a header means, as Git calls it; '' if the command skips it."""
+    """Return the path in a patch's file header, relative to the checkout, or '' if the command skips the file."""
     name = "/".join(pathspecs.unquoted(os.fsdecode(header)).split("/")[applied.strip :])
     if any(fnmatchcase(name, pattern) for pattern in applied.excluded):
         return ""
     if applied.only and not any(fnmatchcase(name, pattern) for pattern in applied.only):
         name = next((path for path in applied.only if path.endswith(f"/{name}")), "")
     full = joined(os.path.realpath(applied.directory), name)
-    # In a subdirectory, Git still takes the paths of its own diffs from the top.
+    # Even in a subdirectory, `git apply` reads the paths of a Git diff as relative to the top of the checkout. So keep
+    # the name as it is unless it exists below the command's directory.
     return os.path.relpath(full, os.path.realpath(here.root)) if name and os.path.lexists(full) else name
 
 
 def _read_hunk(text: bytes, *, is_reverse: bool) -> _Hunk:
-    goes, returns = (b"+", b"-") if is_reverse else (b"-", b"+")
+    removal_mark, restoring_mark = (b"+", b"-") if is_reverse else (b"-", b"+")
     hunk = _Hunk([], [], set())
     for row in text.rstrip(b"\r\n").split(b"\n"):
         mark, line = row[:1], row[1:].rstrip()
-        if mark == goes:
-            hunk.taken.append(len(hunk.found))
-        if mark == returns:
+        if mark == removal_mark:
+            hunk.removed_at.append(len(hunk.expected))
+        if mark == restoring_mark:
             hunk.restored.add(line)
         elif mark != b"\\":
-            hunk.found.append(line)
+            hunk.expected.append(line)
     return hunk
 
 
 def _undone_by(hunk: _Hunk, lines: Sequence[Line]) -> Writers:
-    """The writers whose changes the hunk takes back. Where its context has changed, equal lines count anywhere."""
+    """Return the writers whose added lines the hunk removes, or whose removed lines it restores."""
+    # `lines` also has the removed lines. `positions` are the indexes of the lines that are in the file now.
     positions = [index for index, line in enumerate(lines) if not line.removed_by]
     texts = [lines[index].text.rstrip() for index in positions]
-    size = len(hunk.found)
-    starts = [start for start, text in enumerate(texts) if [text] == hunk.found[:1]]
-    starts = [start for start in starts if texts[start : start + size] == hunk.found]
+    size = len(hunk.expected)
+    starts = [start for start, text in enumerate(texts) if [text] == hunk.expected[:1]]
+    starts = [start for start in starts if texts[start : start + size] == hunk.expected]
     if len(starts) == 1:
-        taken = [lines[positions[starts[0] + offset]] for offset in hunk.taken]
+        removed = [lines[positions[starts[0] + offset]] for offset in hunk.removed_at]
         bounds = [0, *positions, len(lines)]
         nearby = lines[bounds[starts[0]] : bounds[starts[0] + size + 1]]
     else:
-        going = {hunk.found[offset] for offset in hunk.taken}
-        taken = [lines[index] for index, text in zip(positions, texts, strict=True) if text in going]
+        # The hunk's context has changed, or fits in several places. Count lines with the same text anywhere.
+        removed_texts = {hunk.expected[offset] for offset in hunk.removed_at}
+        removed = [lines[index] for index, text in zip(positions, texts, strict=True) if text in removed_texts]
         nearby = lines
     restored = [line for line in nearby if line.text.rstrip() in hunk.restored]
-    return NOBODY.union(*(line.added_by for line in taken), *(line.removed_by for line in restored))
+    return NOBODY.union(*(line.added_by for line in removed), *(line.removed_by for line in restored))

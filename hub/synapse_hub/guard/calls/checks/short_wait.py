@@ -1,4 +1,4 @@
-"""Hold a call back for a moment, within the deadline of its hook."""
+"""Delay a tool call for a few seconds until an obstacle is gone, without missing the deadline of its hook."""
 
 from __future__ import annotations
 
@@ -14,14 +14,18 @@ _POLL_S = 0.1
 
 
 class ShortWait:
-    """All waits of one object share a deadline. ``has_waited``: one of them has met an obstacle."""
+    """A time budget that one or more waits share. ``has_waited`` is true once any of them has had to sleep."""
 
     def __init__(self) -> None:
         self.has_waited = False
         self._deadline = time.monotonic() + min(_WAIT_S, git.time_left() - 1)
 
     def until_clear(self, obstacle: Callable[[], Explanation | None]) -> None:
-        """Poll until there is no obstacle. Raises: Denied, with the one that is left at the deadline."""
+        """Poll until ``obstacle`` returns None.
+
+        Raises:
+            Denied: the obstacle is still there at the deadline. The exception carries its explanation.
+        """
         while explanation := obstacle():
             if time.monotonic() > self._deadline:
                 raise Denied(explanation)

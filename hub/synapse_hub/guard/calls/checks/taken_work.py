@@ -1,6 +1,7 @@
-"""Find out which commits, stash entries, worktrees and processes an approved call has really taken.
+"""Find out which commits, stash entries, worktrees and processes an approved tool call has really removed.
 
-Its exit status does not tell: a line may fail after its reset, or succeed without reaching it.
+The exit status does not tell: a command line may fail after its `git reset`, or succeed without reaching the reset. So
+`watch` notes the state before the call, and returns a function that compares it with the state afterwards.
 """
 
 from __future__ import annotations
@@ -34,7 +35,13 @@ FindTaken = Callable[[], set[str]]
 
 
 def watch(checkouts: Checkouts, fact: Fact) -> FindTaken:
-    """Note the state of what ``fact`` is about, before its call runs. Raises: CheckoutError."""
+    """Note the state of whatever ``fact`` says the call endangers. Return a function that lists what is gone.
+
+    Call this before the tool call runs.
+
+    Raises:
+        CheckoutError.
+    """
     match fact:
         case Rewind() | DroppedCommits():
             return _WatchedCommits(checkouts.at(fact.place.root).common_dir, fact).taken
@@ -57,7 +64,11 @@ def watch(checkouts: Checkouts, fact: Fact) -> FindTaken:
 
 
 class _WatchedCommits:
-    """A commit is taken if it has left the branch in question, or the last branch or HEAD that had it."""
+    """The commits that a call may drop.
+
+    A commit counts as taken if it has left the affected branch, or if the last branch or HEAD that had it no longer
+    does.
+    """
 
     def __init__(self, common_dir: str, fact: Rewind | DroppedCommits) -> None:
         self._common_dir = common_dir
@@ -86,7 +97,7 @@ class _WatchedCommits:
             if new is None and ref == self._named_ref:
                 return self._commits
             if new is not None and new != old:
-                taken |= self._among(old, "--not", new)
+                taken |= self._watched_among(old, "--not", new)
         return taken
 
     def _tips(self) -> dict[str, str]:
@@ -94,11 +105,11 @@ class _WatchedCommits:
 
     def _unreachable(self) -> set[str]:
         if self._is_remote:
-            return self._among(*self._commits, "--not", "--remotes")
-        # Without the refs, --all stands for the HEAD of each worktree.
-        return self._among(*self._commits, "--not", "--branches", "--exclude=refs/*", "--all")
+            return self._watched_among(*self._commits, "--not", "--remotes")
+        # With every ref excluded, --all stands for just the HEAD of each worktree.
+        return self._watched_among(*self._commits, "--not", "--branches", "--exclude=refs/*", "--all")
 
-    def _among(self, *revisions: str) -> set[str]:
+    def _watched_among(self, *revisions: str) -> set[str]:
         return self._commits.intersection(commit_lists.ids(self._common_dir, *revisions, missing="skip"))
 
 
@@ -111,6 +122,7 @@ def _operation_state(here: Checkout) -> tuple[set[str], str]:
 
 
 def _disturbed_checkout(here: Checkout, before: tuple[set[str], str]) -> set[str]:
+    """Return the checkout's root if its HEAD or its operation in progress, such as a rebase, has changed."""
     return set() if _operation_state(here) == before else {here.root}
 
 
@@ -119,6 +131,10 @@ def _removed_worktree(root: str) -> set[str]:
 
 
 def _exited(starts: Mapping[int, str]) -> set[str]:
+    """Wait briefly for the processes to exit, and return the PIDs of those that have.
+
+    ``starts`` maps each PID to the start time of its process.
+    """
     deadline = time.monotonic() + _EXIT_WAIT_S
     while True:
         exited = {str(pid) for pid, start in starts.items() if not processes.is_running(pid, start)}

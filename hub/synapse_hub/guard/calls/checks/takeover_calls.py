@@ -1,6 +1,6 @@
-"""Ask the person before `synapse-git adopt NAME --take-over` runs.
+"""Ask the user for approval before an agent runs `synapse-git adopt NAME --take-over`.
 
-The hub checks the yes again when the command arrives, so a form that is not recognised here is refused there.
+The hub checks for the approval again when the command runs. So a spelling that is not recognised here is refused then.
 """
 
 from __future__ import annotations
@@ -16,16 +16,17 @@ from synapse_hub.shell.model.options import arguments
 
 
 def questions(consent: TakeoverConsent, agent: str, commands: Sequence[ShellCommand]) -> Iterator[ApprovalItem]:
-    """A question for each takeover among ``commands`` that needs a yes."""
-    for called in filter(None, map(own_commands.own_call, commands)):
-        given = arguments(called.words, "C agent hub to")
-        if not given.has("take-over") or given.has("h", "help", "to"):
+    """Yield a question for each takeover among ``commands`` that needs the user's approval."""
+    for own_call in filter(None, map(own_commands.own_call, commands)):
+        parsed = arguments(own_call.words, "C agent hub to")
+        if not parsed.has("take-over") or parsed.has("h", "help", "to"):
             continue
-        match given.operands:
+        match parsed.operands:
             case ["adopt", str(name)]:
                 try:
                     question = consent.question(agent, name)
-                except Rejected:  # the command says why, and nobody is asked in vain
+                except Rejected:
+                    # The command will fail and explain why, so there is no point in asking the user.
                     continue
                 if question:
                     yield question

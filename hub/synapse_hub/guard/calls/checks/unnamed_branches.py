@@ -1,4 +1,10 @@
-"""Judge a forced deletion of branches that only the shell can name by its worst case."""
+"""Check a forced deletion of branches whose names are not known until the shell runs the command.
+
+An example is ``git branch | xargs git branch -D``. The check assumes the worst case: that the command deletes every
+branch whose name could fit.
+
+The "outline" of an unknown word is its text, with a placeholder for each unknown part. See `unknown_words`.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +26,7 @@ from synapse_hub.shell.language import unknown_words
 from synapse_hub.shell.model.command import ShellCommand
 from synapse_hub.shell.model.effects import UNKNOWN_REVISION, MovesBranch
 
-# By verb, the words after which the name of a new branch follows.
+# For each Git subcommand, the words that come directly before the name of a new branch.
 _BEFORE_NEW_NAME = {
     "branch": ("branch",),
     "checkout": ("-b", "-qb"),
@@ -30,24 +36,26 @@ _BEFORE_NEW_NAME = {
 
 
 def findings(ctx: CheckContext, commands: Sequence[ShellCommand], index: int) -> Iterator[Finding]:
-    """Name one branch that the current step, the command at ``index``, must not take. Raises: CheckoutError."""
+    """Yield one branch that the command at ``index`` might delete and must not, if any. Raises: CheckoutError."""
     step, command = ctx.steps[index], commands[index]
-    by_branch = command.program == "git" and MovesBranch(UNKNOWN_REVISION) in step.effects
-    if not by_branch and not _deletes_unknown_ref(command):
+    is_branch_command = command.program == "git" and MovesBranch(UNKNOWN_REVISION) in step.effects
+    if not is_branch_command and not _deletes_unknown_ref(command):
         return
     here = ctx.checkout(step.directory) if step.directory else None
-    earlier = [before for before in commands[:index] if git_verb(before)]
+    earlier = [other for other in commands[:index] if git_verb(other)]
     if not here or _lists_only_merged(command, earlier):
         return
     patterns = _patterns(command, earlier)
-    prefix = "" if by_branch else LOCAL
+    prefix = "" if is_branch_command else LOCAL
     candidates = []
     for branch in branch_logs.tips(here.common_dir):
         if any(fnmatchcase(prefix + branch, pattern) for pattern in patterns):
             candidates.append(branch)
+    # A common cleanup deletes only the branches that `git branch -vv` marks as "gone".
     if gone_branches.feed_command(command, commands[:index]):
         candidates = sorted(gone_branches.possible(here.root).intersection(candidates))
-    if by_branch:  # it spares those that are checked out
+    # Unlike `git update-ref -d`, `git branch -D` does not delete a branch that is checked out.
+    if is_branch_command:
         checked_out = _checked_out(ctx, here)
         candidates = [branch for branch in candidates if branch not in checked_out]
     if endangered := _first_endangered(ctx, here, candidates):
@@ -62,7 +70,10 @@ def _deletes_unknown_ref(command: ShellCommand) -> bool:
 
 
 def _lists_only_merged(command: ShellCommand, earlier: Sequence[ShellCommand]) -> bool:
-    """Do the names come from ``git branch --merged``? Another branch has the commits of those."""
+    """Return true if the names come from ``git branch --merged``.
+
+    Deleting such branches is safe, because another branch has their commits.
+    """
     for words in map(_words, filter(command.is_fed_by, earlier)):
         if words.verb in ("branch", "for-each-ref") and not words.has("d", "D", "delete", "show-current"):
             return words.has("merged")
@@ -70,19 +81,23 @@ def _lists_only_merged(command: ShellCommand, earlier: Sequence[ShellCommand]) -
 
 
 def _patterns(command: ShellCommand, earlier: Sequence[ShellCommand]) -> list[str]:
-    """A wildcard for each unknown name, except for those of the branches that the line has made."""
-    if len(command.outlines) != command.words.count(None):  # `xargs` adds some
+    """Return wildcard patterns for the command's unknown words.
+
+    Leave out a word that names a branch which the same command line has created.
+    """
+    # `xargs` adds unknown words that have no outline, and those can be any name.
+    if len(command.outlines) != command.words.count(None):
         return ["*"]
-    made = {_new_branch(before) for before in earlier}
+    created_outlines = {_new_branch(other) for other in earlier}
     patterns = []
-    for outline in set(command.outlines) - made:
+    for outline in set(command.outlines) - created_outlines:
         for name in unknown_words.alternatives(outline):
             patterns.append("/".join(map(unknown_words.name_pattern, name.split("/"))))
     return patterns
 
 
 def _new_branch(command: ShellCommand) -> str:
-    """The outline of the unknown name under which a command makes a branch; '' for none."""
+    """Return the outline of the new branch's name if the command creates a branch of unknown name, or else ''."""
     verb = git_verb(command)
     words = [word for word in command.words if word not in ("-q", "--quiet")]
     preceding = [words[at - 1] for at, word in enumerate(words) if word is None]
@@ -93,7 +108,10 @@ def _new_branch(command: ShellCommand) -> str:
 
 
 def _checked_out(ctx: CheckContext, here: Checkout) -> set[str]:
-    """The branches that will be checked out. A linked worktree does not count if the line may have removed it."""
+    """Return the branches that will be checked out when the deletion runs.
+
+    Other linked worktrees do not count if an earlier command of the same command line may have removed them.
+    """
     git_dirs = checkout.all_git_dirs(here.common_dir)
     if any(step.name in ("git worktree remove", "git worktree prune") for step in ctx.earlier):
         git_dirs = git_dirs[:1]
@@ -102,15 +120,15 @@ def _checked_out(ctx: CheckContext, here: Checkout) -> set[str]:
 
 
 def _first_endangered(ctx: CheckContext, here: Checkout, candidates: Sequence[str]) -> str:
-    """A branch with commits that somebody else would lose if all ``candidates`` went; '' for none."""
+    """Return a branch whose commits somebody else would lose if all ``candidates`` were deleted, or else ''."""
     if not candidates:
         return ""
     tips = branch_logs.tips(here.common_dir)
-    holders = ctx.refs(here).holders(without=[LOCAL + branch for branch in candidates])
-    unheld = set(rev_lists.commits(here, "--branches", "--not", *holders))
-    is_complete = len(unheld) < rev_lists.MAX_COMMITS
+    surviving_refs = ctx.refs(here).holders(without=[LOCAL + branch for branch in candidates])
+    unreachable = set(rev_lists.commits(here, "--branches", "--not", *surviving_refs))
+    is_complete = len(unreachable) < rev_lists.MAX_COMMITS
     for branch in candidates:
-        may_lose = tips.get(branch) in unheld or not is_complete
+        may_lose = tips.get(branch) in unreachable or not is_complete
         if may_lose and any(branch_drops.by_move(ctx, here, branch, UNKNOWN_TIP, candidates)):
             return branch
     return ""

@@ -1,4 +1,10 @@
-"""Judge a forced removal of worktrees that only the shell can name by its worst case."""
+"""Check a forced removal of worktrees whose paths are not known until the shell runs the command.
+
+An example is ``git worktree remove --force "$dir"``. The check assumes the worst case: that the command removes every
+linked worktree whose folder name could fit.
+
+The "outline" of an unknown word is its text, with a placeholder for each unknown part. See `unknown_words`.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +27,7 @@ from synapse_hub.shell.model.options import arguments
 
 
 def findings(ctx: CheckContext, commands: Sequence[ShellCommand]) -> Iterator[Finding]:
-    """Name one worktree that such a removal must not take, if there is any. Raises: CheckoutError."""
+    """Yield one worktree that such a removal might delete and must not, if there is any. Raises: CheckoutError."""
     for name, directory, outline in dict.fromkeys(_removals(commands)):
         patterns = [*map(unknown_words.name_pattern, unknown_words.alternatives(outline))]
         here = ctx.checkout(directory) if directory else ctx.home
@@ -33,7 +39,10 @@ def findings(ctx: CheckContext, commands: Sequence[ShellCommand]) -> Iterator[Fi
 
 
 def _removals(commands: Sequence[ShellCommand]) -> Iterator[tuple[str, str, str]]:
-    """For each such command: what to call it, where it runs, and the outline of the worktree's path."""
+    """Yield the name, the directory and the path's outline for each forced removal of an unknown worktree.
+
+    Skip the removal of a worktree that the same command line has added.
+    """
     added = set[str]()
     listings = []
     listed_in = ""
@@ -54,7 +63,10 @@ def _removals(commands: Sequence[ShellCommand]) -> Iterator[tuple[str, str, str]
 
 
 def _removes_listed_folders(command: ShellCommand, listings: Sequence[ShellCommand]) -> bool:
-    """Is it an ``rm -r`` whose operands come from one of ``listings``, a loop or ``xargs``?"""
+    """Return true for an ``rm -r`` with unknown operands that come from ``listings``, a loop or ``xargs``.
+
+    ``listings`` are the earlier ``git worktree list`` commands of the command line.
+    """
     if command.program != "rm" or None not in command.words:
         return False
     is_fed = command.order.repeats or not command.outlines or any(map(command.is_fed_by, listings))
@@ -62,7 +74,7 @@ def _removes_listed_folders(command: ShellCommand, listings: Sequence[ShellComma
 
 
 def verdict_on_removal(ctx: CheckContext, root: str) -> Permission:
-    """Judge the forced removal of the worktree at ``root``. Raises: CheckoutError."""
+    """Return the guard's verdict on a forced removal of the worktree at ``root``. Raises: CheckoutError."""
     facts = file_lookups.removed(ctx, Removes((os.path.realpath(root),), by_name=False))
     decision = decide(objections.collect(Finding("", fact) for fact in facts), can_confirm=True)
     return decision.verdict

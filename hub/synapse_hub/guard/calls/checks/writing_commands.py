@@ -1,7 +1,8 @@
 """Tell whether a shell command is in the middle of writing a file, so that another agent's write should wait.
 
-``sed -i`` or a script reads a file and then replaces it, which loses what was written in between. No hook reports
-those moments, and the same line may run tests for minutes. So a command holds a file only briefly.
+``sed -i`` or a script reads a file and then replaces it. Whatever another agent writes in between is lost. No hook
+reports when the read and the write happen, and the same command line may go on to run tests for minutes. So a command
+blocks other writes to a file only for a few seconds.
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ from synapse_hub.shell.files import programs
 from synapse_hub.shell.model.command import ShellCommand, joined
 from synapse_hub.watch import other_processes
 
-# A command that shows no process after this long waits for permission, was declined, or is over.
+# If a command has no process after this long, it is waiting for permission, was declined, or has finished.
 _START_S = 0.5
 _MAX_HOLD_S = 5.0
 # A write is complete once the file has not changed for this long.
@@ -39,12 +40,15 @@ def likely_files(commands: Iterable[ShellCommand]) -> list[str]:
 
 
 def holds(call: Call, path: str, agent_pid: int) -> bool:
-    """May the open ``call`` be about to write the absolute ``path``? ``agent_pid``: 0 if that is unknown."""
+    """Return true if the unfinished ``call`` may be about to write the absolute ``path``.
+
+    ``agent_pid`` is the PID of the call's agent, or 0 if that is unknown.
+    """
     age_s = time.time() - call.began
     if call.ended or call.will_fail or age_s > _MAX_HOLD_S:
         return False
-    writes = sum(_writes(step, path) for step in call.steps or ())
-    if writes == 0 or (writes == 1 and _was_written(path, since=call.began)):
+    write_count = sum(_writes(step, path) for step in call.steps or ())
+    if write_count == 0 or (write_count == 1 and _was_written(path, since=call.began)):
         return False
     if age_s < _START_S:
         return True

@@ -1,1 +1,1 @@
-"""What a call is about to do, as far as its arguments tell."""
+"""Predict what a tool call is about to do, as far as its arguments tell."""

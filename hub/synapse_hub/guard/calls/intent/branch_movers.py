@@ -1,4 +1,8 @@
-"""Which of a call's commands can take commits from a branch? Git does not record who has moved one."""
+"""Find the commands of a tool call that can move a branch in a way that drops commits.
+
+Git does not record who has moved a branch. If a branch loses commits during a call, the call's commands are the
+evidence for whether the call did it. `of_call` lists the suspect commands, and `evidence` matches them to a branch.
+"""
 
 from __future__ import annotations
 
@@ -35,26 +39,34 @@ from synapse_hub.shell.model.options import arguments
 _SHELL_SCRIPT = re.compile(r"#!.*\b(ba|da|k|z)?sh\b")
 _MAX_SCRIPTS = 10
 _REBASING_VERBS = ("rebase", "pull")
+# Finds the subcommand in text such as `git -C ../other --no-pager reset`.
 _GIT_VERB = re.compile(r"(?<![\w.-])git(?:\s+-[Cc]\s+\S+|\s+--\S+){0,9}\s+([\w$\"'-]+)")
-# No arguments make these drop a commit. A branch that loses one meanwhile was moved by somebody else.
+# These subcommands never drop a commit, whatever their arguments. If a branch loses a commit while they run, somebody
+# else has moved it.
 _KEEPING_VERBS = frozenset((*HARMLESS_VERBS, "add", "commit", "config", "synapse"))
 
 
 class MoveEvidence(IntEnum):
-    """Why a call is taken to have moved a branch. The strongest reason counts."""
+    """A reason to believe that a call has moved a branch. A higher value is stronger, and the strongest counts."""
 
     NONE = 0
     # The call runs Git, but was not predicted to move that branch.
     UNFORESEEN = 1
+    # The call runs a program that may do anything.
     UNKNOWN_PROGRAM = 2
+    # A command on the command line itself is predicted to move the branch.
     TYPED = 3
+    # A command in a shell script that the call runs is predicted to move the branch.
     SCRIPT = 4
 
 
 class Mover(NamedTuple):
-    """A command that runs in ``directory`` and names ``branch``. Each is '' if its words do not tell.
+    """A command that may move a branch.
 
-    ``rebases``: it can drop commits only by a rebase.
+    Attributes:
+        directory: where the command runs, or '' if that is unknown.
+        branch: the branch that the command names, or '' if that is unknown.
+        rebases: the command can drop commits only by a rebase.
     """
 
     evidence: MoveEvidence
@@ -64,7 +76,7 @@ class Mover(NamedTuple):
 
 
 def may_move(intent: Intent) -> bool:
-    """The quick test before each call. It reads no file."""
+    """Return true if the call might move a branch. This runs before every call, so it reads no files."""
     if _moving_verbs(intent):
         return True
     if not intent.commands:
@@ -78,12 +90,15 @@ def may_move(intent: Intent) -> bool:
 
 
 def may_move_tags(intent: Intent) -> bool:
-    """Does the line itself have a command that can delete or replace a tag?"""
+    """Return true if the command line has a command that can delete or replace a tag. Scripts are not read."""
     return not _moving_verbs(intent).isdisjoint(("tag", "update-ref", "refs")) or "--prune-tags" in intent.text
 
 
 def of_call(intent: Intent, directory: str) -> list[Mover]:
-    """Also reads the shell scripts that the call runs. ``directory``: where it begins."""
+    """List the commands that may move a branch, including those in the shell scripts that the call runs.
+
+    ``directory`` is the working directory in which the call starts.
+    """
     if not intent.commands:
         return [Mover(MoveEvidence.UNKNOWN_PROGRAM, directory)]
     movers = list(_movers(intent.commands, MoveEvidence.TYPED, directory, scripts=[]))
@@ -95,7 +110,10 @@ def of_call(intent: Intent, directory: str) -> list[Mover]:
 
 
 def evidence(movers: Iterable[Mover], branch: str, root: str, *, by_rebase: bool) -> MoveEvidence:
-    """How well ``movers`` explain a move of ``branch``. ``root``: where it is checked out, '' for nowhere."""
+    """Return the strongest evidence that one of ``movers`` has moved ``branch``.
+
+    ``root`` is the worktree in which the branch is checked out, or '' if there is none.
+    """
     strongest = MoveEvidence.NONE
     for mover in movers:
         if mover.rebases and not by_rebase:
@@ -112,7 +130,9 @@ def evidence(movers: Iterable[Mover], branch: str, root: str, *, by_rebase: bool
 
 
 def _moving_verbs(intent: Intent) -> set[str]:
-    """The line's Git verbs that can move a branch. A loop over a listing may hide one from the prediction."""
+    """Return the Git subcommands of the command line that can move a branch."""
+    # Search the raw text too. The parsed commands leave out those that are predicted not to run, and for a loop over a
+    # listing that prediction may be wrong.
     verbs = {*map(programs.git_verb, intent.commands), *_GIT_VERB.findall(intent.text)}
     return verbs - _KEEPING_VERBS - {""}
 
@@ -120,7 +140,10 @@ def _moving_verbs(intent: Intent) -> set[str]:
 def _movers(
     commands: Sequence[ShellCommand], source: MoveEvidence, directory: str, scripts: list[str]
 ) -> Iterator[Mover]:
-    """``scripts`` collects the paths of those that were read."""
+    """Yield the movers among ``commands`` and in the scripts that they run.
+
+    The path of each script that is read is appended to ``scripts``.
+    """
     steps = [table.step_of(command) for command in commands]
     discards = any(map(table.endangered, steps))
     for command, step in zip(commands, steps, strict=True):
@@ -135,9 +158,10 @@ def _movers(
 
 
 def _moved_branches(command: ShellCommand, step: Step, *, discards: bool) -> list[str]:
-    """The branches that the words put at risk, '' for one that they do not name.
+    """Return the branches from which the command may drop commits. '' stands for a branch that it does not name.
 
-    ``discards``: the line discards changes, and so perhaps those that a soft or mixed reset has left in the files.
+    A soft or mixed reset leaves the changes of the dropped commits in the files. So it counts only if ``discards`` is
+    true, which means that the command line also discards uncommitted changes.
     """
     if _rebases(command):
         return [""]
@@ -162,7 +186,8 @@ def _rebases(command: ShellCommand) -> bool:
 
 
 def _runs_anything(command: ShellCommand, step: Step) -> bool:
-    """Our own commands move and delete a branch only if its changes are kept."""
+    """Return true if the command is an unknown program or a Git alias that may do anything."""
+    # synapse-git's own commands move or delete a branch only if its changes are kept.
     if step.name.startswith("synapse-git"):
         return False
     is_unknown = any(isinstance(effect, Unknown | RunsAlias) for effect in step.effects)
@@ -170,7 +195,7 @@ def _runs_anything(command: ShellCommand, step: Step) -> bool:
 
 
 def _script_path(command: ShellCommand) -> str:
-    """The file that the command may run as a shell script; '' for none."""
+    """Return the path of the file that the command may run as a shell script, or '' if there is none."""
     if not command.words or not command.directory or programs.only_reads(command):
         return ""
     if command.program in (*SHELLS, "source", "."):
@@ -181,7 +206,7 @@ def _script_path(command: ShellCommand) -> str:
 
 
 def _read_script(command: ShellCommand, path: str) -> list[ShellCommand]:
-    """Empty if it is no shell script, or cannot be read whole."""
+    """Return the commands of the script at ``path``, or [] if it is not a shell script or cannot be read in full."""
     try:
         content = files.read(path, MAX_COMMAND_CHARACTERS)
         text = content.decode("utf-8", "replace")

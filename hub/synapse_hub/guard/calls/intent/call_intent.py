@@ -1,4 +1,4 @@
-"""What a tool call says that it is about to do, in one form for edit tools, shell commands and other tools."""
+"""Describe what a tool call is about to do, in one form for edit tools, shell commands and other tools."""
 
 from __future__ import annotations
 
@@ -18,19 +18,25 @@ from synapse_hub.shell.model.command import ShellCommand
 from synapse_hub.shell.model.effects import Commits, Stages, Step
 from synapse_hub.shell.parser import read
 
-# Codex provides its edit tool as a program too.
+# Codex also provides its edit tool as a program that a shell command can run.
 _PATCH_PROGRAMS = ("apply_patch", "applypatch")
 
 
 @dataclass(frozen=True)
 class Intent:
-    """Paths are absolute. ``reason``: a few words for reports, without arguments.
+    """What a tool call is about to do, according to its arguments. All paths are absolute.
 
-    ``edits``: the files that a tool or a patch changes, which it names relative to ``edit_directory``.
-    ``changes``: those that ``commands`` say they change. ``writes``: what else it may change.
-    ``discards``: it may take work away. ``background``: something may go on after it.
-    ``stashes``: the ids of the stash entries that it applies, and ``unstashed`` their files. The checks find both.
-    ``text``: its command line. That also has the commands which are predicted not to run.
+    Attributes:
+        reason: a few words that describe the call in reports. They include none of its arguments.
+        edit_directory: the directory to which the paths in the tool's input or in the patch are relative.
+        edits: the files that an edit tool or a patch changes.
+        changes: the files that ``commands`` say they change.
+        writes: which files the call may change besides ``edits`` and ``changes``.
+        discards: the call may discard uncommitted changes.
+        background: a process may keep running after the call has ended.
+        stashes: the ids of the stash entries that the call applies. The guard's checks fill this in.
+        unstashed: the files in those stash entries. The guard's checks fill this in too.
+        text: the raw command line. Unlike ``commands``, it includes the commands that are predicted not to run.
     """
 
     reason: str
@@ -48,17 +54,17 @@ class Intent:
 
     @property
     def is_edit(self) -> bool:
-        """Does it change ``edits`` and nothing else?"""
+        """True if the call changes the files in ``edits`` and nothing else."""
         return self.reason == EDIT
 
     @property
     def commits(self) -> bool:
-        """Does it stage or commit?"""
+        """True if the call stages or commits changes."""
         return any(isinstance(effect, Commits | Stages) for step in self.steps for effect in step.effects)
 
     @property
     def commits_or_pushes(self) -> bool:
-        """Does the command line have a ``git commit``, ``git push`` or ``synapse-git commit``? It may have failed."""
+        """True if the command line has a ``git commit``, ``git push`` or ``synapse-git commit``, even a failed one."""
         return any(step.name in ("git commit", "git push", own_commands.COMMIT) for step in self.steps)
 
     @property
@@ -67,7 +73,10 @@ class Intent:
 
     @property
     def program_directories(self) -> list[str]:
-        """Where it runs programs that may write files which the line does not name. The checks place Git's."""
+        """The directories in which the call runs programs that may write files which it does not name.
+
+        Git commands are left out, because the guard's checks work out where those act.
+        """
         directories = []
         for command in self.commands:
             if command.directory and command.program != "git" and programs.writes_besides(command) != "nothing":
@@ -80,12 +89,15 @@ class Intent:
 
 
 def read_intent(event: AgentEvent) -> Intent:
-    """Raises: TooComplex, CheckoutError."""
+    """Return the intent of the event's tool call, parsing any command line. Raises: TooComplex, CheckoutError."""
     return _of_command(event) if event.command else without_command(event)
 
 
 def without_command(event: AgentEvent) -> Intent:
-    """As much as is known without parsing a command line. After a command has run, its words mean other files."""
+    """Return as much of the intent as is known without parsing a command line.
+
+    Parsing is of no use once a command has run, because its words may then refer to different files.
+    """
     if event.tool:
         return Intent(texts.safe(event.tool, most=60), event.directory, event.edited_paths, writes="anything")
     if event.edits and not event.command:
@@ -94,28 +106,34 @@ def without_command(event: AgentEvent) -> Intent:
 
 
 def call_id(event: AgentEvent) -> str:
-    """The same before and after the tool. A call without an id is known by a hash of its input: it may hold secrets."""
+    """Return an id for the call that is the same in the hooks before and after the tool.
+
+    If the agent program sends no id, use a hash of the input. The input itself may contain secrets.
+    """
     if event.call:
         return event.call
-    given = "\0".join([event.tool, event.command, *event.edits]).encode("utf-8", "replace")
-    return kind_prefix(event) + hashlib.sha256(given).hexdigest()[:16]
+    call_input = "\0".join([event.tool, event.command, *event.edits]).encode("utf-8", "replace")
+    return kind_prefix(event) + hashlib.sha256(call_input).hexdigest()[:16]
 
 
 def input_digest(event: AgentEvent) -> str:
-    """The same for an exact repeat of the call. A command's other arguments, such as its description, may change."""
+    """Return a hash that is the same for an exact repeat of the call.
+
+    For a shell command only the command line counts. Its other arguments, such as the description, may differ.
+    """
     given = json.dumps(event.command or event.arguments, sort_keys=True)
     return hashlib.sha256(given.encode()).hexdigest()
 
 
 def kind_prefix(event: AgentEvent) -> str:
-    """How `call_id` begins for all calls of this kind that have no id."""
+    """Return the prefix that `call_id` uses for calls of this kind that come without an id."""
     return "tool:" if event.tool else "command:" if event.command else "edit:" if event.edits else "other:"
 
 
 def _of_command(event: AgentEvent) -> Intent:
-    everything = list(resolve.expanded(read(event.command, event.directory, asks_git=True)))
-    patches = [command for command in everything if event.edits and command.program in _PATCH_PROGRAMS]
-    commands = [command for command in everything if command not in patches]
+    all_commands = list(resolve.expanded(read(event.command, event.directory, asks_git=True)))
+    patches = [command for command in all_commands if event.edits and command.program in _PATCH_PROGRAMS]
+    commands = [command for command in all_commands if command not in patches]
     directories = [*dict.fromkeys(command.directory or event.directory for command in patches)]
     edits = [path for directory in directories for path in event._replace(directory=directory).edited_paths]
     steps = [table.step_of(command) for command in commands]
@@ -124,7 +142,7 @@ def _of_command(event: AgentEvent) -> Intent:
     discards = any(map(table.endangered, steps))
     only_patches = len(directories) == 1 and not changes and writes == "nothing" and not discards
     return Intent(
-        EDIT if only_patches else file_commands.describe(everything),
+        EDIT if only_patches else file_commands.describe(all_commands),
         directories[0] if directories else event.directory,
         edits,
         commands,

@@ -1,4 +1,4 @@
-"""In which worktrees the steps of a call write, as far as its words tell."""
+"""Work out from a tool call's arguments in which worktrees the call and each of its commands can write."""
 
 from __future__ import annotations
 
@@ -12,17 +12,19 @@ from synapse_git.history.attribution.writing_steps import CallScope, WritingStep
 from synapse_hub.guard.line_authors import real_directories
 from synapse_hub.shell.model.command import ShellCommand, joined
 
-# How many of a step's paths are looked up on the disk.
+# The maximum number of a command's paths that are looked up on disk.
 _MAX_LOOKUPS = 200
 
 
 @dataclass(frozen=True)
 class NearbyWorktrees:
-    """Each field but the last holds top directories, with links resolved.
+    """The worktrees that a call might write in, as top directories with symlinks resolved.
 
-    ``worktrees``: all those of the repositories in which the call may write. ``reached``: those in which the guard's
-    checks have found it to act. ``usual``: those in which its session works.
-    ``hides_directory``: the agent program does not tell hooks in which directory a command runs.
+    Attributes:
+        worktrees: all worktrees of the repositories in which the call may write.
+        reached: the worktrees in which the guard's checks have found that the call acts.
+        usual: the worktrees in which the agent's session works.
+        hides_directory: the agent program does not tell hooks in which directory a command runs.
     """
 
     worktrees: Collection[str]
@@ -31,18 +33,19 @@ class NearbyWorktrees:
     hides_directory: bool = False
 
     def scope(self, command: ShellCommand, paths: Iterable[str] = (), *, finds_files: bool = False) -> CallScope:
-        """The worktree in which ``command`` runs, and those of the directories among ``paths``.
+        """Return a scope with the worktree in which ``command`` runs, and those of the directories among ``paths``.
 
-        ``finds_files``: it works out by itself which files it writes.
+        ``finds_files`` is true if the command works out by itself which files to write.
         """
         worktrees = [*self.worktrees, *map(os.path.realpath, command.new_checkouts)]
-        own = repo_paths.innermost(worktrees, real_directories.of(command.directory)) if command.directory else ""
+        own_root = repo_paths.innermost(worktrees, real_directories.of(command.directory)) if command.directory else ""
         is_located = bool(command.directory) and not self.hides_directory
-        roots = {own} if own and is_located else {own, *self.usual}
+        roots = {own_root} if own_root and is_located else {own_root, *self.usual}
         for directory in _directories(command.directory, paths):
-            # Such as ".." in a worktree below .claude/worktrees, which does not mean the checkout around it.
-            is_on_the_way_up = bool(own) and directory not in worktrees and repo_paths.covers(directory, own)
-            if not is_on_the_way_up:
+            # Skip a directory above the command's worktree, unless it is a worktree itself. For example, ".." in
+            # .claude/worktrees/ana lies inside the main checkout, but does not mean that checkout.
+            is_ancestor = bool(own_root) and directory not in worktrees and repo_paths.covers(directory, own_root)
+            if not is_ancestor:
                 roots.add(repo_paths.innermost(worktrees, directory))
         if command.program in ("git", "synapse-git"):
             roots.update(self.reached)
@@ -50,7 +53,7 @@ class NearbyWorktrees:
         return _scope(roots, may_stray=not is_located or has_unknown_operands or finds_files)
 
     def whole(self, steps: Sequence[WritingStep] | None) -> CallScope:
-        """The scope of a call with these steps. None stands for steps that are not known."""
+        """Return the combined scope of a call's ``steps``, which are None if they are not known."""
         if steps is None:
             return _scope([*self.reached, *self.usual], may_stray=True)
         scopes = [step.scope for step in steps if step.scope]
@@ -59,7 +62,10 @@ class NearbyWorktrees:
 
 
 def _directories(start: str, paths: Iterable[str]) -> Iterator[str]:
-    """Those of ``paths`` that are directories, absolute. A bare name is left out: it stays in its worktree."""
+    """Yield the real, absolute path of each directory among ``paths``.
+
+    A bare name such as ``src`` is skipped, because it does not lead out of the worktree.
+    """
     leading_away = (path for path in paths if ("/" in path or path == "..") and "\0" not in path)
     for path in islice(leading_away, _MAX_LOOKUPS):
         full = joined(start, path)
