@@ -1,1 +1,1 @@
-"""What hooks ask, and what they are told: Git's hooks, and those of coding agents."""
+"""The guard: it answers the hooks of Git and of coding agents, and refuses actions that would harm others' work."""

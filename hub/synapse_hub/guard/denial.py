@@ -1,4 +1,8 @@
-"""The one way in which the guard refuses, for agents' hooks, Git's hooks and our own commands alike."""
+"""The exception with which the guard refuses an action, and the text that explains the refusal.
+
+Agents' hooks, Git's hooks and our own commands all refuse in this way. A refusal gives a reason, and then suggests next
+steps, which the code calls "ways".
+"""
 
 from __future__ import annotations
 
@@ -8,18 +12,24 @@ MAX_WAYS = 3
 
 
 class WayToApproval(NamedTuple):
-    """How the agent gets the person's approval. ``brief``: the same, for a program that cuts long refusals."""
+    """A suggestion that tells the agent how to get the user's approval.
+
+    ``brief`` is a shorter form of ``text``, for an agent program that truncates long refusals.
+    """
 
     text: str
     brief: str
 
 
 class Explanation(NamedTuple):
-    """A refusal in its parts: the reason, then at most `MAX_WAYS` ways on, best first.
+    """The parts of a refusal: the reason, and then at most `MAX_WAYS` suggestions, best first.
 
-    ``details``: further lines of the reason. ``code``: the reason code, which follows the reason.
-    ``ways``: what the agent can do by itself. ``holder_ways``: how to reach, await or succeed the holder.
-    ``notes``: the last lines, which offer nothing.
+    Attributes:
+        ways: what the agent can do by itself.
+        details: further lines of the reason.
+        code: the reason code, which is shown after the reason.
+        holder_ways: how to contact, wait for or take over from the agent that holds the claim.
+        notes: closing lines that suggest no action.
     """
 
     reason: str
@@ -35,11 +45,11 @@ class Explanation(NamedTuple):
         return "\n".join([self.headline(), *self.details, *self.best_ways(), *self.notes])
 
     def headline(self) -> str:
-        """The reason with its code."""
+        """Return the reason with its code."""
         return f"{self.reason} ({self.code})" if self.code else self.reason
 
     def best_ways(self) -> list[str]:
-        """Choose the ways to show. The way to an approval and the best way to the holder always have a place."""
+        """Choose the suggestions to show. Room is always kept for ``approval`` and the first of ``holder_ways``."""
         approval = [self.approval.text] if self.approval else []
         reserved = len(approval) + len(self.holder_ways[:1])
         chosen = [*self.ways[: MAX_WAYS - reserved], *approval, *self.holder_ways]
@@ -51,9 +61,9 @@ class Explanation(NamedTuple):
 
 
 class Denied(Exception):
-    """The call or the Git command must not run.
+    """Raised when a tool call or a Git command must not run.
 
-    ``is_logged``: the journal has this refusal already, because a claim caused it.
+    ``is_logged`` is true if the journal already has this refusal, because a claim caused it.
     """
 
     def __init__(self, explanation: Explanation, *, is_logged: bool = False) -> None:

@@ -1,6 +1,7 @@
-"""All of the guard's services in one object, for the few classes that lead a hook through its checks and notices.
+"""Bundle the guard's services in one object, for the few classes that run all checks and notices of a hook.
 
-Any other code takes the services that it uses as arguments, so that its signature and its imports show what it touches.
+Other code takes the services that it uses as separate arguments, so that its signature and imports show what it
+touches.
 """
 
 from __future__ import annotations
@@ -33,17 +34,17 @@ class Guard:
     claims: ClaimChecks
 
     def works_in(self, agent: str, here: Checkout) -> bool:
-        """Was ``agent`` started in ``here``, did it make that worktree, or has it written there?"""
+        """Return true if ``agent`` was started in this checkout, created it as a worktree, or has written in it."""
         return self.sessions.may_work(agent, here.root) or self.presence.has_worked_in(agent, here)
 
     def context(self, author: Author, here: Checkout) -> CheckContext:
-        """Begin the look-ups for a check that has no tool call of its own, such as that of a Git hook."""
+        """Create the context for a check that has no tool call of its own, such as the check of a Git hook."""
         return self.call_context(author, here, CheckoutLookup(self.checkouts, here), directory="", began=math.inf)
 
     def call_context(
         self, author: Author, home: Checkout | None, checkouts: CheckoutLookup, directory: str, began: float
     ) -> CheckContext:
-        """Begin the look-ups for a tool call. `CheckContext` explains the arguments."""
+        """Create the context for checking a tool call. `CheckContext` explains the arguments."""
         return CheckContext(
             author,
             home,

@@ -1,1 +1,1 @@
-"""Answer the hooks of coding agents: follow each session, and take each tool call from its begin to its end."""
+"""Answer the hooks of coding agents, and track each session and each tool call from start to end."""

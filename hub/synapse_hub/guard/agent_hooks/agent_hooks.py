@@ -1,6 +1,10 @@
-"""Answer the hooks of coding agents, each in its own dialect.
+"""Answer the hooks that coding agents run around their prompts and tool calls. Start at `AgentHooks.answer`.
 
-A call that cannot be checked, for whatever reason, is answered by `unchecked`.
+Each agent program (a "harness", such as Claude Code or Codex) has its own JSON format. A `Dialect` translates that
+format. "News" are the notices that we add to an answer for the agent to read. A "key" is a prompt, such as `undo`, that
+we handle instead of the model.
+
+If a call cannot be checked, for whatever reason, the module `unchecked` answers it.
 """
 
 from __future__ import annotations
@@ -43,9 +47,12 @@ log = logging.getLogger("synapse_hub")
 
 
 class _Answer(NamedTuple):
-    """``members``: of the JSON object; ``refusal``: the reason in it, if it denies a call.
+    """The answer to one hook.
 
-    ``to_key``: the whole answer instead, if the prompt is one that `TypedKeys` takes.
+    Attributes:
+        members: the members of the JSON object to send.
+        refusal: the reason given in ``members``, if the answer denies a call.
+        to_key: if the prompt is a key, the complete answer from `TypedKeys`. It is sent instead of ``members``.
     """
 
     members: dict[str, Any]
@@ -54,7 +61,7 @@ class _Answer(NamedTuple):
 
 
 class AgentHooks:
-    """Reads each hook's payload, hands the event to the part of the guard that follows it, and words the answer."""
+    """Reads each hook's payload, passes the event to the parts of the guard that track it, and builds the answer."""
 
     def __init__(
         self,
@@ -84,18 +91,19 @@ class AgentHooks:
         self._is_live = guard.sessions.is_live
 
     def awaits_word(self, agent: str) -> bool:
-        """Could the person's next prompt approve a call of ``agent``?"""
+        """Return true if the user's next prompt could approve a call of ``agent``, with the word ``allow``."""
         return self._yes.is_awaited(agent)
 
     def answer(self, hook: HookCall) -> str:
-        """The JSON that the agent's program reads, or a `KeyOrder`; '' if another hub is to be asked.
+        """Return the JSON for the agent program, or a `KeyOrder`. Return '' if the hook should ask another hub.
 
-        ``hook.arguments``: whose hook it is, and its event. A disk that hangs can keep this past the deadline.
+        ``hook.arguments`` are the harness for which the hook was installed, and the name of the event. If a disk hangs,
+        this method can run past the deadline.
         """
         receipt = receipts.current()
         receipt.watch(hook.hook_pid, hook.pid)
         try:
-            return self._checked(hook)
+            return self._check_and_answer(hook)
         except AnotherHub:
             receipt.cancel()
             return ""
@@ -116,7 +124,7 @@ class AgentHooks:
 
     @git.deadline(AGENT_CHECK_DEADLINE_SECONDS)
     @real_directories.cached()
-    def _checked(self, hook: HookCall) -> str:
+    def _check_and_answer(self, hook: HookCall) -> str:
         harness, event_name, *_ = (*hook.arguments, "", "")
         payload = decode(hook.given)
         dialect = dialect_of(harness, payload)
@@ -143,8 +151,10 @@ class AgentHooks:
         if event.spawn:
             self._hidden.expect(event, event.spawn)
             return encode(dialect.allow())
-        hearing, is_first = self._repeated.register(harness, event)
-        if not is_first and (refusal := hearing.refusal.result(AGENT_CHECK_DEADLINE_SECONDS)) is not None:
+        # Some agent programs also run the hooks that were installed for another program, so one event can arrive twice.
+        # The second hook waits for the verdict of the first, and repeats it.
+        reported, is_first = self._repeated.register(harness, event)
+        if not is_first and (refusal := reported.refusal.result(AGENT_CHECK_DEADLINE_SECONDS)) is not None:
             return encode(_repeated_answer(dialect, event.moment, refusal))
         refusal = None
         try:
@@ -152,29 +162,34 @@ class AgentHooks:
             refusal = answer.refusal
         finally:
             if is_first:
-                hearing.refusal.set_result(refusal)
+                reported.refusal.set_result(refusal)
         return answer.to_key or encode(answer.members)
 
     def _follow(self, event: AgentEvent, hook: HookCall, dialect: Dialect, event_name: str) -> _Answer:
-        if event.moment is Moment.BATCH_END:  # it follows every tool, those that only read too, so it must be cheap
+        """Update all that we track for this event, and return the answer."""
+        # This hook comes after every batch of tools, even tools that only read, so handling it must be cheap.
+        if event.moment is Moment.BATCH_END:
             if agent := self._sessions.known_agent(event, hook):
                 self._calls.end_batch(agent)
             if not event.failed:
                 return _Answer(dialect.proceed(event.moment))
         git_settings.follow_agent(hook, event.directory)
-        installed = list(self._first_visits.protect(event, hook))
+        install_remarks = list(self._first_visits.protect(event, hook))
         run = self._sessions.with_trigger(self._look_up(event, hook, dialect))
-        run, about_yes = self._yes.follow(run, dialect)
+        run, approval_remarks = self._yes.follow(run, dialect)
         if to_key := self._keys.answer(run, dialect):
             return _Answer({}, to_key=to_key)
         run = self._follow_comments(run)
         self._waits.observe(run, dialect)
-        return self._follow_run(run, hook, dialect, event_name, [*installed, *about_yes])
+        return self._follow_run(run, hook, dialect, event_name, [*install_remarks, *approval_remarks])
 
     def _follow_run(
         self, run: HookRun, hook: HookCall, dialect: Dialect, event_name: str, remarks: list[str]
     ) -> _Answer:
-        """``remarks``: lines for the person, as about a guard that this hook has installed."""
+        """Update the session, and then check the tool call or collect the notices for the agent.
+
+        ``remarks`` are lines to show to the user, for example that this hook has just installed the guard.
+        """
         event = run.event
         if event.is_in_copy:
             copied_work.keep_writers(self._guard.sessions, self._guard.work, run)
@@ -194,12 +209,14 @@ class AgentHooks:
         if for_person and dialect.shown:
             answer.members[dialect.shown] = for_person
         if lesson := self._keys.follow_turn_end(run, dialect):
-            member = dialect.shown or "lesson"  # our extension for Pi shows only this
+            # Our extension for the agent Pi shows only the member "lesson" to the user.
+            member = dialect.shown or "lesson"
             answer.members[member] = f"{lesson}\n{answer.members.get(member, '')}".rstrip()
         return answer
 
     def _begin_wait(self, event: AgentEvent, hook: HookCall, dialect: Dialect) -> str:
-        """Only an interactive Claude Code runs this hook in the background. Any other program would wait for it."""
+        """Answer the hook that waits for comments to an idle agent. Return '' if the hook should not wait."""
+        # Only an interactive Claude Code runs this hook in the background. Any other program would block on it.
         if not dialect.program.waits_after or hook.env.get(ATTENDED) != "1" or event.subagent:
             return ""
         agent = self._sessions.known_agent(event, hook)
@@ -207,7 +224,10 @@ class AgentHooks:
         return self._comments.begin_wait(agent) if agent and self._is_live(agent) else ""
 
     def _follow_comments(self, run: HookRun) -> HookRun:
-        """An agent that goes on needs no waiting hook. If a comment has woken it, that is the prompt of its turn."""
+        """End the wait for comments once the agent is active again.
+
+        If a comment has woken the agent, and the event has no prompt, the returned run has that comment as its prompt.
+        """
         event = run.event
         if event.subagent or event.moment not in (Moment.PROMPT, Moment.BEFORE):
             return run
@@ -217,6 +237,7 @@ class AgentHooks:
         return run._replace(event=event._replace(prompt=event.prompt or woken_by))
 
     def _tell_news(self, run: HookRun, dialect: Dialect, event_name: str) -> dict[str, Any]:
+        """Answer a hook other than the one before a tool, with the notices that are pending for the agent."""
         event = run.event
         if event.interrupted or event.may_drop_answer:
             receipts.current().cancel()
@@ -232,6 +253,7 @@ class AgentHooks:
         return dialect.tell("\n".join(news), event_name) if news else dialect.proceed(event.moment)
 
     def _look_up(self, event: AgentEvent, hook: HookCall, dialect: Dialect) -> HookRun:
+        """Find out which agent sent the event, in which checkout it works, and whether a user is watching."""
         checkouts = CheckoutLookup(self._checkouts)
         home = checkouts.around(event.directory)
         if home:
@@ -239,7 +261,7 @@ class AgentHooks:
             self._after_commit.check_head(home)
         author = self._sessions.identify(event, hook, home)
         self._after_commit.check_heads_of(author.name)
-        attended, unattended = (hook.env.get(ATTENDED) == value for value in "10")
+        attended, unattended = hook.env.get(ATTENDED) == "1", hook.env.get(ATTENDED) == "0"
         if event.prompts and dialect.headless_arguments:
             attended = terminals.shows_chat(self._guard.sessions.pid_of(author.name), dialect)
             event, unattended = event._replace(prompts=attended), False
@@ -247,6 +269,7 @@ class AgentHooks:
         return run._replace(shell=hook.env.get("SHELL", ""))
 
     def _before_tool(self, run: HookRun, hook: HookCall, dialect: Dialect) -> _Answer:
+        """Check a tool call that is about to run, and allow it, deny it, or have the user asked."""
         if begun := self._waits.run_for_agent(run, hook, dialect):
             return _Answer(dialect.deny(begun), begun)
         try:
@@ -259,7 +282,8 @@ class AgentHooks:
         except Denied as denied:
             refusal = self._refusal(run, denied, dialect)
             return _Answer(dialect.deny(refusal), refusal)
-        for visited in run.checkouts.visited():  # a worktree that the call enters may have its own core.hooksPath
+        # A worktree that the call enters may have its own core.hooksPath, so restore our Git hooks there too.
+        for visited in run.checkouts.visited():
             if run.home and visited is not run.home and visited.common_dir == run.home.common_dir:
                 self._displaced.restore(visited)
         self._keys.note_call(run)
@@ -268,7 +292,7 @@ class AgentHooks:
         return _Answer(dialect.permit() if self._waits.permit(run, dialect) else dialect.allow())
 
     def _refusal(self, run: HookRun, denied: Denied, dialect: Dialect) -> str:
-        """Log a refused call, and return what its agent reads."""
+        """Log a refused call, and return the text that the agent will read."""
         if not denied.is_logged:
             self._log.refusal(run.agent, run.home, Action.EDIT, denied.explanation.headline())
         explanation = denied.explanation._replace(reason=f"synapse-git: {denied.explanation.reason}")
@@ -280,7 +304,10 @@ class AgentHooks:
 
 
 def _repeated_answer(dialect: Dialect, moment: Moment, refusal: str) -> dict[str, Any]:
-    """For a second hook about the same event. The first one's answer has had the news, or the question."""
+    """Answer a second hook that reports the same event.
+
+    Only a refusal is repeated. Any notices, or a question for the user, were in the answer to the first hook.
+    """
     if refusal:
         return dialect.deny(refusal)
     return dialect.allow() if moment is Moment.BEFORE else dialect.proceed(moment)

@@ -1,4 +1,4 @@
-"""Whether a person is there to be asked about an agent's call."""
+"""Tell whether a user is present who could be asked about an agent's tool call."""
 
 from __future__ import annotations
 
@@ -10,7 +10,10 @@ from synapse_hub.guard.sessions.registry import Sessions
 
 
 def is_attended(sessions: Sessions, run: HookRun) -> bool:
-    """Does a person use this session's chat? Where its program does not say so, its process tells."""
+    """Return true if a user is chatting with this session.
+
+    If the agent program does not report that, we infer it from the program's process.
+    """
     dialect = DIALECTS[run.event.harness]
     if dialect.says_if_attended:
         return run.attended
@@ -18,7 +21,11 @@ def is_attended(sessions: Sessions, run: HookRun) -> bool:
 
 
 def can_confirm(sessions: Sessions, run: HookRun) -> bool:
-    """May the agent ask about an idle agent's work? Only one that has the person's request knows what is meant."""
+    """Return true if this agent may ask for confirmation to touch an idle agent's uncommitted changes.
+
+    Only an agent that has the user's request first-hand knows what the user meant. That rules out subagents, and
+    sessions that another agent has started.
+    """
     if run.event.subagent or sessions.actors.starters(run.agent):
         return False
     return is_attended(sessions, run)

@@ -1,4 +1,8 @@
-"""Keep the writers of the uncommitted files that Grok Build copies into a subagent's new worktree."""
+"""Preserve who wrote the uncommitted changes that are copied into a subagent's worktree.
+
+The coding agent Grok Build creates a worktree for a subagent, and copies the uncommitted files into it. `keep_writers`
+gives each copied file the same writers as its original.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +17,10 @@ from synapse_hub.watch.watched_checkout import WatchedCheckout
 
 
 def keep_writers(sessions: Sessions, work: WorkOwners, run: HookRun) -> None:
-    """Call this at each hook in such a worktree. It acts at the first, before any tool. Raises: CheckoutError."""
+    """Copy the recorded writers into the subagent's worktree. Raises: CheckoutError.
+
+    Call this at every hook in such a worktree. It acts only at the first hook, before any tool has run.
+    """
     session, copy = session_of(run.agent), run.home
     known = sessions.get(session)
     if not copy or not known or copy.root in known.made:

@@ -1,4 +1,7 @@
-"""After `setup`, install the guard in a repository when an agent first works there, before its call runs."""
+"""Install the guard in a repository when an agent first works there, before its tool call runs.
+
+This happens only if the user has run `synapse-git setup`. Start at `FirstVisits.protect`.
+"""
 
 from __future__ import annotations
 
@@ -26,29 +29,30 @@ from synapse_hub.shell.files import programs
 from synapse_hub.shell.files.new_checkouts import made_checkout
 from synapse_hub.shell.parser import TooComplex, read
 
-# Only a command with such a word or path is parsed here, to find where it works and which repositories it makes.
+# Matches a command that may work in another directory or create a repository, such as `cd ../lib`, `git -C lib status`
+# or `git clone URL`. Only such commands are parsed here.
 _GOES_ELSEWHERE = re.compile(r"\b(cd|pushd|clone|init)\b|\s-C\s|\.\./|\$\{?HOME|[\s'\">=](~|/(?!dev/null))")
 _MAX_PARSED_CHARACTERS = 100_000
 _MAX_VISITS = 1000
-# The person has chosen these, or knows of them.
-_UNTOLD = (LeftAlone.NOT_SET_UP, LeftAlone.UNINSTALLED, LeftAlone.EXCLUDED, LeftAlone.HOME)
+# We do not report these reasons for not installing the guard: the user has chosen them, or knows about them.
+_UNREPORTED_REASONS = (LeftAlone.NOT_SET_UP, LeftAlone.UNINSTALLED, LeftAlone.EXCLUDED, LeftAlone.HOME)
 
 log = logging.getLogger("synapse_hub")
 
 
 class FirstVisits:
-    """Safe for several threads."""
+    """Remembers which repositories each session has visited, and installs the guard in new ones. Thread-safe."""
 
     def __init__(self, sessions: Sessions) -> None:
         self._sessions = sessions
         self._env = {**os.environ, **sessions.env}
-        # Calls that arrive together wait for the one installation.
+        # If several calls arrive together, one installs the guard while the others wait.
         self._lock = threading.Lock()
-        # By session and root. Each pair is decided once.
+        # An ordered set of (session, checkout root). We decide only once for each pair.
         self._visited: dict[tuple[str, str], None] = {}
 
     def protect(self, event: AgentEvent, hook: HookCall) -> list[str]:
-        """Returns what the person is to be told."""
+        """Install the guard in the repositories in which this event works. Return the messages for the user."""
         if event.moment not in (Moment.START, Moment.PROMPT, Moment.BEFORE) or not setup_scope.is_set_up(self._env):
             return []
         home = layout.root_around(event.directory)
@@ -65,10 +69,11 @@ class FirstVisits:
         return [f"synapse-git: {line}" for line in lines if line]
 
     def _written_directories(self, event: AgentEvent) -> list[str]:
-        """Where the call may write. The repositories that it makes are marked as the agent's."""
+        """Return the directories in which the call may write. Mark any repository that it creates as agent-made."""
         directories = [*map(os.path.dirname, event.edited_paths)]
         line = event.command
-        if len(line) > _MAX_PARSED_CHARACTERS:  # the rest is mostly the text of a here-document
+        # Parse only the start of a huge command. The rest is usually the text of a here-document.
+        if len(line) > _MAX_PARSED_CHARACTERS:
             line = line[:_MAX_PARSED_CHARACTERS].rpartition("\n")[0]
         if _GOES_ELSEWHERE.search(line):
             with suppress(TooComplex, SynapseError, OSError):
@@ -81,29 +86,37 @@ class FirstVisits:
         return [*filter(None, dict.fromkeys(directories))]
 
     def _visit(self, event: AgentEvent, root: str, *, is_home: bool) -> str:
+        """Install the guard at ``root`` unless there is a reason not to. Return a message for the user, or ''."""
         session = self._sessions.with_id(event.harness, event.session)
         starts_here = is_home and (session is None or event.source in ("startup", "resume"))
-        began = math.inf if starts_here else session.began if session else time.time()
-        by_hand = f"To install it: synapse-git -C {texts.shell(root)} install"
+        # We do not trust a repository that was configured while the agent was running. Find out since when it has run.
+        session_began = session.began if session else time.time()
+        began = math.inf if starts_here else session_began
+        install_hint = f"To install it: synapse-git -C {texts.shell(root)} install"
         try:
             common_dir = layout.common_dir(layout.git_dir_of(root))
             why = setup_scope.why_left_alone(root, self._env, began)
             if why is LeftAlone.CHANGED:
                 setup_scope.mark(self._env, common_dir, why)
             if why and why is not LeftAlone.FAILED:
-                is_told = why not in _UNTOLD and (starts_here or why is not LeftAlone.MADE_BY_AGENT)
-                return f"{repo_paths.show(root)} is not protected, because {why}. {by_hand}" if is_told else ""
+                should_report = why not in _UNREPORTED_REASONS and (starts_here or why is not LeftAlone.MADE_BY_AGENT)
+                return (
+                    f"{repo_paths.show(root)} is not protected, because {why}. {install_hint}" if should_report else ""
+                )
             if problem := self._install(root):
                 setup_scope.mark(self._env, common_dir, LeftAlone.FAILED)
         except (SynapseError, OSError) as error:
             problem = str(error)
         if problem:
             log.warning("the guard was not installed in %s: %s", root, problem)
-            return f"{repo_paths.show(root)} is not protected: {texts.safe(problem, most=300)}. {by_hand}"
+            return f"{repo_paths.show(root)} is not protected: {texts.safe(problem, most=300)}. {install_hint}"
         return f"{repo_paths.show(root)} is protected from now on. To undo that: synapse-git uninstall"
 
     def _install(self, root: str) -> str:
-        """What went wrong, '' if nothing did. An installation that takes too long goes on by itself."""
+        """Run `synapse-git install` at ``root``. Return what went wrong, or '' on success.
+
+        If the installation takes too long, it continues in the background.
+        """
         command = [sys.executable, "-I", "-m", "synapse_git", "-C", root, "install"]
         quiet = subprocess.DEVNULL
         env = config_places.users_env(self._env, root)

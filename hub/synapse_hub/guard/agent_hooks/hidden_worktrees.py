@@ -1,7 +1,9 @@
-"""Find the worktree of a Qwen Code subagent. Its hooks name only the session's directory.
+"""Find the worktree in which a subagent of Qwen Code works. Its hooks name only the session's directory.
 
-The call that starts a subagent says whether it gets a worktree, but not which: that is made afterwards, under a random
-name. So it is the one that has appeared since, and is no other subagent's. If several have, the subagent must name it.
+The tool call that starts a subagent says whether the subagent is "isolated", which means that it gets its own worktree.
+The call does not say which worktree, because that is created afterwards, under a random name. So we look for a worktree
+that has appeared since the call, and that belongs to no other subagent. If there are several, the subagent must name
+its directory.
 """
 
 from __future__ import annotations
@@ -27,9 +29,13 @@ _ABSOLUTE_CD = re.compile(r"""\s*cd\s+["']?/""")
 
 @dataclass
 class _Subagent:
-    """``earlier``: the worktrees from before its start. ``worktree``: its own, once that is known.
+    """What we know about where one subagent works.
 
-    ``is_isolated`` is None if this hub has not seen its start. ``was_asked``: it was told to name its directory.
+    Attributes:
+        is_isolated: whether it gets its own worktree. None if this hub has not seen the subagent start.
+        earlier: the worktrees that existed before it started.
+        worktree: its worktree, or '' while that is unknown.
+        was_asked: whether we have told it to name its directory.
     """
 
     is_isolated: bool | None
@@ -39,15 +45,16 @@ class _Subagent:
 
 
 class HiddenWorktrees:
-    """Kept in memory only. Safe for several threads."""
+    """Tracks the worktree of each subagent, in memory only. Thread-safe."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
-        # By session and the id of the starting call, with which the subagent's id ends.
+        # The key is first (session, id of the starting call). At the subagent's first hook it becomes (session, id of
+        # the subagent). The subagent's id ends with the id of the call.
         self._subagents: dict[tuple[str, str], _Subagent] = {}
 
     def expect(self, event: AgentEvent, spawn: Spawn) -> None:
-        """The call of ``event`` is about to start a subagent."""
+        """Note that the tool call of ``event`` is about to start a subagent."""
         worktree = ""
         if spawn.directory:
             worktree = os.path.realpath(os.path.join(event.directory, spawn.directory))
@@ -59,7 +66,10 @@ class HiddenWorktrees:
             trim(self._subagents, _MAX_SUBAGENTS)
 
     def locate(self, event: AgentEvent) -> AgentEvent:
-        """A subagent's event with its true directory, or marked with ``hides_directory`` if there are several."""
+        """Return a subagent's event with the directory in which the subagent really works.
+
+        If we cannot tell which worktree that is, the event is marked with ``hides_directory`` instead.
+        """
         with self._lock:
             subagent = self._find(event)
             taken = {other.worktree for other in self._subagents.values()}
@@ -73,8 +83,10 @@ class HiddenWorktrees:
                 subagent.was_asked = subagent.was_asked or _needs_directory(event)
                 return event
             elif possible and not (subagent.is_isolated or subagent.was_asked):
-                return event  # it may only visit the place that it names, as a reviewer does
-            elif len(named & possible) == 1:  # a subagent is told only of its own
+                # The subagent may only be visiting the worktree that it names, as a reviewer would.
+                return event
+            elif len(named & possible) == 1:
+                # Qwen Code tells a subagent only about its own worktree, so the named one must be that.
                 (subagent.worktree,) = named & possible
             elif subagent.is_isolated is None:
                 subagent.is_isolated = False
@@ -83,20 +95,21 @@ class HiddenWorktrees:
         return event._replace(directory=subagent.worktree)
 
     def _find(self, event: AgentEvent) -> _Subagent:
-        own = event.session, event.subagent
-        if own not in self._subagents:
-            found = _Subagent(None, set(), "")
+        """Return the record of the event's subagent. At its first hook, take over the record of its starting call."""
+        key = event.session, event.subagent
+        if key not in self._subagents:
+            subagent = _Subagent(None, set(), "")
             for session, call in reversed(self._subagents):
                 if session == event.session and (not call or event.subagent.endswith(f"-{call}")):
-                    found = self._subagents.pop((session, call))
+                    subagent = self._subagents.pop((session, call))
                     break
-            self._subagents[own] = found
+            self._subagents[key] = subagent
             trim(self._subagents, _MAX_SUBAGENTS)
-        return self._subagents[own]
+        return self._subagents[key]
 
 
 def require_directory(event: AgentEvent) -> None:
-    """Refuse a command that may write, if `locate` could not tell where. Raises: Denied, TooComplex."""
+    """Refuse a command that may write, if `locate` could not tell where it runs. Raises: Denied, TooComplex."""
     if _needs_directory(event):
         reason = "Qwen Code does not say in which of its worktrees you work, so this command cannot be checked."
         way = "Repeat it once with the absolute path of your working directory in front:  cd /PATH && COMMAND"
@@ -109,7 +122,11 @@ def _needs_directory(event: AgentEvent) -> bool:
 
 
 def _named_worktrees(event: AgentEvent) -> set[str]:
-    """The top directories of what the call edits, or of the absolute directory in which it says that it runs."""
+    """Return the roots of the worktrees that the call names.
+
+    A call names the files that it edits, and the directory in which it runs if that is given explicitly, as in `cd
+    /PATH && COMMAND`.
+    """
     paths = event.edited_paths
     if event.names_directory:
         paths.append(event.directory)
@@ -120,7 +137,7 @@ def _named_worktrees(event: AgentEvent) -> set[str]:
 
 
 def _worktrees_of_session(event: AgentEvent) -> set[str]:
-    """The worktrees that Qwen Code has made for subagents, except those that it has marked as another session's."""
+    """Return the worktrees that Qwen Code has made for subagents, except those marked as another session's."""
     found: set[str] = set()
     root = layout.root_around(event.directory)
     if not root:

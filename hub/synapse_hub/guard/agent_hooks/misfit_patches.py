@@ -1,4 +1,8 @@
-"""Refuse a patch that another agent's edit has made unfit, and show the lines as they are now."""
+"""Refuse a patch that no longer applies because of another agent's edit, and show the current lines.
+
+Say Ana reads a file, Ben edits it, and Ana then sends a patch against the old lines. The patch would fail. No hook runs
+after such a failure, so we could not explain the cause afterwards. We refuse the patch beforehand instead.
+"""
 
 from __future__ import annotations
 
@@ -20,9 +24,10 @@ from synapse_hub.guard.sessions.notices import Notices
 
 
 def check_patch(notices: Notices, work: WorkOwners, claims: ClaimChecks, run: HookRun, intent: Intent) -> None:
-    """Stop a patch that cannot apply where another agent has edited. No hook would follow its failure.
+    """Refuse the call if its patch cannot apply at lines that another agent has edited.
 
-    An exact repeat is not stopped, in case the tool matches more loosely than we expect.
+    If the agent repeats exactly the same patch, it is let through, in case the agent's tool matches more loosely than
+    we expect.
 
     Raises:
         Denied: with the lines as they are now.
@@ -35,7 +40,9 @@ def check_patch(notices: Notices, work: WorkOwners, claims: ClaimChecks, run: Ho
             inner_paths = work.files(here, [full_path])
             for file in failed_edits.recent_edits(recorder, inner_paths, run.agent, within_s=math.inf):
                 if not file.is_deletion and claims.lines.is_exclusive(run.agent, here, recorder, file.path):
-                    return  # the claim would refuse a corrected patch too
+                    # Another agent's claim would refuse a corrected patch too, so leave the refusal to the check of
+                    # claims.
+                    return
                 if _meets_agents_edit(file, hunks):
                     files.append(file)
     if not files or not notices.remember_if_new(run.agent, f"misfit {input_digest(run.event)}"):
@@ -49,7 +56,7 @@ def check_patch(notices: Notices, work: WorkOwners, claims: ClaimChecks, run: Ho
 
 
 def _meets_agents_edit(file: OthersEdits, hunks: Sequence[PatchHunk]) -> bool:
-    """Did a hunk fit before another agent's edit, or does it replace a line of that edit?"""
+    """Return true if a failing hunk applied before another agent's edit, or replaces a line of that edit."""
     if not any(stored.entry.writer.agents for stored in file.changes):
         return False
     for content in file.earlier_contents():

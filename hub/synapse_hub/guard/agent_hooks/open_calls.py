@@ -1,4 +1,8 @@
-"""The one table of tool calls that have begun and not ended."""
+"""Keep the table of agents' tool calls that have begun and not yet ended.
+
+Normally one hook reports the start of a call, and another reports its end. The second hook may never come, for example
+if the user declines or interrupts the call. Such a call is "abandoned": we close it without that hook.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +26,7 @@ from synapse_hub.watch import other_processes
 
 _MAX_CALLS = 1000
 _MAX_SESSIONS = 1000
-# Calls that begin within this time are from one answer of the model, and run side by side.
+# Calls that begin within this many seconds come from one answer of the model, and run in parallel.
 _PARALLEL_S = 0.5
 
 # The agent, and the call's id.
@@ -30,9 +34,9 @@ _Key = tuple[str, str]
 
 
 class OpenCalls:
-    """Finds the `ToolCall` for each hook, and ends those whose hook never comes.
+    """Finds the `ToolCall` for each hook, and closes the calls whose end is never reported.
 
-    Safe for several threads. Methods raise what those of `ToolCall` raise.
+    Thread-safe. Methods raise the same exceptions as the methods of `ToolCall`.
     """
 
     def __init__(self, stages: CallStages, sweeps: RefusedSweeps) -> None:
@@ -40,13 +44,15 @@ class OpenCalls:
         self._stages = stages
         self._lock = threading.Condition()
         self._calls: dict[_Key, ToolCall] = {}
-        # Sessions that report the end of each batch of tools, which comes after the user's own hooks.
+        # The sessions that report the end of each batch of tools. That report comes after the user's own hooks have
+        # run.
         self._batching: dict[str, None] = {}
 
     def begin(self, run: HookRun) -> str:
-        """Check and open the call that a hook announces.
+        """Check and open the call that a hook announces. Return what `ToolCall.begin` returns.
 
-        See `ToolCall.begin`. A call that cannot be checked may still run, so only a refused one is dropped.
+        A refused call is dropped from the table. After any other error the call stays, because a call that could not be
+        checked may still run.
         """
         key = run.agent, call_id(run.event)
         if run.leaves_commands:
@@ -69,8 +75,10 @@ class OpenCalls:
         """Record and close the call whose end a hook reports."""
         key = run.agent, call_id(run.event)
         if not run.event.call and key not in (keys := self._keys(run.agent)):
-            # Another hook or the person has changed the input, so take the latest call of this kind.
+            # A call without an id is identified by its input. Another hook or the user has changed that input, so take
+            # the latest call of the same kind.
             key = next((other for other in reversed(keys) if other[1].startswith(kind_prefix(run.event))), key)
+        # Parallel calls with the same input and no id ("twins") share one `ToolCall`. The last twin closes it.
         with self._lock:
             call = self._calls.get(key)
             has_twin = call is not None and call.take_twin()
@@ -85,44 +93,47 @@ class OpenCalls:
         self.sweeps.restore_if_given_up(run.agent, run.home)
 
     def end_batch(self, agent: str) -> None:
-        """All tools of the batch have ended or were declined, and the user's own hooks have run."""
+        """Close the agent's remaining calls at the end of a batch of tools.
+
+        By then all tools of the batch have ended or were declined, and the user's own hooks have run.
+        """
         with self._lock:
             self._batching[session_of(agent)] = None
             trim(self._batching, _MAX_SESSIONS)
         self.abandon(agent)
 
     def abandon(self, agent: str, *, subagents: bool = False) -> None:
-        """No hook will report the end of the open calls of ``agent``. See `ToolCall.abandon`."""
+        """Close the open calls of ``agent``, because no hook will report their end. See `ToolCall.abandon`."""
         self._abandon(self._keys(agent, subagents=subagents))
 
     def decline(self, run: HookRun) -> None:
-        """The agent's program reports that this call will not run."""
+        """Close a call that will not run, as the agent program has reported."""
         self._abandon([(run.agent, call_id(run.event))])
 
     def interrupt(self, agent: str, at: float) -> None:
-        """As `abandon`, for the calls that ``agent`` had open when the person stopped it at that Unix time."""
+        """Abandon the calls that ``agent`` had open when the user interrupted it, at the Unix time ``at``."""
         earlier = [key for key in self._keys(agent) if not (call := self._calls.get(key)) or call.began < at]
         self._abandon(earlier, interrupted=True)
 
     def await_commands(self, agent: str, timeout_s: float) -> None:
-        """Give the hooks after the open commands of ``agent`` some time to arrive."""
+        """Wait up to ``timeout_s`` for the hooks that report the end of the agent's open shell commands."""
         with self._lock:
-            self._lock.wait_for(lambda: not _processes_of(self._of(agent)), timeout_s)
+            self._lock.wait_for(lambda: not _processes_of(self._calls_of(agent)), timeout_s)
 
     def runs_command(self, agent: str) -> bool:
-        """Is a process of one of its open commands known to run?"""
+        """Return true if a process of one of the agent's open shell commands is known to be running."""
         with self._lock:
-            commands = _processes_of(self._of(agent))
+            commands = _processes_of(self._calls_of(agent))
         return any(command.alive() for command in commands)
 
     def agents_in(self, session: str) -> set[str]:
-        """Who has an open call, of ``session`` and its subagents."""
+        """Return the agents that have an open call, among ``session`` and its subagents."""
         with self._lock:
             agents = {call.agent for call in self._calls.values() if not call.has_ended}
         return {agent for agent in agents if session_of(agent) == session}
 
     def follow(self, session: str | None = None) -> None:
-        """Notice starts and ends that no hook reports, in one session or all."""
+        """Detect the starts and ends of calls that no hook reports, in one session or by default in all."""
         with self._lock:
             open_calls = [call for call in self._calls.values() if not call.has_ended]
         calls = [call for call in open_calls if session in (None, session_of(call.agent))]
@@ -133,18 +144,24 @@ class OpenCalls:
             call.notice_exit()
 
     def forget_jobs(self, agent: str) -> None:
-        """No background job or subagent of ``agent`` runs any more."""
+        """Note that no background job or subagent of ``agent`` is running any more."""
         self._stages.running.forget(agent)
 
     def end_session(self, agent: str) -> None:
-        """``agent`` has ended, and so have its questions. Its jobs have too, unless it is a subagent."""
+        """Forget the open questions and background jobs of an agent that has ended.
+
+        A subagent's jobs go on running, so they pass to its session.
+        """
         if agent != session_of(agent):
             self._stages.running.pass_jobs(agent, session_of(agent))
         self.forget_jobs(agent)
         self.sweeps.restore_if_given_up(agent, None)
 
     def mark_running(self, agent: str, pid: int) -> None:
-        """A Git hook of ``agent`` asks from ``pid``, so that command runs, and does not wait for permission."""
+        """Note that the agent's call that started process ``pid`` is running, and not waiting for permission.
+
+        We know that because a Git hook has sent a request from that process.
+        """
         sessions = self._stages.guard.sessions
         call = process_calls.find(sessions.env, agent, pid)
         if call and not call.background:
@@ -153,9 +170,13 @@ class OpenCalls:
             (self._calls.get(key) or ToolCall(self._stages, *key)).mark_running(since)
 
     def _overtake(self, key: _Key) -> None:
-        """The agent begins the call ``key``, so it has stopped waiting for the commands of its earlier answers."""
+        """Note that the agent has stopped waiting for its earlier commands, because it begins the call ``key``.
+
+        Commands from the model's earlier answers are abandoned. Commands that have only just begun run in parallel with
+        this call, and stay open.
+        """
         with self._lock:
-            earlier = [call for call in self._of(key[0]) if call.processes and call.id != key[1]]
+            earlier = [call for call in self._calls_of(key[0]) if call.processes and call.id != key[1]]
         for call in earlier:
             call.is_overtaken = True
         self._abandon([(call.agent, call.id) for call in earlier if call.opened_at < time.time() - _PARALLEL_S])
@@ -165,7 +186,9 @@ class OpenCalls:
         for key in keys:
             known = self._calls.get(key)
             if known and known.is_being_recorded():
-                continue  # a hook that waited here past its deadline could end the agent's next turn
+                # Another thread is already ending this call, so do not wait for it. A hook that waited here past its
+                # deadline could later end the agent's next turn (its work on the next prompt) by mistake.
+                continue
             with self._closing(key) as call:
                 call.abandon(user_hooks_ran=session_of(key[0]) in self._batching, interrupted=interrupted)
 
@@ -174,11 +197,14 @@ class OpenCalls:
             others = _processes_of(self._calls.values())
         command_processes.find_processes(_processes_of(calls), others)
 
-    def _of(self, agent: str) -> list[ToolCall]:
+    def _calls_of(self, agent: str) -> list[ToolCall]:
         return [call for call in self._calls.values() if call.agent == agent]
 
     def _keys(self, agent: str, *, subagents: bool = False) -> list[_Key]:
-        """Those in memory last, oldest first. Calls of an earlier hub have only their stored records."""
+        """Return the keys of the agent's open calls. The calls in memory come last, oldest first.
+
+        Calls that began under an earlier hub process exist only as stored records.
+        """
         keys = [(call.agent, call.id) for _, call in stored_calls(self._stages.guard.work.histories)]
         keys += [(agent, call.id) for call in self._stages.running.open_calls(agent)]
         with self._lock:
@@ -187,7 +213,10 @@ class OpenCalls:
 
     @contextmanager
     def _closing(self, key: _Key) -> Iterator[ToolCall]:
-        """The call stays in the table meanwhile, so that a thread which ends it too finds the same object."""
+        """Yield the call with this key, and drop it from the table afterwards.
+
+        The call stays in the table meanwhile, so that another thread that also ends it finds the same object.
+        """
         with self._lock:
             call = self._calls.setdefault(key, ToolCall(self._stages, *key))
         try:

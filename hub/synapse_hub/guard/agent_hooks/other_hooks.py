@@ -1,6 +1,7 @@
-"""Notice when an agent's program runs hooks other than ours, so that what they write is not called the person's.
+"""Detect when an agent program runs hooks other than ours, so that their edits are not attributed to the user.
 
-No event reports them. The agent's settings tell which there are, and the process table tells how long they run.
+Say the user has configured a hook that runs a formatter. No event tells us about that hook. `commands` finds such hooks
+in the agent's settings, and `watch` finds out from the process table how long they run.
 """
 
 from __future__ import annotations
@@ -33,7 +34,9 @@ _LONGEST_S = 600.0
 def commands(event: AgentEvent, root: str, env: Mapping[str, str]) -> list[str]:
     """List the other commands that the user's and the project's settings have for this event."""
     program = PROGRAMS[event.harness]
-    if program.script or event.moment is Moment.QUESTION:  # its hooks only decide or notify
+    # We do not look for other hooks in a program that we extend with a script. Hooks on a question to the user only
+    # decide or notify, and write no files.
+    if program.script or event.moment is Moment.QUESTION:
         return []
     paths = [program.users({**os.environ, **env})]
     paths += [f"{root}/{name}" for name in (program.project, program.untracked) if name]
@@ -45,7 +48,10 @@ def commands(event: AgentEvent, root: str, env: Mapping[str, str]) -> list[str]:
 
 
 def watch(agent: str, root: str, agent_pid: int, own_hook_pid: int, hooks: Sequence[str]) -> HookWindow:
-    """Open a window at the start of our own hook. A thread closes it once that and ``hooks`` have exited."""
+    """Return the time window in which ``hooks`` may be writing. It begins at the start of our own hook.
+
+    A background thread closes the window once our hook and all of ``hooks`` have exited.
+    """
     began = processes.started_at(own_hook_pid) if own_hook_pid else None
     window = HookWindow(agent, os.path.realpath(root), began or receipts.current().arrived_at)
     in_thread(_close_at_exit, window, agent_pid, own_hook_pid, hooks)
@@ -54,6 +60,7 @@ def watch(agent: str, root: str, agent_pid: int, own_hook_pid: int, hooks: Seque
 
 @lru_cache(maxsize=256)
 def _hooks_in(path: str, _stamp: files.Stamp) -> dict[str, Any]:
+    """Return the ``hooks`` object of a settings file. ``_stamp`` makes the cache miss once the file has changed."""
     try:
         hooks = json.loads(files.read(path, _MAX_SETTINGS_BYTES))["hooks"]
     except (OSError, ValueError, LookupError, TypeError, RecursionError):
@@ -80,35 +87,40 @@ def _matches(matcher: str, subject: str) -> bool:
 
 
 def _close_at_exit(window: HookWindow, agent_pid: int, own_hook_pid: int, hooks: Sequence[str]) -> None:
-    marks = [_mark(command) for command in hooks]
+    """Poll until no hook has been running for `_GAP_S`, or for at most `_LONGEST_S`. Then close the window."""
+    keywords = [_keyword(command) for command in hooks]
     deadline = time.monotonic() + _LONGEST_S
     try:
         while time.monotonic() < deadline and time.time() < window.ended + _GAP_S:
             is_ours_running = bool(own_hook_pid) and processes.is_running(own_hook_pid, "")
-            running = [own_hook_pid] if is_ours_running else _hook_processes(agent_pid, window.began, marks)
+            running = [own_hook_pid] if is_ours_running else _hook_processes(agent_pid, window.began, keywords)
             window.ended = math.inf if running else min(window.ended, time.time() + _POLL_S)
             time.sleep(_POLL_S)
-            # This is far cheaper than reading the process table again.
+            # Polling the known processes is far cheaper than reading the whole process table again.
             while any(map(processes.look_up, running)) and time.monotonic() < deadline:
                 time.sleep(_POLL_S)
     finally:
         window.ended = min(window.ended, time.time())
 
 
-def _hook_processes(agent_pid: int, since: float, marks: Sequence[str]) -> list[int]:
-    """Find the hooks among the agent's new children, which include MCP servers too."""
+def _hook_processes(agent_pid: int, since: float, keywords: Sequence[str]) -> list[int]:
+    """Return the PIDs of the hooks among the agent's new child processes. Other children may be MCP servers."""
     found = []
     for process in other_processes.descendants(agent_pid, since) if agent_pid else ():
         line = " ".join(process.command_line)
-        if process.is_child and any(mark in line for mark in marks):
+        if process.is_child and any(keyword in line for keyword in keywords):
             found.append(process.pid)
     return found
 
 
-def _mark(command: str) -> str:
-    """Choose a word by which a hook's process is known, also once the shell has replaced itself with the last program.
+def _keyword(command: str) -> str:
+    """Choose a word of a hook's command by which to recognize its process.
 
-    That is its second plain word if it has one: a launcher such as `npx` runs under another name.
+    The word comes from the last program of the line, because the shell may replace itself with that program. We prefer
+    the second plain word, because a launcher such as `npx` runs under another name.
+
+    >>> _keyword("cd web && npx prettier --write . 2>/dev/null")
+    'prettier'
     """
     last_command = re.split(r"&&|\|\||[;\n]", command.strip())[-1]
     without_redirections = re.split(r"\d?[<>]", last_command)[0]

@@ -1,6 +1,11 @@
-"""Record for whom a session works, and give its work to that parent when it ends.
+"""Record for whom a session works, and give its uncommitted lines to that parent when the session ends.
 
-The parent of a delegate is its starter, and that of a worker is the holder of its run.
+Two kinds of session have a parent:
+
+- A "delegate" is started by another agent's foreground call, as when Claude Code runs `codex exec`. Its parent is that
+  agent, the "starter".
+
+- A "worker" is started under `synapse-git run`. Its parent is the holder of that run's claim.
 """
 
 from __future__ import annotations
@@ -26,7 +31,7 @@ log = logging.getLogger("synapse_hub")
 
 
 class Parents:
-    """Writes the fields of `Actor` that say how a session was started. Not for the event loop."""
+    """Sets the fields of `Actor` that say how a session was started. Do not use it on the event loop."""
 
     def __init__(self, sessions: Sessions, ends: SessionEnds, claims: MachineClaims, handoffs: Handoffs) -> None:
         self._sessions = sessions
@@ -36,7 +41,10 @@ class Parents:
         self._handoffs = handoffs
 
     def note_start(self, agent: str, env: Mapping[str, str]) -> None:
-        """Record the starter and the runs of a session that begins or is resumed. ``env``: that of its hook."""
+        """Record the starter and the enclosing runs of a session that begins or is resumed.
+
+        ``env`` is the environment of the session's hook.
+        """
         known = self._sessions.get(agent)
         if known is None:
             return
@@ -49,7 +57,11 @@ class Parents:
             self._sessions.put(session)
 
     def note_prompt(self, run: HookRun) -> None:
-        """Record the first prompt of an unattended session. Nothing else shows that passes belong to one loop."""
+        """Record a digest of the first prompt of a session that no user attends.
+
+        A script may start an agent again and again in a loop. Only the equal prompts show that those sessions belong
+        together.
+        """
         session, dialect = self._sessions.get(run.agent), DIALECTS[run.event.harness]
         if not session or not session.id or not run.event.prompt:
             return
@@ -61,7 +73,10 @@ class Parents:
             self._sessions.put(session._replace(request=request))
 
     def follow_work(self, run: HookRun) -> None:
-        """Give the person's run the turns and changes of its worker so far. The script may name them before it ends."""
+        """Credit a worker's turns and changes so far to the run that the user has started it in.
+
+        This cannot wait until the worker ends, because the script may refer to them by the run's name before that.
+        """
         runs_our_command = run.event.moment is Moment.BEFORE and "synapse-git" in run.event.command
         if not runs_our_command and run.event.moment not in (Moment.PROMPT, Moment.TURN_END):
             return
@@ -70,7 +85,7 @@ class Parents:
             self._pass(session, session.run_name, joins_turn=True)
 
     def follow_end(self, agent: str) -> None:
-        """Pass the lines of a session that has ended, since the script around it may commit them next."""
+        """Give an ended session's lines to its parent, because the script around the session may commit them next."""
         session = self._sessions.get(agent)
         if session is None:
             return
@@ -79,31 +94,38 @@ class Parents:
         elif session.kind is ActorKind.WORKER and session.holder == session.run_name:
             self._pass(session, session.run_name, joins_turn=True)
             self._ends.pass_claims(agent, session.run_name)
-            if task := agent_tasks.of(self._sessions.env, agent):  # for a takeover under the run's name
+            # Store the task under the run's name too, so that a takeover of that name finds it.
+            if task := agent_tasks.of(self._sessions.env, agent):
                 agent_tasks.put(self._sessions.env, session.run_name, task._replace(working=False))
         elif session.kind is ActorKind.WORKER and (holder := self._actors.name_of(session.holder)):
             self._pass(session, holder, joins_turn=False)
 
     def follow_return(self, delegate: str) -> None:
-        """The starter's call has returned. It gets the lines and the claims of a delegate that has finished."""
+        """Give a finished delegate's lines and claims to its starter, whose call has just returned."""
         if self._is_finished_job(delegate):
             self._ends.end(delegate)
         session = self._sessions.get(delegate)
         if session is None:
             return
-        if session.pid != OVER:  # it goes on in the background
+        if session.pid != OVER:
+            # The delegate keeps running in the background, so the starter is no longer waiting for it.
             self._sessions.put(_without_starter(session))
             return
         self._ends.pass_claims(delegate, session.starter)
-        # The starter claims the files only now. Earlier, that would have kept the call's next delegate from committing.
+        # The starter claims the files only now. One call may run several delegates in turn, and an earlier claim would
+        # have kept the next delegate from committing.
         self._pass(session, session.starter, joins_turn=True, claims_files=True)
 
     def _is_finished_job(self, delegate: str) -> bool:
-        """Is it an idle chat in a server? The process stays for later jobs, so no hook reports an end."""
+        """Return true if the delegate is an idle chat in a server process.
+
+        Such a process stays alive for later jobs, so no hook reports the end of the session.
+        """
         task = agent_tasks.of(self._sessions.env, delegate)
         return task is not None and not task.working and terminals.is_server(self._sessions.pid_of(delegate))
 
     def _with_runs(self, session: Actor, env: Mapping[str, str]) -> Actor:
+        """Return the session with the runs that enclose it, and with the holder and task of the innermost claim."""
         runs = run_variables.processes(env)
         run_name = "" if run_variables.chosen_name(env) else env.get("SYNAPSE_AGENT", "")
         session = session._replace(runs=tuple(runs), run_name=run_name, holder="", task="")
@@ -118,7 +140,8 @@ class Parents:
     def _pass(self, session: Actor, parent: str, *, joins_turn: bool, claims_files: bool = False) -> None:
         try:
             self._handoffs.pass_to_parent(session, parent, joins_turn=joins_turn, claims_files=claims_files)
-        except (SynapseError, OSError) as error:  # the session has ended anyway, and others may have too
+        # Do not raise: the session has ended anyway, and the caller may have other ended sessions to handle.
+        except (SynapseError, OSError) as error:
             text = f"The lines of {texts.safe(session.name)} may not have passed to {texts.safe(parent)}: {error}"
             log.warning("%s", text)
             self._sessions.notices.add(parent, f"synapse-git: {text}")

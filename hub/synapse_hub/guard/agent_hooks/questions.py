@@ -1,4 +1,8 @@
-"""Follow the questions that an agent's own program asks the person. No hook reports the answer."""
+"""Track when an agent program is waiting for the user to answer a question, such as a permission dialog.
+
+A hook reports the question, but no hook reports the answer. So we treat a question as answered when the agent that
+asked it becomes active again.
+"""
 
 from __future__ import annotations
 
@@ -15,12 +19,13 @@ from synapse_hub.guard.sessions.registry import Sessions
 
 
 class Questions:
-    """A question is stored with its session's task. It is over when whoever asked goes on."""
+    """Stores each open question with its session's task, and clears it once it is answered."""
 
     def __init__(self, sessions: Sessions, calls: OpenCalls) -> None:
         self._env = sessions.env
         self._calls = calls
-        # By session: those of its agents whose calls had not started when it asked. The hook does not say whose it is.
+        # By session: the agents that may have asked. The hook may not say which subagent asks. Then these are the
+        # agents whose open calls had not started running at that time.
         self._askers: dict[str, set[str]] = {}
 
     def follow(self, run: HookRun) -> None:
@@ -40,9 +45,11 @@ class Questions:
         agent_tasks.put(self._env, session, known._replace(question=question))
 
     def goes_on(self, agent: str) -> None:
-        """A hook of ``agent`` has run. That of a subagent which works in the background answers nothing."""
+        """Note that ``agent`` is active again, and clear its session's question."""
         session = session_of(agent)
         askers = self._askers.get(session)
+        # A subagent that has not asked may be working in the background. Its activity does not mean that the user has
+        # answered.
         if askers and agent != session and agent not in askers:
             return
         self._askers.pop(session, None)
@@ -51,7 +58,10 @@ class Questions:
             agent_tasks.put(self._env, session, known._replace(question=None))
 
     def run_upkeep(self) -> None:
-        """Periodic: a command that has started was allowed, however long it runs."""
+        """Clear the questions about commands that have started to run. Call this periodically.
+
+        The user must have allowed such a command, and its next hook may be a long time away.
+        """
         for askers in [*self._askers.values()]:
             for agent in filter(self._calls.runs_command, askers):
                 self.goes_on(agent)

@@ -1,4 +1,11 @@
-"""Follow a session through its hooks: who it is, and when its turns, its subagents and the session itself end."""
+"""Track an agent's session through its hooks: its name, and the ends of its turns, its subagents and itself.
+
+For each hook, `SessionEvents.identify` names the agent, and `SessionEvents.follow` updates the session.
+
+A "turn" is the agent's work on one prompt. A "delegate" is a session that another agent's tool call has started and
+waits for. That agent is its "starter". A "worker" is a session under `synapse-git run`. When a delegate or a worker
+ends, its uncommitted lines pass to its parent (see `parents`).
+"""
 
 from __future__ import annotations
 
@@ -55,7 +62,7 @@ class SessionEvents:
         parents: Parents,
     ) -> None:
         self._parents = parents
-        # Held from the end of a session until its parent has its lines.
+        # This lock is held from the end of a session until its lines have passed to its parent.
         self._ending = threading.RLock()
         self._sessions = sessions
         self._ends = ends
@@ -65,14 +72,14 @@ class SessionEvents:
         self._turns = AgentTurns(sessions.env, histories, sessions.id_of)
         self._questions = Questions(sessions, calls)
         self._turn_ends = TurnEnds(sessions, calls, self._turns, self._succession, claim_ends)
-        # By the id of a subagent that names no session: the id of its session, '' if there is none.
+        # For subagents whose hooks name no session: the id of the session (or '') by the id of the subagent.
         self._session_ids: dict[str, str] = {}
 
     def with_parent(self, event: AgentEvent, hook: HookCall) -> AgentEvent:
-        """Add the sender's process, and the session for which it works where the payload does not name it.
+        """Return the event with the sender's process, and with its parent session if the payload does not name that.
 
-        A teammate in its own process gets its lead. A subagent that names no session gets the one that had acted last
-        in its process when it began.
+        A teammate (a subagent that may run in its own process) gets the session that leads its team. A subagent that
+        names no session gets the session that had acted last in its process when the subagent began.
         """
         event = event._replace(process=agent_names.process_of(hook.pid)[0])
         event = teammates.as_subagent(self._sessions, event, hook.pid)
@@ -97,7 +104,8 @@ class SessionEvents:
         self._watch_other_hooks(event, hook, home)
         begins_in = self._synced(home) if begins_session else None
         if begins_in and event.moment is not Moment.START:
-            self.run_upkeep()  # whoever has gone by now has ended before this session began
+            # End the dead sessions first, so that they count as having ended before this session began.
+            self.run_upkeep()
         with self._sessions.turn:
             if begins_in and not is_named:
                 self._succession.leave_other_chats(event, hook.pid)
@@ -111,7 +119,7 @@ class SessionEvents:
         return Author(agent, person=False)
 
     def _prepare_start(self, event: AgentEvent, hook: HookCall, home: Checkout | None, *, is_named: bool) -> None:
-        """Before a starting session gets its name: let it carry on an earlier one, and end those that are gone."""
+        """Prepare to name a session that starts: let it continue an earlier session, and end the dead sessions."""
         if not is_named and not event.subagent:
             with self._sessions.turn:
                 self._succession.carry_on(event, hook.pid, home)
@@ -119,30 +127,32 @@ class SessionEvents:
         self.run_upkeep()
 
     def with_trigger(self, run: HookRun) -> HookRun:
-        """Complete what the hook of a prompt says about who has sent it."""
+        """Return the run with what has triggered its prompt. Other events than a prompt are returned unchanged."""
         if run.event.moment is not Moment.PROMPT or run.event.subagent:
             return run
         trigger = triggers.of_prompt(self._sessions.env, run.agent, run.event)
         return run._replace(event=run.event._replace(trigger=trigger))
 
     def known_agent(self, event: AgentEvent, hook: HookCall) -> str:
-        """At the end of a batch: the agent's name without looking at a checkout; '' if no hook has reported it yet.
+        """Return the agent's name without looking at a checkout, or '' if no hook has reported this agent yet.
 
-        After a tool that only reads, no other hook shows that the agent's question has been answered.
+        This is used at the end of a batch of tools.
         """
         is_known = run_variables.chosen_name(hook.env) or self._sessions.with_id(event.harness, event.session)
         if not is_known:
             return ""
         agent = self._name(event, hook, None)
+        # After a tool that only reads, no other hook shows that the user has answered the agent's question.
         self._questions.goes_on(agent)
         return agent
 
     def follow(self, run: HookRun) -> None:
-        """Update the session. Before a tool, call this first."""
+        """Update the session for this event. In the hook before a tool, call this before checking the tool call."""
         self._turn_ends.check_unanswered()
         if run.event.awaits_jobs and (session := self._with_running_job(run.agent)):
-            # `copilot -p` reports the session's end after each turn, even if it then waits for a command. If the
-            # session ended now, a commit in that command would be the person's. It may still exit at once.
+            # `copilot -p` reports the end of the session after each turn, even if it then waits for a background
+            # command. If we ended the session now, a commit in that command would count as the user's. The program may
+            # also exit at once, so watch for its exit.
             in_thread(self._await_exit, session)
         elif run.event.subagent or not self._goes_on_elsewhere(run):
             self._follow_session(run)
@@ -180,14 +190,18 @@ class SessionEvents:
         self._parents.follow_work(run)
 
     def _with_running_job(self, agent: str) -> Actor | None:
-        """Return the agent's session if a background command of it runs, and we can notice its program's exit."""
+        """Return the agent's session if it has a background command running, and its process is known."""
         session = self._sessions.get(agent)
         jobs = [job for history in self._histories.running() for _, job in history.calls.running_jobs()]
         has_job = any(session_of(job.call.agent) == agent for job in jobs)
         return session if session and session.pid > 0 and has_job else None
 
     def _goes_on_elsewhere(self, run: HookRun) -> bool:
-        """Follow an event that concerns only one of the session's processes. False if it concerns the session."""
+        """Handle an event that concerns only one of the session's processes, and return true.
+
+        A session can be open in several processes, as in two terminals. Return false if the event concerns the whole
+        session.
+        """
         event, agent = run.event, run.agent
         if event.moment is Moment.END and session_processes.leave(self._sessions, agent, event.process):
             self._turn_ends.follow_exit(agent, run.home)
@@ -196,15 +210,18 @@ class SessionEvents:
         is_at_prompt = opens or event.moment in (Moment.TURN_END, Moment.INTERRUPT)
         if not is_at_prompt or not session_processes.leave_turn(self._sessions, agent, event.process):
             return False
-        if event.moment is not Moment.TURN_END:  # a terminal that opens takes the running call for interrupted
+        # A second terminal that opens the session logs the running call as interrupted, although it still runs.
+        if event.moment is not Moment.TURN_END:
             self._turn_ends.ignore_logged_interrupt(agent)
         return True
 
     def after_tool(self, run: HookRun) -> None:
-        """Call this once the call has ended."""
+        """Update the session once a tool call has ended."""
         self._turns.ran_tool(session_of(run.agent))
         self._collect_delegates(run)
-        if _CLAIM_OR_CHECK.search(run.event.command):  # their advice to wait knows nothing of starters
+        # `claim` and `check` may advise waiting for the holder of a claim. A delegate must not wait for its starter,
+        # which is waiting for the delegate. Those commands do not know that, so add a notice.
+        if _CLAIM_OR_CHECK.search(run.event.command):
             for line in delegates.rights(self._sessions, run.agent):
                 self._sessions.notices.add(run.agent, f"synapse-git: {line}")
         if run.event.interrupted:
@@ -217,7 +234,10 @@ class SessionEvents:
         self._questions.run_upkeep()
 
     def notice_exits(self) -> None:
-        """End the delegates and workers that have exited without a hook. Their script may go on at once."""
+        """End the delegates and workers that have exited without a hook.
+
+        This cannot wait for `run_upkeep`, because the script that started them may continue at once.
+        """
         with self._ending:
             running = [session for session in self._sessions.known() if session.pid > 0]
             if any(session.kind is not ActorKind.INDEPENDENT and session.is_over() for session in running):
@@ -229,7 +249,8 @@ class SessionEvents:
                 self._turn_ends.follow_exit(agent, None)
             self._turn_ends.finish_exited_teammates()
             gone = self._ends.end_those_gone()
-            # A delegate began after its starter, and its lines must arrive before the starter's pass on.
+            # Handle the newest session first. A delegate began after its starter, and its lines must reach the starter
+            # before the starter's lines are passed on.
             for agent in reversed(gone):
                 self._calls.abandon(agent, subagents=True)
                 self._turn_ends.forget(agent)
@@ -237,13 +258,15 @@ class SessionEvents:
         self._ends.free_names(self._histories.with_work)
 
     def _collect_delegates(self, run: HookRun) -> None:
+        """Give the agent the lines and claims of the finished delegates that this tool call had started."""
         started = delegates.started_by(self._sessions, run.agent, call_id(run.event))
         if not started:
             return
         self.notice_exits()
         for delegate in started:
             self._parents.follow_return(delegate)
-        self._turns.ran_tool(session_of(run.agent))  # they may have written in another repository
+        # The delegates may have written in another repository, so update the turn again.
+        self._turns.ran_tool(session_of(run.agent))
 
     def _follow_prompt(self, run: HookRun) -> None:
         if run.event.is_teammate:
@@ -263,14 +286,20 @@ class SessionEvents:
             pending_calls.move_on(self._sessions.env, agent)
 
     def _name(self, event: AgentEvent, hook: HookCall, home: Checkout | None) -> str:
-        """The name under which the agent's commands act too. Without any id, it cannot be told from others."""
+        """Return the agent's name, which is also the name under which its commands act.
+
+        An agent without any id cannot be told apart from others, and gets a name that says so.
+        """
         env = {**hook.env, **self._sessions.env}
         git_dir, known = home.git_dir if home else "", self._sessions.known()
         name = agent_names.of_session(event.harness, event.session, event.subagent, env, git_dir, known)
         return name or event.harness + UNIDENTIFIED
 
     def _watch_other_hooks(self, event: AgentEvent, hook: HookCall, home: Checkout | None) -> None:
-        """Call this before any sync point, since those hooks may have written already."""
+        """Start to track the hooks other than ours that run for this event.
+
+        Call this before any pending changes are recorded, because those hooks may have written files already.
+        """
         if home and (commands := other_hooks.commands(event, home.outer.root, hook.env)):
             with self._sessions.turn:
                 session = session_of(self._name(event, hook, home))
@@ -279,14 +308,20 @@ class SessionEvents:
                 self._histories.of(home).calls.add_hook_window(window)
 
     def _synced(self, home: Checkout | None) -> Checkout | None:
-        """None if its history fails. The session still gets its name then, and claims protect its files."""
+        """Record the pending changes in ``home``, and return it. Return None if its edit history fails.
+
+        After a failure the session still gets its name, and claims still protect its files.
+        """
         with suppress(CheckoutError):
             sync_points.sync_repositories(self._histories, [home] if home else [])
             return home
         return None
 
     def _await_exit(self, session: Actor) -> None:
-        """End the session if its process exits after this turn. Whoever started it wants its files at once."""
+        """Wait a few seconds for the session's process to exit, and end the session if it does.
+
+        Whoever started the agent wants to use its files at once, and cannot wait for the periodic upkeep.
+        """
         deadline = time.monotonic() + _EXIT_WAIT_S
         while time.monotonic() < deadline:
             if session.is_over():
@@ -296,7 +331,11 @@ class SessionEvents:
 
 
 def _is_new(event: AgentEvent, known: Actor | None, *, is_named: bool) -> bool:
-    """Is the event's session new? ``known``: the session that has its id. With ``is_named``, only a start tells."""
+    """Return true if the event belongs to a session that is just beginning.
+
+    ``known`` is the recorded session with the event's id. If ``is_named``, the session has a chosen name or no id, and
+    only a start event shows that it is new.
+    """
     starts = event.moment is Moment.START and event.source != "compact"
     if is_named:
         return starts
@@ -304,5 +343,8 @@ def _is_new(event: AgentEvent, known: Actor | None, *, is_named: bool) -> bool:
 
 
 def _is_next_job(event: AgentEvent, known: Actor | None) -> bool:
-    """Is it a prompt to a server's chat? That may get each of its jobs from another call."""
+    """Return true if the event is a prompt to a session that an agent has started.
+
+    If that session is a chat in a server, each of its prompts may come from a different tool call.
+    """
     return known is not None and known.is_spawned and event.moment is Moment.PROMPT and not event.subagent

@@ -1,7 +1,12 @@
-"""One tool call of an agent, from the hook before it to the hook after it. Edits, commands and other tools are alike.
+"""Follow one tool call of an agent, from the hook before the tool to the hook after it.
 
-The object holds all that the hub remembers of the call, and only it writes the call's stored records. Those outlast the
-hub, so a new object can end or abandon a call that an earlier hub has begun.
+Edits, shell commands and other tools all take this path. Start at `ToolCall.begin` and `ToolCall.end`. A `ToolCall`
+holds all that the hub remembers of the call, and nothing else writes the call's stored records. Those records outlast
+the hub's process, so a new object can end or abandon a call that began before a restart.
+
+At a "sync point", all pending changes of a checkout are recorded in the edit history. Changes between the sync points
+before and after a call can be attributed to that call. "Places" are the checkouts that a call may touch. "Twins" are
+parallel calls that have the same input and no id.
 """
 
 from __future__ import annotations
@@ -68,16 +73,17 @@ from synapse_hub.guard.notices.line_notices import LineNotices
 from synapse_hub.guard.notices.moved_branches import BranchTips, MovedBranches
 from synapse_hub.guard.sessions.approvals import ApprovalBeforeCall
 
-# A call without an id that is announced again within this time runs twice. Later, it is another attempt.
+# If a call without an id is announced again within this time, it is a twin. Later, it is a retry.
 _TWIN_S = 2.0
-# A command that needs no permission and has shown no process for this long was over before anybody looked.
+# If a command needs no permission, and we have seen no process of it for this long, it had already finished before we
+# first looked.
 _UNSEEN_S = 5.0
 _BRIEF_RECORDING_S = 1.0
 
 
 @dataclass(frozen=True)
 class CallStages:
-    """What a call passes through. All calls share it."""
+    """The services that a tool call passes through. All calls share one instance."""
 
     guard: Guard
     commit_hooks: CommitHooks
@@ -95,7 +101,7 @@ class CallStages:
 
 
 class _Opening(NamedTuple):
-    """What the call's record in the history was opened with."""
+    """The arguments with which the call's record in the edit history was opened."""
 
     run: HookRun
     places: Sequence[Checkout]
@@ -133,18 +139,21 @@ class ToolCall:
         self._kept_edits: Edits | None = None
         self._home: Checkout | None = None
         self._openings: list[_Opening] = []
-        # How many calls with the same input run beside this one. Without ids they share this object.
+        # How many twins are running beside this call. They all share this object.
         self._twins = 0
-        # For calls whose end no hook reports. ``is_overtaken``: its agent has begun another call since.
+        # These serve to detect the end of a call that no hook reports. ``is_overtaken`` is true once the agent has
+        # begun another call.
         self.processes: CommandProcesses | None = None
         self.opened_at = 0.0
         self.is_overtaken = False
         self.has_ended = False
-        # The housekeeping may end the call just as its hook does.
+        # This lock is needed because the periodic upkeep may end the call at the same moment as its hook.
         self._ending = threading.RLock()
 
     def begin(self, run: HookRun) -> str:
-        """Check the call and open it. Returns what the agent program must ask the person first, mostly ''.
+        """Check the call, and open its records.
+
+        Return a question that the agent program must ask the user before it runs the call. Usually that is ''.
 
         Raises:
             Denied: the call must not run.
@@ -176,15 +185,18 @@ class ToolCall:
             except CheckoutError:
                 self._begin_unsynced(run, places, intent, approval)
                 raise
-            with suppress(CheckoutError):  # it only serves advice, and the checks must still run
+            # This check only gives advice. If it fails, the real checks must still run.
+            with suppress(CheckoutError):
                 misfit_patches.check_patch(notices, self._guard.work, self._guard.claims, run, intent)
             allowed = self._admit(run, intent, approval, shared, synced_at)
-            running = approval.conclude()  # refuses if a parallel call has used up the yes
+            # This raises `Denied` if a parallel call has used up the user's approval.
+            running = approval.conclude()
             self._holders.expect(allowed.notices)
             self._consent.begin(running, intent, allowed, places)
             self._pulls = allowed.pulls
             self._kept_edits = allowed.kept_edits if approval.prompt else None
-            if intent.may_write and not self.has_ended:  # after a timeout, the call may be over by now
+            # If the hook has timed out meanwhile, the call may already have run and ended.
+            if intent.may_write and not self.has_ended:
                 self._open_allowed(run, places, intent, allowed, synced_at)
         if not self.has_ended:
             self._index_record.open(run, intent)
@@ -204,7 +216,7 @@ class ToolCall:
         return approval.prompt
 
     def end(self, run: HookRun) -> None:
-        """The tool has run: record what it wrote, settle its claims, and leave notices for those concerned."""
+        """Finish a call that has run: record what it wrote, update its claims, and notify those affected."""
         with self._ending:
             if not self.has_ended:
                 self.has_ended = True
@@ -212,12 +224,15 @@ class ToolCall:
                 self._settle(run)
 
     def take_twin(self) -> bool:
-        """One of the calls with this input ends. Does another still run?"""
+        """Note that one of the calls with this input has ended. Return true if a twin is still running."""
         self._twins -= 1
         return self._twins >= 0
 
     def end_and_reopen(self, run: HookRun) -> None:
-        """As `end`, but more may follow. Unless that is confirmed, what changes from now on is not the call's."""
+        """Record what the call has written so far, as `end` does, but keep it open because more may follow.
+
+        Later changes are attributed to the call only if it is confirmed that the call went on.
+        """
         with self._ending:
             if self.has_ended:
                 return
@@ -230,7 +245,7 @@ class ToolCall:
                 self._open(*opening._replace(synced_at=synced_at))
 
     def is_being_recorded(self) -> bool:
-        """Is another thread busy with the end of this call? Waits a moment for it, which is enough for most calls."""
+        """Return true if another thread is still ending this call after a short wait, which suffices for most calls."""
         if not self._ending.acquire(timeout=_BRIEF_RECORDING_S):
             return True
         self._ending.release()
@@ -238,9 +253,10 @@ class ToolCall:
 
     @git.deadline(None)
     def abandon(self, *, user_hooks_ran: bool = False, interrupted: bool = False) -> None:
-        """No hook will report the end. A call that is known to have run ends now, and what still runs is a job.
+        """Close a call whose end no hook will report.
 
-        For any other, see `HistoryRecord.abandon` and `RunningRecords.abandon`.
+        If the call is known to have run, it ends normally, and any of its processes that still run become a background
+        job. Otherwise see `HistoryRecord.abandon` and `RunningRecords.abandon`.
         """
         with self._ending:
             if self.has_ended:
@@ -256,12 +272,15 @@ class ToolCall:
                 if asked.was_prompted:
                     self._stages.log.declined(self.agent, self._home, asked.stakes[0].question)
                 elif self.is_overtaken and self._consent.has_moved_no_ref():
-                    self._stages.running.keep_for_retry(asked)  # no hook reports what Codex's sandbox has stopped
-            with suppress(CheckoutError):  # then the claim stays until the turn ends
+                    # No hook reports a command that Codex's sandbox has stopped. Keep its approval for one more
+                    # attempt.
+                    self._stages.running.keep_for_retry(asked)
+            # If this fails, the claim stays until the agent has finished its current prompt.
+            with suppress(CheckoutError):
                 self._stages.edit_claims.give_back(self.agent, self._edits)
 
     def notice_exit(self) -> None:
-        """Periodic: once the processes of a command are gone it has ended, even if no hook says so."""
+        """End a shell command whose processes are gone, even if no hook says so. Call this periodically."""
         with self._ending:
             if self.has_ended or not self.processes or not self._openings:
                 return
@@ -281,7 +300,10 @@ class ToolCall:
         self._stages.running.note_start(self.agent, self.id)
 
     def cancelled(self) -> transcripts.Cancelled | None:
-        """What the agent's transcript says. Claude Code runs no hook when the person declines or stops a call."""
+        """Return what the agent's transcript says about a cancellation of this call, or None if it shows none.
+
+        Claude Code runs no hook when the user declines or stops a call, so only the transcript tells.
+        """
         size = transcripts.size(self._transcript)
         if size != self._last_read[0]:
             self._last_read = size, transcripts.cancelled(self._transcript, self.id)
@@ -293,7 +315,7 @@ class ToolCall:
         return self.cancelled() is not None and self._ran_since() is None
 
     def _ran_since(self) -> float | None:
-        """None unless the call is known to have run."""
+        """Return the Unix time at which the call started to run, or None unless it is known to have run."""
         if self.processes and self.processes.ran_since is not None:
             return self.processes.ran_since
         if cancelled := self.cancelled():
@@ -301,11 +323,11 @@ class ToolCall:
         return self.began if self._runs_unseen() else None
 
     def _runs_unseen(self) -> bool:
-        """Nothing has kept it from starting, and no process of it was seen."""
+        """Return true if the call needed no permission to start, and we have seen no process of it."""
         return self._openings[-1].run.event.unasked and not (self.processes and self.processes.was_seen)
 
     def _unreported_end(self, *, interrupted: bool = False) -> HookRun:
-        """What the hook after the tool would have said."""
+        """Build the event that the hook after the tool would have reported."""
         run, ran_s = self._openings[-1].run, time.time() - (self._ran_since() or self.began)
         goes_on = bool(self.processes and self.processes.alive())
         return run._replace(event=run.event._replace(ran_s=ran_s, background=goes_on, interrupted=interrupted))
@@ -313,18 +335,18 @@ class ToolCall:
     # ---- before the tool ----
 
     def _is_twin(self, event: AgentEvent) -> bool:
-        """Has a call with the same input and no id just begun?"""
+        """Return true if a call with the same input and no id has just begun."""
         return not event.call and self._intent is not None and time.time() - (self.opened_at or self.began) < _TWIN_S
 
     def _enter(self, run: HookRun, intent: Intent) -> None:
-        """A command works in the agent's home. After a lone ``cd`` the agent may work there too."""
+        """Note where the agent works: in its own checkout if it runs a command, and at the target of a lone ``cd``."""
         if run.home and run.event.command:
             self._guard.presence.enter(self.agent, run.home)
         if [command.program for command in intent.commands] == ["cd"] and not intent.edits:
             self._enter_directory(run, intent.commands[0].directory)
 
     def _wake_mentioned(self, event: AgentEvent, places: Sequence[Checkout], intent: Intent) -> None:
-        """Wake the dormant worktrees that a command names, so that its sync point copies what has changed there."""
+        """Resume recording in the dormant worktrees that a command names, so that its sync point covers them too."""
         if intent.is_edit or not intent.may_write:
             return
         for history in sync_points.by_repository(self._guard.work.histories, places):
@@ -333,7 +355,7 @@ class ToolCall:
                 history.dormancy.wake(mentioned.paths, folders=mentioned.operands)
 
     def _sync(self, places: Sequence[Checkout], intent: Intent) -> float:
-        """The sync point before the call. Returns when it began. Raises: Denied."""
+        """Make the sync point before the call, and return the Unix time at which it began. Raises: Denied."""
         work, began = self._guard.work, time.time()
         if not intent.may_write:
             return began
@@ -344,6 +366,8 @@ class ToolCall:
                 work.histories, places, intent.named, discards=intent.discards, commits=intent.commits
             )
         writes_tracked = bool(intent.named) or intent.writes == "anything"
+        # The hooks of a running commit may have stashed the uncommitted changes for a moment. If we had to wait for the
+        # changes to return, sync again.
         if writes_tracked and self._stages.commit_hooks.wait_until_work_is_back(map(work.checkout, places)):
             return self._sync(places, intent)
         return began
@@ -351,10 +375,14 @@ class ToolCall:
     def _begin_unsynced(
         self, run: HookRun, places: Sequence[Checkout], intent: Intent, approval: ApprovalBeforeCall
     ) -> None:
-        """The history is broken, or still busy with a large change. The call may pass as unchecked."""
+        """Open and check the call after its sync point has failed. The call may then be let through as unchecked.
+
+        This happens if the edit history is broken, or is still busy with a large change.
+        """
         with suppress(CheckoutError), git.deadline(None):
             self._open(run, places, intent, synced_at=0.0)
-        try:  # claims protect files without a history too
+        try:
+            # Claims protect files even without a history, so still check them.
             self._admit(run, intent, approval, shared=(), synced_at=0.0)
         except Denied:
             with suppress(CheckoutError):
@@ -364,10 +392,10 @@ class ToolCall:
     def _admit(
         self, run: HookRun, intent: Intent, approval: ApprovalBeforeCall, shared: Sequence[SharedFile], synced_at: float
     ) -> AllowedCall:
-        """Check the call, and claim the files of an edit. What a command writes is known only afterwards.
+        """Check the call. If it is an edit, claim its files. What a shell command writes is known only afterwards.
 
         Raises:
-            Denied: the call must not run, or not before the person has said yes.
+            Denied: the call must not run, or not before the user has approved it.
         """
         stages = self._stages
         allowed = stages.checks.check(run, intent, approval, shared, synced_at)
@@ -381,7 +409,7 @@ class ToolCall:
     def _open_allowed(
         self, run: HookRun, places: Sequence[Checkout], intent: Intent, allowed: AllowedCall, synced_at: float
     ) -> None:
-        """Open the call's record with what the checks have found. Further checkouts get their sync point first."""
+        """Open the call's record with what the checks have found. First sync any further checkouts that they found."""
         if more := [here for here in allowed.places if here not in places]:
             self._sync(more, intent)
         with_stashes = replace(intent, stashes=allowed.stashes, unstashed=allowed.unstashed)
@@ -394,8 +422,12 @@ class ToolCall:
             self._snapshot = CallSnapshot.take(places, background=intent.background)
 
     def _remember_worktrees(self, places: Sequence[Checkout]) -> None:
-        """`recover` does not list those that go during a call to which the person has said yes."""
-        with suppress(CheckoutError):  # the question must be asked without a history too
+        """Remember which worktrees exist before the call.
+
+        If the user approves a call that removes a worktree, `recover` should not list that worktree as lost.
+        """
+        # The user must be asked even if the edit history is unavailable.
+        with suppress(CheckoutError):
             for here in places:
                 self._worktrees_when_asked[here] = worktree_tips.present(self._guard.work.histories.of(here).store)
 
@@ -421,7 +453,11 @@ class ToolCall:
 
     @git.deadline(None)
     def _settle(self, run: HookRun, *, goes_on: bool = False) -> None:
-        """The hook's deadline limits only its answer. What is not recorded here would count as the person's."""
+        """Record what the call wrote, claim those files, and queue the notices about the call.
+
+        This has no deadline: the hook's deadline limits only the answer. Any change that is not recorded here would
+        count as the user's.
+        """
         stages, guard, event = self._stages, self._guard, run.event
         intent = self._intent if self._intent and event.command else without_command(event)
         edited = run.checkouts.locate(intent.edits)
@@ -431,7 +467,7 @@ class ToolCall:
         try:
             named = self._record.finish(run.home_and(edited), intent, event, jobs)[:MAX_CLAIMED_FILES]
         finally:
-            items = () if goes_on else self._end_running(run, has_jobs=bool(jobs))
+            approved_items = () if goes_on else self._end_running(run, has_jobs=bool(jobs))
         if event.failed:
             stages.edit_claims.give_back(self.agent, self._edits)
         else:
@@ -453,9 +489,9 @@ class ToolCall:
         if not intent.is_edit and intent.may_write:
             guard.sessions.memory.add_command(self.agent, self.began, time.time())
         stages.edit_claims.take_written(run, named, announced=intent.is_edit)
-        agreed = [item.holder for item in items if item.degree >= Degree.EDIT]
+        approved_holders = [item.holder for item in approved_items if item.degree >= Degree.EDIT]
         for here in run.home_and(edited):
-            stages.line_notices.after_call(self.agent, here, self.began, agreed)
+            stages.line_notices.after_call(self.agent, here, self.began, approved_holders)
         if own_resets.may_reset(intent):
             self._tell_of_own_resets()
         moved_edits.tell_of_stashed(guard.sessions, guard.work.histories, self.agent, intent, self.began)
@@ -472,15 +508,17 @@ class ToolCall:
             stages.claim_ends.clean_up(self.agent, run.home)
         may_still_run = goes_on or event.background or bool(jobs)
         self._holders.tell(has_failed=event.failed, goes_on=may_still_run)
-        self._consent.clean_up(self.agent, items)
+        self._consent.clean_up(self.agent, approved_items)
         for tips in self._branch_tips:
             stages.moved_branches.after(run.author, tips)
         self._forget_approved_worktrees()
         self._explain_miss(run, intent, may_still_run=may_still_run)
 
     def _explain_miss(self, run: HookRun, intent: Intent, *, may_still_run: bool) -> None:
+        """Tell the agent if others' edits may explain why its command did not change a file as intended."""
         if run.event.command and intent.may_write and not may_still_run:
-            with suppress(CheckoutError):  # it only serves advice
+            # This only gives advice, so a failure does not matter.
+            with suppress(CheckoutError):
                 failed_edits.explain_command(self._guard.sessions.notices, self._guard.work, run, intent, self.began)
 
     def _forget_approved_worktrees(self) -> None:
@@ -497,7 +535,7 @@ class ToolCall:
                 self._guard.sessions.notices.add(self.agent, text)
 
     def _end_running(self, run: HookRun, *, has_jobs: bool) -> Sequence[ApprovalItem]:
-        """Close the call's running record. Returns what it had a yes for."""
+        """Close the record that says that the call is running. Return what the user had approved for the call."""
         event = run.event
         if not event.failed and (event.edits or "commit" in event.command.split()):
             pending_calls.move_on(self._guard.sessions.env, self.agent, _shown(event))
@@ -506,7 +544,7 @@ class ToolCall:
                 self._stages.log.approval(self.agent, run.home, question, time.time() - approved.began)
             self._consent.end(approved)
             self._holders.tell_caller(approved)
-            # The hooks of agents without a dialog do not tell whether a command has failed.
+            # For agent programs without a permission dialog, the hooks do not say whether a command has failed.
             may_have_failed = event.failed or (bool(event.command) and not approved.prompts)
             if may_have_failed and self._consent.has_moved_no_ref():
                 self._stages.running.keep_for_retry(approved)
@@ -520,7 +558,7 @@ class ToolCall:
 
 
 def _places(run: HookRun, intent: Intent) -> list[Checkout]:
-    """The checkouts that the call may touch, as far as that is known before the checks."""
+    """Return the checkouts that the call may touch, as far as that is known before the checks."""
     named = run.checkouts.locate(intent.named)
     if intent.is_edit:
         return [here for here, _ in named]
@@ -528,13 +566,14 @@ def _places(run: HookRun, intent: Intent) -> list[Checkout]:
 
 
 def _with_start_point(running: RunningCall, places: Sequence[Checkout], intent: Intent) -> RunningCall:
-    """Add the state that the command starts from, in the first of ``places``."""
+    """Return ``running`` with the state that the first of ``places`` is in before the command."""
     if places:
-        with suppress(CheckoutError):  # it only serves advice, and the question must still be asked
+        # The start point only serves for advice. If it cannot be read, the user must still be asked.
+        with suppress(CheckoutError):
             return running._replace(start=start_points.of(places[0], [step.name for step in intent.steps]))
     return running
 
 
 def _shown(event: AgentEvent) -> str:
-    """The call as the person sees it in a question. A yes is for exactly this text."""
+    """Return the call as the user sees it in a question. An approval is valid for exactly this text."""
     return event.command or " ".join([event.tool or "edit", *event.edited_paths])
