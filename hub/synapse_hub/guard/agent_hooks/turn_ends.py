@@ -1,4 +1,11 @@
-"""When a session or a subagent stops working: its turn ends, the person interrupts it, or it has finished."""
+"""Handle a session or a subagent that stops working: its turn ends, it is interrupted, or it has finished.
+
+A "turn" is an agent's work on one prompt. A hook reports the normal end of a turn. An interrupt or a failed prompt
+often has no hook, so we also read the agent program's log of the conversation, the "transcript".
+
+A "teammate" is a subagent that stays after its turn, and waits for messages. The session that it works for is its
+"lead".
+"""
 
 from __future__ import annotations
 
@@ -28,15 +35,20 @@ from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.guard.sessions.session_memory import TurnLog
 
 _MAX_AGENTS = 1000
-# How far apart a hook and the transcript's entry for the same event may be.
+# How many seconds may lie between a hook and the transcript's entry for the same event.
 _LOG_LAG_S = 2.0
 _LOG_POLL_S = 0.05
-# While one of these runs in the background, the session's turn goes on.
+# While a background task of one of these kinds runs, the session's turn is not over.
 _PART_OF_TURN = frozenset({TaskKind.SUBAGENT, TaskKind.WORKFLOW})
 
 
 class _Activity(NamedTuple):
-    """An agent's last prompt or call. ``subagent``: its id; ``transcript``: its own, '' if it has none."""
+    """An agent's latest prompt or tool call.
+
+    Attributes:
+        subagent: the agent's id if it is a subagent, else ''.
+        transcript: the path of the agent's own transcript, or '' if it has none.
+    """
 
     at: float
     subagent: str
@@ -46,7 +58,7 @@ class _Activity(NamedTuple):
 
 
 class TurnEnds:
-    """Methods may raise `CheckoutError`."""
+    """Tracks which agents are working, and cleans up when they stop. Methods may raise `CheckoutError`."""
 
     def __init__(
         self, sessions: Sessions, calls: OpenCalls, turns: AgentTurns, succession: Succession, claim_ends: ClaimEnds
@@ -57,17 +69,21 @@ class TurnEnds:
         self._succession = succession
         self._claim_ends = claim_ends
         self._working: dict[str, _Activity] = _running_turns(sessions)
-        # By session and PID: what that process last said to run in the background.
+        # By session and PID: the background tasks that this process reported last.
         self._background: dict[str, dict[int, Sequence[BackgroundTask]]] = {}
-        # By session: until when a logged interrupt is that of another terminal.
+        # By session: a Unix time. Interrupts that are logged before it come from another terminal, and are ignored.
         self._foreign_interrupts: dict[str, float] = {}
         self._failed_prompts_lock = threading.Lock()
 
     def note_activity(self, run: HookRun) -> None:
-        """The agent gets a prompt or calls a tool. An interrupt before that has ended its previous turn."""
+        """Note that the agent gets a prompt or calls a tool.
+
+        If its transcript shows an interrupt since its last activity, first end the interrupted turn.
+        """
         event, agent = run.event, run.agent
         if event.subagent and agent == session_of(agent):
-            return  # under a chosen name, subagents count as their session
+            # If the user has chosen the session's name, its subagents share that name, and are not tracked separately.
+            return
         self._notice_interrupt(agent)
         if not event.subagent:
             session_processes.note_work(self._sessions, agent, event.process, calls_tool=event.moment is Moment.BEFORE)
@@ -82,7 +98,10 @@ class TurnEnds:
         self._sessions.memory.update(agent, log=log, unanswered_since=self._unanswered_since(run))
 
     def _unanswered_since(self, run: HookRun) -> float:
-        """Work out `AgentMemory.unanswered_since`. A prompt that fails during a turn does not end that turn."""
+        """Return a Unix time just before the turn's prompt, if the turn is still only that prompt. Otherwise return 0.
+
+        A prompt that arrives during a turn gives 0, because its failure would not end that turn.
+        """
         loads_skill = run.event.unasked
         if run.event.subagent or not (loads_skill or run.event.moment is Moment.PROMPT):
             return 0.0
@@ -99,7 +118,9 @@ class TurnEnds:
         goes_on = not event.error and not _PART_OF_TURN.isdisjoint(_kinds(event.left_running or ()))
         if not event.subagent and not goes_on:
             self._turns.answered(agent, event, run.home)
-        if event.left_running is not None:  # no hook reports the end of a subagent that the person has stopped
+        # No hook reports the end of a subagent that the user has stopped. So finish the subagents that are no longer
+        # among the background tasks.
+        if event.left_running is not None:
             tasks, subagents = self._background_tasks(session_of(agent)), self._sessions.subagents_of(agent)
             self._finish([name for name in subagents if not self._may_be_among(name, tasks)], run.home)
             if not tasks:
@@ -108,7 +129,7 @@ class TurnEnds:
             self._claim_ends.clean_up(agent, run.home)
 
     def end_subagents_turn(self, run: HookRun) -> None:
-        """A teammate then waits for its next message. Any other subagent has finished."""
+        """End a subagent's turn. A teammate then waits for its next message. Any other subagent has finished."""
         self._close_turn(run)
         if run.event.is_teammate:
             self._working.pop(run.agent, None)
@@ -117,8 +138,9 @@ class TurnEnds:
             self._finish([run.agent], run.home)
 
     def follow_interrupt(self, run: HookRun) -> None:
-        """A hook reports an interrupt. Only the transcript tells whether an open call ran or was declined."""
+        """Handle an interrupt that a hook reports."""
         at = time.time()
+        # Only the transcript tells whether an open call ran or was declined, so wait briefly for its entry.
         if transcripts.logs_cancelled_calls(run.event) and not run.event.subagent:
             deadline = time.monotonic() + _LOG_LAG_S
             while run.agent in self._calls.agents_in(run.agent) and time.monotonic() < deadline:
@@ -127,7 +149,7 @@ class TurnEnds:
         self.interrupt(run.agent, run.home, at=at)
 
     def follow_exit(self, session: str, home: Checkout | None) -> None:
-        """One of several processes has left ``session``. If the turn ran only there, it is over."""
+        """Handle the exit of one of the session's several processes. End the turn if it ran only in that process."""
         has_known_turn = bool(self._sessions.memory.of(session).turn_pids)
         if has_known_turn and not session_processes.in_turn(self._sessions, session):
             self.interrupt(session, home)
@@ -137,14 +159,18 @@ class TurnEnds:
         self._foreign_interrupts[session] = time.time() + _LOG_LAG_S
 
     def interrupt(self, agent: str, home: Checkout | None, *, at: float = math.inf, error: str = "") -> None:
-        """The person or ``error`` has stopped ``agent`` at that Unix time. What its calls wrote stays its own."""
+        """End the agent's turn and its open calls, because the user or ``error`` stopped it at the Unix time ``at``.
+
+        What its calls have written stays attributed to the agent.
+        """
         self._calls.interrupt(agent, at)
         self.stop(agent, home, at=at, error=error)
 
     def stop(self, agent: str, home: Checkout | None, *, at: float = math.inf, error: str = "") -> None:
-        """As `interrupt`, where hooks still report the ends of its calls."""
+        """End the agent's turn like `interrupt`, but leave its calls open, because hooks will report their ends."""
         if (activity := self._working.get(agent)) and activity.at > at:
-            return  # it has gone on since
+            # The agent has resumed work since it was stopped.
+            return
         self._working.pop(agent, None)
         if agent == session_of(agent):
             self._turns.stopped(agent, home, if_begun_before=at, error=error)
@@ -155,12 +181,14 @@ class TurnEnds:
             self._finish([agent], home)
 
     def catch_up(self, session: str, home: Checkout | None) -> None:
-        """The person has typed a prompt, perhaps after an interrupt. Claude Code also reports one while a call runs."""
+        """Close what an unreported interrupt may have left open. Call this when the user has typed a prompt."""
         self._calls.follow(session)
+        # Claude Code also reports a prompt that is typed while a call runs. So a subagent whose command is still
+        # running has not been interrupted.
         self._finish([name for name in self._in_foreground(session) if not self._calls.runs_command(name)], home)
 
     def forget(self, session: str) -> None:
-        """The session is over, and so are its subagents."""
+        """Forget a session that has ended, and its subagents."""
         for agent in {*self._working, *self._sessions.subagents_of(session)}:
             if session_of(agent) == session != agent:
                 self._working.pop(agent, None)
@@ -170,22 +198,27 @@ class TurnEnds:
         self._foreign_interrupts.pop(session, None)
 
     def finish_exited_teammates(self) -> None:
-        """Give a lead the work of each teammate whose own process has gone without a last hook."""
+        """Finish each teammate whose own process has exited without a last hook. Its changes pass to its lead."""
         for actor in self._sessions.known():
             if teammates.has_own_process(self._sessions, actor.name) and actor.is_over():
                 self._finish([actor.name], None)
 
     def run_upkeep(self) -> None:
-        """Periodic: notice the interrupts that no hook reports.
+        """Detect the interrupts that no hook reports. Call this periodically.
 
-        A declined call is none, since the agent goes on if the no has a reason. Otherwise an interrupt is logged too.
+        A declined call does not count as an interrupt. If the user gave a reason for declining, the agent goes on. If
+        not, the transcript logs an interrupt as well.
         """
         self._calls.follow()
         for agent in [*self._working]:
             self._notice_interrupt(agent)
 
     def check_unanswered(self) -> None:
-        """Notice the turns whose prompt has failed, before a hook quotes that prompt or calls its agent working."""
+        """End the turns whose prompt has failed.
+
+        Call this before answering a hook. The answer might otherwise quote such a prompt, or describe its agent as
+        working.
+        """
         for agent in [*self._working]:
             if self._sessions.memory.of(agent).unanswered_since:
                 self._notice_failed_prompt(agent)
@@ -200,7 +233,7 @@ class TurnEnds:
             self.interrupt(agent, activity.home, at=interrupt.at, error=interrupt.error)
 
     def _notice_failed_prompt(self, agent: str) -> None:
-        """End a turn that is only a failed prompt. Forget a blocked prompt, which may hold a secret."""
+        """End a turn that consists only of a failed prompt. Also forget a blocked prompt, which may hold a secret."""
         activity = self._working.get(agent)
         if not activity or activity.subagent or not activity.transcript:
             return
@@ -215,7 +248,8 @@ class TurnEnds:
             if unanswered_since and failed.at > unanswered_since:
                 self.interrupt(agent, activity.home, at=time.time())
                 has_begun_turn = task.turn_start >= unanswered_since
-            else:  # it may have been typed into a turn, which goes on
+            else:
+                # The prompt may have been typed during a turn, and that turn goes on.
                 is_task = bool(failed.text) and agent_tasks.summary(failed.text) == task.shown
                 has_begun_turn = is_task and task.is_new and failed.at > task.turn_start
             if failed.is_blocked and has_begun_turn:
@@ -228,11 +262,16 @@ class TurnEnds:
         self._calls.sweeps.restore_if_given_up(run.agent, run.home)
         if run.event.left_running is not None:
             self._note_background(session_of(run.agent), run.event.process, run.event.left_running)
-        if run.home:  # the agent's program may now remove its worktree, with no hook
+        # The agent program may now remove its worktree without running a hook, so this is the last chance to warn the
+        # user.
+        if run.home:
             virtualenv_reports.tell_person(self._sessions.notices, run.agent, run.home)
 
     def _note_background(self, session: str, pid: int, tasks: Sequence[BackgroundTask]) -> None:
-        """Store what one process has left running. It knows nothing of the tasks in the session's other terminals."""
+        """Store the background tasks that one process of the session reports.
+
+        That process knows nothing about the tasks in the session's other terminals, so those are kept.
+        """
         actor = self._sessions.get(session)
         terminals = dict(actor.running_processes()) if actor and actor.other_processes else {}
         known = self._background.get(session, {})
@@ -244,7 +283,9 @@ class TurnEnds:
         return [task for tasks in self._background.get(session, {}).values() for task in tasks]
 
     def _in_foreground(self, session: str) -> list[str]:
-        """The subagents that an interrupt of ``session`` ends: nothing shows that they run in the background."""
+        """Return the subagents that an interrupt of ``session`` ends: all that show no sign of running in the
+        background.
+        """
         tasks, subagents = self._background_tasks(session), self._sessions.subagents_of(session)
         return [name for name in subagents if not self._logs_no_interrupt(name) and not self._may_be_among(name, tasks)]
 
@@ -253,15 +294,18 @@ class TurnEnds:
         return has_team or teammates.has_own_process(self._sessions, subagent)
 
     def _may_be_among(self, subagent: str, tasks: Sequence[BackgroundTask]) -> bool:
-        """Only the session's own subagents are listed by their ids: not teammates, nor the subagents of a task."""
+        """Return true if the subagent may still be running as one of these background tasks."""
         if teammates.has_own_process(self._sessions, subagent):
             return True
+        # The tasks name only the session's direct subagents by their ids. Teammates, and the subagents of a task, are
+        # not named, so we have to assume that they may be running.
         kinds, activity = _kinds(tasks) - {TaskKind.COMMAND}, self._working.get(subagent)
         if kinds != {TaskKind.SUBAGENT} or not activity:
             return bool(kinds)
         return any(task.id == activity.subagent for task in tasks) or self._logs_no_interrupt(subagent)
 
     def _logs_no_interrupt(self, subagent: str) -> bool:
+        """Return true if the subagent has its own transcript, which shows no interrupt since its last activity."""
         activity = self._working.get(subagent)
         if not activity or not os.path.isfile(activity.transcript):
             return False
@@ -280,7 +324,7 @@ class TurnEnds:
 
 
 def _running_turns(sessions: Sessions) -> dict[str, _Activity]:
-    """Find the turns that began under the previous hub. Only their transcripts may tell of their ends."""
+    """Return the turns that began before this hub process started. Their ends may show only in their transcripts."""
     running = {}
     for agent, kept in sessions.memory.agents().items():
         task, log = agent_tasks.of(sessions.env, agent), kept.log

@@ -1,4 +1,9 @@
-"""Decide whether a prompt such as ``undo`` is ours or the model's, and teach the word. No file is changed here."""
+"""Decide whether a prompt such as ``undo`` is a command for us, or should go to the model.
+
+The user can type just `undo`, `redo` or `turns` in an agent's chat. Such a prompt is called a "key". This module only
+decides, and changes no file: the hook's own process runs the command (see `prompt_keys`). Once per session we also show
+the user a hint about `undo`, the "lesson". A "turn" is an agent's work on one prompt.
+"""
 
 from __future__ import annotations
 
@@ -31,13 +36,14 @@ _TAUGHT = "undo key"
 _NOT_FOR_MODEL = "synapse-git: The prompts above that a hook stopped were commands for it. Do not act on them."
 _RECORDING_WAIT_S = 3.0
 _POLL_S = 0.05
-# A queued prompt mostly arrives within 0.4 s of the turn's end. A person who has seen that end needs longer.
+# A prompt that was queued during a turn usually arrives within 0.4 s of the turn's end. A user who types after seeing
+# that end needs longer.
 _QUEUE_DELAY_S = 1.0
 _MAX_SESSIONS = 1000
 
 
 class TypedKeys:
-    """The hub's part of `prompt_keys`."""
+    """Decides about each key that a prompt hook reports, and shows the hint about `undo`."""
 
     def __init__(self, sessions: Sessions, work: WorkOwners, events: SessionEvents) -> None:
         self._events = events
@@ -47,14 +53,18 @@ class TypedKeys:
         self._idle_since: dict[str, float] = {}
 
     def answer(self, run: HookRun, dialect: Dialect) -> str:
-        """The answer to the hook of a prompt that is ours; '' if the model gets it. Raises: CheckoutError."""
+        """Return the hook's answer if the prompt is a key that we handle, or '' if the model should get the prompt.
+
+        Raises: CheckoutError.
+        """
         arguments, block = run.event.typed_command, dialect.prompt_block
         if not (arguments and block and run.home) or not settings.KEYS.is_on(run.home.settings):
             return ""
         if self._is_working(run.agent):
             return ""
         if self._seems_queued(run, dialect):
-            self._idle_since[run.agent] = time.monotonic()  # the queue may hold another
+            # Restart the clock, because another queued prompt may follow.
+            self._idle_since[run.agent] = time.monotonic()
             return self._put_off(run, dialect, block, "it seems to have been typed before the turn ended")
         if not _await_recording(self._store(run.home)):
             return self._put_off(run, dialect, block, "the latest changes are still being recorded")
@@ -64,13 +74,14 @@ class TypedKeys:
         return KeyOrder(arguments, run.agent, run.event.directory, block).encode()
 
     def note_call(self, run: HookRun) -> None:
-        """Record that the turn runs a command, whose other effects no undo reverses."""
+        """Record that the turn runs a command. Besides changing files, it may have effects that no undo reverses."""
         if run.home and (run.event.command or run.event.tool):
-            with suppress(CheckoutError):  # the call has passed its check
+            # The call has already passed its checks, so an error here must not affect it.
+            with suppress(CheckoutError):
                 turns.note_command(self._store(run.home), run.agent)
 
     def follow_turn_end(self, run: HookRun, dialect: Dialect) -> str:
-        """Note when a turn ends. Returns the line that teaches the word, after a session's first edits; else ''."""
+        """Note the time at which a turn ends. Return the hint about `undo` after a session's first edits, else ''."""
         if run.event.moment is not Moment.TURN_END or run.event.subagent or not dialect.prompt_block:
             return ""
         lesson = self._lesson(run)
@@ -82,7 +93,8 @@ class TypedKeys:
         notices = self._sessions.notices
         if not run.home or not settings.KEYS.is_on(run.home.settings) or notices.has_told(run.agent, _TAUGHT):
             return ""
-        if run.event.error:  # the answer to that hook is not shown
+        # If the turn has ended with an error, the agent program does not show the hook's answer.
+        if run.event.error:
             return ""
         with suppress(CheckoutError):
             if attendance.is_attended(self._sessions, run) and _has_edited(self._store(run.home), run.agent):
@@ -91,6 +103,7 @@ class TypedKeys:
         return ""
 
     def _put_off(self, run: HookRun, dialect: Dialect, block: PromptBlock, why: str) -> str:
+        """Block the prompt without running its command, and tell the user why."""
         self._tell_model(run, dialect)
         return block.not_run(run.event.prompt, why)
 
@@ -101,19 +114,28 @@ class TypedKeys:
     def _is_working(self, agent: str) -> bool:
         task = agent_tasks.of(self._env, agent)
         if task and task.working:
-            self._events.run_upkeep()  # the word often follows Esc, which only the transcript reports
+            # Users often press Esc and then type `undo`. Only the agent's transcript shows that interrupt, and the
+            # upkeep reads it.
+            self._events.run_upkeep()
             task = agent_tasks.of(self._env, agent)
         return task is not None and task.working
 
     def _seems_queued(self, run: HookRun, dialect: Dialect) -> bool:
-        """Only the timing tells. A script may well send the word at once."""
+        """Return true if the prompt seems to have been typed during the turn, and queued until its end.
+
+        Only the timing shows that. Sessions without a user are exempt, because a script may well send a key at once.
+        """
         if not dialect.hides_queue or run.agent not in self._idle_since:
             return False
         idle_s = time.monotonic() - self._idle_since[run.agent]
         return idle_s < _QUEUE_DELAY_S and attendance.is_attended(self._sessions, run)
 
     def _is_for_model(self, arguments: Sequence[str], agent: str, home: Checkout) -> bool:
-        """May a bare word mean something that only the model can do, such as closing a ticket or trying again?"""
+        """Return true if a plain `undo` or `redo` may mean something that only the model can do.
+
+        After a turn that edited no file, `undo` may refer to a ticket that the agent has closed. Without an undo to
+        reverse, `redo` may mean "try again".
+        """
         match arguments:
             case ["undo"]:
                 return self._skips_a_turn(agent, home)
@@ -122,7 +144,7 @@ class TypedKeys:
         return False
 
     def _skips_a_turn(self, agent: str, home: Checkout) -> bool:
-        """Is there a turn without edits after the one that bare `undo` would take?"""
+        """Return true if a turn without edits comes after the turn that a plain `undo` would take back."""
         watched = self._work.checkout(home)
         with watched.locked():
             work = Work.of(watched.recorder)
@@ -141,7 +163,10 @@ class TypedKeys:
 
 
 def _await_recording(store: Store) -> bool:
-    """Wait briefly until all ended calls are recorded. Before that, a large turn looks like one without edits."""
+    """Wait briefly until all ended calls are in the edit history. Return false on a timeout.
+
+    Until its calls are recorded, a turn with large changes looks like a turn without edits.
+    """
     deadline = time.monotonic() + _RECORDING_WAIT_S
     while unrecorded_calls.pending_since(store):
         if time.monotonic() > deadline:

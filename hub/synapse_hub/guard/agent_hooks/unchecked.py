@@ -1,11 +1,15 @@
-"""The answer to an agent's call that could not be checked: the guard fails closed.
+"""Answer an agent's hook when its tool call could not be checked. Start at `answer`.
 
-A call that may discard work is denied. Any other call passes, because an agent without tools cannot even help with the
-repair. If the hub is only busy there is nothing to repair, so a call that needs a check is denied too, and the agent is
-asked to repeat it. This needs neither a hub nor Git, since either may be what failed.
-Deleting build output discards no work, and it repairs a full disk. It passes if Git confirms that it is ignored.
+The guard fails closed: a call that may discard uncommitted changes is denied. Other calls are allowed, because an agent
+without tools cannot even help with the repair. Deleting build output is allowed if Git confirms that it is ignored.
+That discards no work, and it may be the fix for a full disk.
 
-A prompt such as ``undo`` is blocked: without the hub, the model could only take a turn back by hand.
+If the hub is only busy, there is nothing to repair. Then every call that needs a check is denied, and the agent is
+asked to repeat it.
+
+A prompt such as ``undo`` is blocked. Without the hub, the model could only revert its changes by hand.
+
+This module works without the hub and without Git, because either may be what has failed.
 """
 
 from __future__ import annotations
@@ -35,99 +39,112 @@ TOO_LARGE = f"its input is over the limit of {MAX_HOOK_PAYLOAD_BYTES >> 20} MiB.
 REPEAT = "Nothing was changed. Repeat the call. If it keeps failing, tell the user to run: synapse-git doctor"
 _SETTINGS_DEADLINE_S = 0.5
 
-# For a payload that cannot be decoded, only its words are left to go by.
+# If a payload cannot be decoded, we search its raw bytes for these commands. The `\\[nt]` matches a newline or a tab as
+# JSON escapes it.
 _DISCARDING_WORDS = re.compile(rb"(?:\b|\\[nt])(?:git|rm|mv|cp) ")
 
 
 def answer(arguments: Sequence[str], payload: bytes, directory: str, why: str, *, is_busy: bool = False) -> str:
-    """The JSON for the hook that was started with ``arguments`` (the agent and its event) in ``directory``.
+    """Return the JSON answer to a hook whose call could not be checked.
 
-    ``is_busy``: the hub is at work, and only lacked the time.
+    Args:
+        arguments: the hook's arguments, which name the agent program and the event.
+        directory: where the hook was started.
+        why: the reason why the call could not be checked.
+        is_busy: true if the hub works, and only lacked the time.
     """
     is_busy = is_busy or (why == TOO_SLOW and cpu_time.is_overloaded())
-    harness, event, *_ = (*arguments, "", "")
-    if harness not in DIALECTS:  # a project's settings may come from a newer release
+    harness, event_name, *_ = (*arguments, "", "")
+    # A project's settings may come from a newer release, and name an agent program that we do not know.
+    if harness not in DIALECTS:
         if root := guarded_root(directory):
             unchecked_calls.record(os.environ, root, why)
         return "{}"
     dialect = DIALECTS[harness]
     if len(payload) > MAX_HOOK_PAYLOAD_BYTES:
-        payload = b"{"  # treated as cut off: searching all of it would take seconds
+        # Treat the payload as truncated, because searching all of it would take seconds.
+        payload = b"{"
     try:
         document = decode(payload)
         dialect = dialect_of(harness, document)
-        event = dialect.own_event(document, event)
-        found = dialect.read(document, event)
-        found = found._replace(directory=os.path.realpath(found.directory or directory))
-        if dialect.prompt_block and _is_key(found):
+        event_name = dialect.own_event(document, event_name)
+        agent_event = dialect.read(document, event_name)
+        agent_event = agent_event._replace(directory=os.path.realpath(agent_event.directory or directory))
+        if dialect.prompt_block and _is_key(agent_event):
             reason = f"{texts.safe(why, most=None)}\nTo find the cause: synapse-git doctor"
-            return dialect.prompt_block.not_run(found.prompt, reason)
-        discards = found.moment is Moment.BEFORE and _may_discard(found)
-        if is_busy and found.moment is Moment.BEFORE and (discards or _needs_check(found)):
+            return dialect.prompt_block.not_run(agent_event.prompt, reason)
+        discards = agent_event.moment is Moment.BEFORE and _may_discard(agent_event)
+        if is_busy and agent_event.moment is Moment.BEFORE and (discards or _needs_check(agent_event)):
             reason = texts.safe(why, most=None)
             return encode(dialect.deny(f"synapse-git: this call could not be checked yet: {reason}\n{REPEAT}"))
     except Exception:  # noqa: BLE001 - this is the last resort, and must answer whatever happened
-        found = AgentEvent(harness, dialect.moments.get(event, Moment.OTHER), "", directory)
+        agent_event = AgentEvent(harness, dialect.moments.get(event_name, Moment.OTHER), "", directory)
         suspect = _DISCARDING_WORDS.search(payload) or _is_cut_off(payload)
-        discards = found.moment is Moment.BEFORE and bool(suspect) and bool(guarded_root(directory))
-    return encode(_answer(dialect, found, event, texts.safe(why, most=None), discards=discards))
+        discards = agent_event.moment is Moment.BEFORE and bool(suspect) and bool(guarded_root(directory))
+    return encode(_answer(dialect, agent_event, event_name, texts.safe(why, most=None), discards=discards))
 
 
-def _answer(dialect: Dialect, found: AgentEvent, event: str, why: str, *, discards: bool) -> dict[str, Any]:
+def _answer(dialect: Dialect, agent_event: AgentEvent, event_name: str, why: str, *, discards: bool) -> dict[str, Any]:
     if discards:
         return dialect.deny(
             f"synapse-git: this call may discard work, and it could not be checked: {why}\n"
             "Nothing was changed. If that persists, tell the user. To find the cause: synapse-git doctor"
         )
-    root = guarded_root(found.directory)
-    if root and found.moment is Moment.BEFORE:
+    root = guarded_root(agent_event.directory)
+    if root and agent_event.moment is Moment.BEFORE:
         unchecked_calls.record(os.environ, root, why)
-    if root and found.moment == (Moment.BEFORE if dialect.tells_before else Moment.AFTER):
-        return dialect.tell(f"synapse-git: this call was not checked against the work of others: {why}", event)
-    return dialect.allow() if found.moment is Moment.BEFORE else {}
+    if root and agent_event.moment == (Moment.BEFORE if dialect.tells_before else Moment.AFTER):
+        return dialect.tell(f"synapse-git: this call was not checked against the work of others: {why}", event_name)
+    return dialect.allow() if agent_event.moment is Moment.BEFORE else {}
 
 
-def _is_key(found: AgentEvent) -> bool:
-    """Is it a prompt that the hub might have taken, as far as can be told without the history?"""
-    if not found.typed_command or not guarded_root(found.directory):
+def _is_key(event: AgentEvent) -> bool:
+    """Return true if the prompt is a command such as `undo` that the hub might have handled.
+
+    This is only what can be told without the edit history.
+    """
+    if not event.typed_command or not guarded_root(event.directory):
         return False
     for session in agent_names.sessions(os.environ):
         task = agent_tasks.of(os.environ, session.name)
-        if session.id == found.session and task and task.working:
+        if session.id == event.session and task and task.working:
             return False
     with suppress(SynapseError, OSError), git.deadline(_SETTINGS_DEADLINE_S):
-        return settings.KEYS.is_on(checkout.find(found.directory, os.environ).settings)
+        return settings.KEYS.is_on(checkout.find(event.directory, os.environ).settings)
     return True
 
 
 def _is_cut_off(payload: bytes) -> bool:
-    """Is this only the start of a payload? The rest may hold anything."""
+    """Return true if this is only the start of a JSON payload. The missing part could contain any command."""
     return payload.lstrip(b"\xef\xbb\xbf \n").startswith(b"{") and not payload.rstrip().endswith(b"}")
 
 
-def _needs_check(found: AgentEvent) -> bool:
-    """Does the call name a change in a guarded checkout? Other commands pass, so the agent can end what is so busy."""
-    places = found.edited_paths
-    for command in read(found.command, found.directory) if found.command else ():
+def _needs_check(event: AgentEvent) -> bool:
+    """Return true if the call visibly changes something in a guarded checkout.
+
+    Other commands are allowed, so that the agent can stop whatever is keeping the machine busy.
+    """
+    places = event.edited_paths
+    for command in read(event.command, event.directory) if event.command else ():
         step = table.step_of(command)
-        places += [change.path or found.directory for change in command.changes]
+        places += [change.path or event.directory for change in command.changes]
         if any(not isinstance(effect, (Unknown, Writes, Removes)) for effect in step.effects):
-            places.append(step.directory or found.directory)
+            places.append(step.directory or event.directory)
     return any(map(guarded_root, places))
 
 
-def _may_discard(found: AgentEvent) -> bool:
-    if not found.command:
+def _may_discard(event: AgentEvent) -> bool:
+    if not event.command:
         return False
     try:
-        commands = read(found.command, found.directory)
+        commands = read(event.command, event.directory)
     except TooComplex:
-        return bool(guarded_root(found.directory))
+        return bool(guarded_root(event.directory))
     removed: list[str] = []
     for step in map(table.step_of, commands):
         for effect in step.effects:
             places = table.endangered(replace(step, effects=(effect,)))
-            guarded = [place for place in places if guarded_root(place or found.directory)]
+            guarded = [place for place in places if guarded_root(place or event.directory)]
             if guarded and not isinstance(effect, Removes):
                 return True
             removed += guarded

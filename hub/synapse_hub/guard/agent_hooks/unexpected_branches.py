@@ -1,7 +1,7 @@
-"""Refuse a call once if it would commit on, rebase or push another branch than the agent knows.
+"""Refuse a tool call once if it would commit on, rebase or push a branch that the agent does not expect.
 
-Somebody may have switched the branch, or removed the agent's worktree, since its last call. A notice would reach the
-agent only after the call, so the refusal takes its place.
+Somebody may have switched the branch, or removed the agent's worktree, since the agent's last call. A notice about that
+would reach the agent only after the call has run. So we refuse the call instead, and let its repeat through.
 """
 
 from __future__ import annotations
@@ -19,8 +19,9 @@ _REPEAT = "If that is the right branch, run the call again."
 
 
 def check(whereabouts: Whereabouts, run: HookRun) -> None:
-    """Compare the call's checkouts and branches with what the agent knows. Raises: Denied."""
-    with suppress(CheckoutError, TooComplex):  # the call's other checks must still run
+    """Refuse the call if its checkout or branch is not what the agent last knew. Raises: Denied."""
+    # If this check fails, the call's other checks must still run.
+    with suppress(CheckoutError, TooComplex):
         if run.home:
             if worktree_is_gone := whereabouts.compare_checkout(run, run.home.outer):
                 raise Denied(Explanation(worktree_is_gone, (_REPEAT,)))

@@ -1,10 +1,13 @@
-"""Let a refused agent wait while the user is away.
+"""Let an agent wait for a claimed file without asking the user, who may be away.
 
-A call that is exactly a printed wait needs no permission. Codex is not woken by a command's end.
-So the hub answers that call, and has `queued_wait` run it.
+When a claim blocks an agent, our refusal prints a command that waits for the claim to end (a "printed wait"). If the
+agent runs exactly that command, the hook grants the permission. A saved permission rule would not do: it matches by
+prefix, and so would allow any claim.
 
-The hook grants the permission, because a saved rule matches by prefix and would allow any claim. The number of waits is
-limited, so that two agents cannot wake each other all night.
+Codex does not wake up when a background command ends. So for Codex the hub blocks the call, and runs the wait itself
+through `queued_wait`, which then sends the agent a message.
+
+The number of waits for each prompt of the user is limited, so that two agents cannot keep waking each other all night.
 """
 
 from __future__ import annotations
@@ -26,7 +29,8 @@ from synapse_hub.threads import in_thread
 
 _MAX_PER_PROMPT = 10
 _COUNTED = "permitted wait "
-# Another argument may widen the permission, as `dangerouslyDisableSandbox` does.
+# The tool arguments that a permitted wait may have. Any other argument may widen the permission, as
+# `dangerouslyDisableSandbox` does.
 _PLAIN_ARGUMENTS = frozenset({"command", "description", "run_in_background", "timeout"})
 _BEGUN = (
     "synapse-git: Your wait has begun. This is no error: the call shows as blocked only because synapse-git runs it "
@@ -40,7 +44,7 @@ _NOT_BEGUN = (
 
 
 class WaitCalls:
-    """Knows which agents can be woken, and decides about their waits. Safe for several threads."""
+    """Tracks which agents can be woken, and permits or runs their waits. Thread-safe."""
 
     def __init__(self, sessions: Sessions) -> None:
         self._sessions = sessions
@@ -50,7 +54,7 @@ class WaitCalls:
         self._running: set[tuple[str, str]] = set()
 
     def observe(self, run: HookRun, dialect: Dialect) -> None:
-        """Note whether the agent can be woken. A prompt of the user's restarts the count of its waits."""
+        """Note whether the agent can be woken. A new request by the user resets the agent's count of waits."""
         self._sessions.note_waking(run.agent, is_woken=self._can_wake(run, dialect))
         if run.event.moment is Moment.BEFORE and printed_waits.is_mentioned(run.event.command):
             self._sessions.waiters.expect(run.agent)
@@ -58,7 +62,7 @@ class WaitCalls:
             self._notices.forget_key(run.agent, *self._notices.told_keys(run.agent, _COUNTED))
 
     def permit(self, run: HookRun, dialect: Dialect) -> bool:
-        """Tell whether the call is a wait that may run without the user's yes, and count it if so."""
+        """Return true if the call is a wait that may run without the user's approval, and count that wait."""
         if not dialect.program.waits_after or not self._is_attempt(run, dialect):
             return False
         arguments = run.event.arguments
@@ -66,13 +70,13 @@ class WaitCalls:
         return is_plain and _is_printed_wait(run) and self._count(run.agent)
 
     def run_for_agent(self, run: HookRun, hook: HookCall, dialect: Dialect) -> str:
-        """Start the wait of an agent with a prompt queue. Returns the answer that replaces the call, or ''.
+        """Run the wait on the agent's behalf, if its program can be woken through a queue of prompts.
 
-        Raises: OSError.
+        Return the text with which to block the agent's own call, or '' if no wait was started. Raises: OSError.
         """
         if not dialect.program.queue or not self._is_attempt(run, dialect):
             return ""
-        # With the session's variable, the command counts as the agent's.
+        # Set the variable that identifies the session, so that the wait counts as the agent's command.
         env = {**self._env_for(run, dialect), dialect.program.session_variables[0]: run.event.session}
         if home := hook.env.get(codex_rules.HOME_VARIABLE):
             env[codex_rules.HOME_VARIABLE] = os.path.join(hook.directory, home)
@@ -88,23 +92,29 @@ class WaitCalls:
 
     def _can_wake(self, run: HookRun, dialect: Dialect) -> bool:
         session = self._sessions.get(run.agent)
-        if run.event.subagent or (session and session.is_spawned):  # nobody would see what it does when it wakes
+        # No user reads the chat of a subagent, or of a session that an agent has started. Nobody would see what it does
+        # when it wakes.
+        if run.event.subagent or (session and session.is_spawned):
             return False
         if dialect.program.waits_after:
             return attendance.is_attended(self._sessions, run)
-        # A session under a chosen name is not stored, so its wait could not end with it.
+        # A session whose name the user has chosen has no stored record, so we could not end its wait when the session
+        # ends.
         if not dialect.program.queue or not session or not session.id:
             return False
         is_attended = attendance.is_attended(self._sessions, run)
         return is_attended and bool(trusted_programs.find(dialect.name, self._env_for(run, dialect)))
 
     def _env_for(self, run: HookRun, dialect: Dialect) -> dict[str, str]:
-        """The hub's environment, with the agent's program on its PATH."""
+        """Return the hub's environment, with the agent's program on the PATH."""
         env = {**os.environ, **self._sessions.env}
         return trusted_programs.with_program_of(self._sessions.pid_of(run.agent), dialect.name, env)
 
     def _count(self, agent: str) -> bool:
-        """Count one more wait; False at the limit. The count is stored with the notices, to outlast the hub."""
+        """Count one more wait, or return false if the agent has reached the limit.
+
+        The count is stored with the notices, so that it survives a restart of the hub.
+        """
         with self._lock:
             count = len(self._notices.told_keys(agent, _COUNTED))
             if count >= _MAX_PER_PROMPT:
@@ -113,7 +123,7 @@ class WaitCalls:
             return True
 
     def _start(self, run: HookRun, env: dict[str, str]) -> bool:
-        """Start the wait, unless it runs already. False at the limit."""
+        """Start the wait, unless it is already running. Return false if the agent has reached its limit of waits."""
         wait = run.event.session, run.event.command
         line = [sys.executable, "-I", "-m", "synapse_git.client.queued_wait", run.agent, *wait]
         with self._lock:
@@ -133,7 +143,7 @@ class WaitCalls:
 
 
 def _is_printed_wait(run: HookRun) -> bool:
-    """Is the whole command a wait under the caller's name, in its checkout or a submodule of that?"""
+    """Return true if the whole command is a wait in the agent's own name, in its checkout or a submodule of it."""
     wait = printed_waits.parse(run.event.command, run.agent)
     if not wait or not run.home or not os.path.isabs(wait.root):
         return False

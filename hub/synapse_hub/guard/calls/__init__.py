@@ -1,1 +1,1 @@
-"""A tool call of a coding agent, from its begin to its end."""
+"""Interpret, check and record the tool calls of coding agents."""

@@ -1,4 +1,4 @@
-"""One run of an agent's hook, with everything that is looked up only once for it."""
+"""The context of one run of an agent's hook: its event, and what is looked up once and then passed around."""
 
 from __future__ import annotations
 
@@ -12,12 +12,16 @@ from synapse_hub.guard.sessions.authors import Author
 
 
 class HookRun(NamedTuple):
-    """``home``: the guarded checkout around the agent's directory, if there is one.
+    """One run of an agent's hook.
 
-    ``attended``: a person is known to see the agent's prompts. ``hookless``: Git runs no hooks in the agent's shell.
-    ``leaves_commands``: see `Dialect`. ``unattended``: it is known that nobody sees its prompts.
-    ``takes_word``: the person can say yes with the prompt ``allow``.
-    ``shell``: the agent's ``$SHELL``, '' if it is not set.
+    Attributes:
+        home: the guarded checkout that contains the agent's directory, if there is one.
+        attended: a user is known to see the agent's prompts.
+        hookless: Git runs no hooks in the agent's shell.
+        leaves_commands: the agent may go on while a command still runs, and no hook says so.
+        unattended: it is known that nobody sees the agent's prompts.
+        takes_word: the user can approve a call by typing the prompt ``allow``.
+        shell: the agent's ``$SHELL``, or '' if that is not set.
     """
 
     author: Author
@@ -36,11 +40,11 @@ class HookRun(NamedTuple):
         return self.author.name
 
     def in_other_repositories(self, directories: Iterable[str]) -> list[Located]:
-        """The guarded checkouts around ``directories``, without those of the home's repository."""
+        """Return the guarded checkouts that contain ``directories``, except those of the repository of ``home``."""
         own = self.home.outer.common_dir if self.home else ""
         located = self.checkouts.locate([f"{directory}/." for directory in directories])
         return [place for place in located if place.here.outer.common_dir != own]
 
     def home_and(self, located: Iterable[Located]) -> list[Checkout]:
-        """These checkouts, each once, after the home."""
+        """Return ``home``, if there is one, followed by these checkouts, without duplicates."""
         return [*dict.fromkeys([*filter(None, [self.home]), *(here for here, _ in located)])]

@@ -1,4 +1,8 @@
-"""The person's yes to one tool call, from the question to the call's end, and what outlasts the call."""
+"""Track the user's approval of one tool call, from the question to the end of the call.
+
+A call's "stakes" are the items for which it needs approval. Some approvals last beyond the call. Those are handed to
+`GivenAnswers`.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +28,7 @@ from synapse_hub.writer import Hub
 
 
 class CallConsent:
-    """Belongs to one `ToolCall`."""
+    """The state of the approval for one `ToolCall`."""
 
     def __init__(
         self, hub: Hub, checkouts: Checkouts, sessions: Sessions, answers: GivenAnswers, claim_ends: ClaimEnds
@@ -38,28 +42,38 @@ class CallConsent:
         self._refs_before: dict[Checkout, object] = {}
 
     def ask(self, approval: ApprovalBeforeCall) -> None:
-        """The checks have passed. Raises: Denied, if the call has to wait for ``allow``."""
+        """Prepare to ask the user, once the call has passed its checks.
+
+        Raises: Denied, if the agent program cannot show the question, and the call has to wait for ``allow``.
+        """
+        # No hook reports that the user has declined. So suspend the lasting approvals before a new question. `end`
+        # restores them if the call runs.
         if approval.needs_yes:
             self._suspended = self._answers.suspend(approval.call.agent)
         approval.refuse_unless_prompted()
 
     def begin(self, call: RunningCall, intent: Intent, allowed: AllowedCall, places: Sequence[Checkout]) -> None:
-        """Remember the yes that ``call`` has used up, and the refs before it runs."""
+        """Remember the approval that ``call`` has used, and HEAD and the stash as they are before it runs."""
         if call.stakes:
             self._refs_before = {here: _refs(here) for here in (*places, *allowed.places)}
             if not call.was_prompted:
                 self._answers.remember(call.agent, call.stakes, call.began)
         elif not allowed.is_confirmed and (intent.named or intent.discards or intent.commits_or_pushes):
+            # The agent has found another way. If it repeats a refused call later, that is a new attempt.
             pending_calls.end_offers(self._sessions.env, call.agent)
 
     def end(self, call: RunningCall) -> None:
-        """The call has run, so the answer to its prompt was yes."""
+        """Remember the approval of a call that has run. If a dialog was shown, the user must have said yes."""
         if not call.was_prompted:
             return
         self._answers.remember(call.agent, [*self._suspended, *call.stakes], call.began)
 
     def clean_up(self, agent: str, items: Sequence[ApprovalItem]) -> None:
-        """The call has returned. Withdraw the notices of its refusal, and end the claims that protect nothing."""
+        """Clean up after an approved call has returned.
+
+        Withdraw the notices that told other agents about its earlier refusal, and end the claims that no longer protect
+        any lines.
+        """
         for item in items:
             if not item.is_agents_work:
                 continue
@@ -70,8 +84,13 @@ class CallConsent:
                 self._claim_ends.end_without_lines(self._checkouts.at(item.root), item.paths, time.time())
 
     def has_moved_no_ref(self) -> bool:
-        """After a commit, a reset or a dropped stash, the same command would mean something else."""
-        if not self._refs_before:  # an earlier hub has begun the call
+        """Return true if HEAD and the stash are known to be as they were before the call.
+
+        Only then may an approval be reused for a retry. After a commit, a reset or a dropped stash entry, the same
+        command would mean something else.
+        """
+        # The call began before the hub was restarted, so we cannot tell.
+        if not self._refs_before:
             return False
         return all(_refs(here) == before for here, before in self._refs_before.items())
 

@@ -1,4 +1,8 @@
-"""What the claims have against the files that a call changes. Functions may raise `SynapseError`."""
+"""Find the claims that speak against a tool call's changes. Functions may raise `SynapseError`.
+
+An agent's edit automatically claims the file. Such a file is "held", and that agent is its "holder". These claims only
+stand for the holder's uncommitted changes, so they are judged more leniently than other claims.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +20,10 @@ from synapse_hub.guard.rules.verdicts.objections import Objection
 
 
 def held_by_edits(ctx: CheckContext, here: Checkout, paths: Iterable[str]) -> dict[str, File]:
-    """Those of ``paths``, as claims spell them, that only other agents' edits in this checkout have claimed."""
+    """Return those of ``paths`` that are claimed only by other agents' edits in this checkout.
+
+    ``paths`` and the keys of the result are spelled as in claims.
+    """
     held = {}
     for spelled in paths:
         if holders := ctx.claims.holders_by_edits(ctx.agent, here.outer, spelled):
@@ -28,7 +35,10 @@ def held_by_edits(ctx: CheckContext, here: Checkout, paths: Iterable[str]) -> di
 def of_held(
     ctx: CheckContext, here: Checkout, held: dict[str, File], *, is_edit: bool, quotes: bool
 ) -> Iterator[Finding]:
-    """Such a claim stands for its holder's work in the file, so the table decides. Nothing is logged yet."""
+    """Yield the finding for the files from `held_by_edits`, if there is one. Nothing is logged yet.
+
+    The finding names the holders, so that the table of rights can decide as it would for their changes.
+    """
     problem = ctx.claims.judge_edit(ctx.agent, here, [*held], tells_holder=False)
     if problem:
         is_only_edits = bool(problem.get("conflicts")) and not problems.explicit_conflicts(problem)
@@ -36,13 +46,19 @@ def of_held(
 
 
 def of_others(ctx: CheckContext, here: Checkout, paths: Sequence[str], *, is_edit: bool) -> Iterator[Finding]:
-    """Any other claim refuses the call. For an edit that is logged at once, which tells the holder."""
+    """Yield the finding for any other claim on ``paths``. Such a claim refuses the call.
+
+    For an edit, the refusal is logged at once, which notifies the holder.
+    """
     if problem := ctx.claims.judge_edit(ctx.agent, here, paths, tells_holder=is_edit):
         yield Finding("", Claimed(here, problem, is_edit=is_edit))
 
 
 def judged_lines(root: str, objections: Iterable[Objection]) -> set[tuple[str, str]]:
-    """The holders, each with a file or a folder above it, whose lines ``objections`` have in this checkout."""
+    """Return ``(holder, path)`` for the lost lines that ``objections`` name in this checkout.
+
+    Each file also contributes the folders above it.
+    """
     judged: set[tuple[str, str]] = set()
     for objection in objections:
         if isinstance(objection.fact, Loss) and objection.fact.place.root == root:
@@ -52,12 +68,16 @@ def judged_lines(root: str, objections: Iterable[Objection]) -> set[tuple[str, s
 
 
 def tell_holders(ctx: CheckContext, decision: Decision) -> bool:
-    """A write is refused. Log that against the claims on its files, which tells their holders. Was any logged?"""
+    """Log a refused write against the claims on its files, which notifies their holders.
+
+    Return true if any refusal has been logged.
+    """
     is_logged = False
     for ruling in decision.rulings:
         fact, harms = ruling.objection.fact, ruling.objection.harms
         if isinstance(fact, Claimed) and not fact.held:
-            is_logged = True  # by `of_others`
+            # `of_others` has logged this refusal already.
+            is_logged = True
         elif isinstance(fact, Claimed | ChangedLines | Loss) and ruling.verdict >= Permission.CONFIRM:
             here = fact.here if isinstance(fact, Claimed) else ctx.checkout(fact.place.root)
             if here is None or asks_another_hub(ctx, here):
@@ -71,5 +91,5 @@ def tell_holders(ctx: CheckContext, decision: Decision) -> bool:
 
 
 def asks_another_hub(ctx: CheckContext, here: Checkout) -> bool:
-    """Would a check of the claims in ``here`` have to wait for the owner of a team's project?"""
+    """Return true if checking the claims in ``here`` would have to wait for the hub that grants a team's claims."""
     return bool(here.owned_elsewhere()) and not ctx.claims.machine.warns(here.namespace())

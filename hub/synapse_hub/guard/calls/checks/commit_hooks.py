@@ -1,8 +1,11 @@
-"""Hold writes back while the hooks of a commit have put uncommitted work aside.
+"""Delay an agent's writes while the hooks of a commit have set the uncommitted changes aside.
 
-pre-commit, lint-staged and lefthook take unstaged changes out, run their checks, and put the changes back. If that
-does not apply, or a check fails, they reset every tracked file first. Whatever was written meanwhile is gone then.
-What is written just before is hidden unrecorded, and would come back as the committer's.
+pre-commit, lint-staged and lefthook take the unstaged changes out of the files, run their checks, and put the changes
+back. If the changes no longer apply, or a check fails, these tools first reset every tracked file. Anything that an
+agent wrote meanwhile is then lost.
+
+A write just before the changes are taken out is a problem too. It would be hidden before we have recorded it, and when
+it came back we would attribute it to the committer.
 """
 
 from __future__ import annotations
@@ -30,11 +33,15 @@ _WORK_IS_ASIDE = Explanation(
 
 class CommitHooks:
     def __init__(self) -> None:
-        # The newest removal that no running hook can have made. This saves reading the process table at each call.
+        # For each checkout: the id of the newest removal of changes that we know no running hook has made. This saves
+        # reading the process table at every call.
         self._cleared: WeakKeyDictionary[WatchedCheckout, int] = WeakKeyDictionary()
 
     def wait_until_work_is_back(self, checkouts: Iterable[WatchedCheckout]) -> bool:
-        """Did it have to wait? The history must be up to date. Raises: Denied, CheckoutError."""
+        """Wait until no commit hook has changes set aside in these checkouts. Return true if we had to wait.
+
+        The edit history must be up to date. Raises: Denied, CheckoutError.
+        """
         wait = ShortWait()
         for watched in checkouts:
             root, git_dir = watched.root, watched.recorder.tree.git_dir
@@ -52,14 +59,18 @@ def _wait_while(wait: ShortWait, is_busy: Callable[[], bool]) -> None:
 
 
 def _may_run_pre_commit(root: str, git_dir: str) -> bool:
-    """Check cheaply before reading the process table. A commit holds the index lock, or has just written the index."""
+    """Return true if pre-commit may be running. This is a cheap test before reading the process table."""
     if not os.path.exists(f"{root}/.pre-commit-config.yaml"):
         return False
+    # A running commit holds the index lock, or has just written the index.
     return os.path.exists(f"{git_dir}/index.lock") or files.written_at(f"{git_dir}/index") > time.time() - _START_S
 
 
 def _newest_removal(watched: WatchedCheckout) -> int:
-    """The id of the last recent entry that took work out of a file, not counting edit tools; 0 if there is none."""
+    """Return the id of the newest recent history entry that removed changes from a file, or 0.
+
+    Removals by edit tools do not count.
+    """
     recorder = watched.recorder
     removals = recorder.store.removals_since(recorder.id, time.time() - LONGEST_HOOKS_S)
     return removals[0].id if removals else 0

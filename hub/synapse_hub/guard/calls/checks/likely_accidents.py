@@ -1,4 +1,8 @@
-"""Refuse once what an agent has the right to do, but seldom means. Its repeat runs, and nobody is asked."""
+"""Refuse once a command that an agent may run, but seldom intends.
+
+An example is a subagent that drops its parent's commits. If the agent repeats the call, it runs, and the user is not
+asked.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +20,10 @@ _IF_MEANT = "If you do mean this, repeat the call. It is refused only this once.
 
 
 def first_refusal(ctx: CheckContext, findings: Iterable[Finding]) -> Explanation | None:
-    """Explain the first such finding of which the agent has not heard, and remember that it has."""
+    """Explain the first likely accident that the agent has not been warned about, and remember the warning.
+
+    Return None if there is no such finding.
+    """
     for finding in findings:
         harms: tuple[Harm, ...] = ()
         match finding.fact:
@@ -25,7 +32,8 @@ def first_refusal(ctx: CheckContext, findings: Iterable[Finding]) -> Explanation
             case MainAmend(commit):
                 keys = [f"amend of {commit.id}"]
             case DroppedCommits(commits=commits):
-                # An agent's own commits are not listed, so these are those of a subagent's parent.
+                # The finding never lists the agent's own commits. So a commit that counts as its own here belongs to
+                # the parent of this subagent.
                 of_parent = [commit for commit in commits if commit.owner.relation is Relation.OWN]
                 keys = [f"drop of {commit.id}" for commit in of_parent]
                 harms = tuple(Harm(commit.owner, Verb.DISCARD) for commit in of_parent)
