@@ -1,4 +1,8 @@
-"""Read what commits say and change. They are selected as in `commit_lists`. All functions may raise `CheckoutError`."""
+"""Read the messages, changed files and patches of commits, with ``git log``.
+
+The arguments ``revisions`` and ``walk`` select the commits, as they do in `commit_lists`. All functions may raise
+`CheckoutError`.
+"""
 
 from __future__ import annotations
 
@@ -11,10 +15,10 @@ from synapse_git.repo import commit_lists, git
 from synapse_git.repo.commit_lists import Commit, Walk
 
 RAW_DIFF = ("-r", "-z", "--raw", "--no-abbrev", "--ignore-submodules=none")
-"""The options of a diff whose entries `DiffEntry.parse` takes."""
+"""The diff options that produce the format which `DiffEntry.parse` reads."""
 
 PATCH = ("--patch", "--unified=0", "--no-prefix", "--no-renames", "--full-index", "--no-color")
-"""The options of `patches`, for a diff that is compared with those."""
+"""The diff options that `patches` uses. Use them for any other diff that will be compared with those patches."""
 
 _NAMES = ("--name-only", "--no-renames", "-z")
 
@@ -26,7 +30,10 @@ class Message(NamedTuple):
 
 
 class DiffEntry(NamedTuple):
-    """One file of a diff. The paths differ for a rename. ``letter``: Git's, such as ``D`` for a deletion."""
+    """One changed file in a diff. The two paths differ if the file was renamed.
+
+    ``letter`` is Git's status letter, such as ``D`` for a deletion.
+    """
 
     old_path: str
     new_path: str
@@ -34,14 +41,19 @@ class DiffEntry(NamedTuple):
 
     @classmethod
     def parse(cls, facts: str, fields: Iterator[str]) -> DiffEntry:
-        """Parse one entry of Git's raw diff format. Its paths are the next ``fields``."""
+        """Parse one entry of Git's raw diff format.
+
+        Args:
+            facts: the start of the entry, which has the modes, the blob ids and the status letter.
+            fields: the remaining NUL-separated fields of the diff. The entry's one or two paths are consumed from it.
+        """
         letter = facts.split()[-1][0]
         old_path = next(fields)
         return cls(old_path, next(fields) if letter == "R" else old_path, letter)
 
 
 class CommitDiff(NamedTuple):
-    """The files that the commit ``id`` changes. ``parent``: its first one, or ''."""
+    """The files that the commit ``id`` changes. ``parent`` is the commit's first parent, or '' if it has none."""
 
     id: str
     parent: str
@@ -49,7 +61,10 @@ class CommitDiff(NamedTuple):
 
 
 def messages(repository: git.Repository, *revisions: str, **walk: Unpack[Walk]) -> list[Message]:
-    """Read whole messages. They are in the encoding that the user has configured, so that Git can commit them again."""
+    """Return the author and the whole message of each commit.
+
+    The messages are in the encoding that the user has configured, so that Git can commit them again.
+    """
     command = [word for word in git.LOG if word != git.IN_UTF_8]
     printed = git.output(repository, *command, "-z", "--format=%an%n%ae%n%B", *commit_lists.arguments(revisions, walk))
     return [Message(*record.split("\n", 2)) for record in printed.split("\0")[:-1]]
@@ -63,9 +78,11 @@ def paths(
     submodules: bool = True,
     **walk: Unpack[Walk],
 ) -> list[str]:
-    """List the files that the commits change, or ``only`` those that they add or delete.
+    """List the files that the commits change.
 
-    ``with_merges``: also the files in which a merge differs from every parent.
+    Args:
+        only: ``A`` to list only added files, or ``D`` to list only deleted files.
+        with_merges: also list the files in which a merge differs from every parent.
     """
     options = ["--format=", "--no-relative", *_NAMES]
     if only:
@@ -79,8 +96,8 @@ def paths(
 
 
 def with_paths(repository: git.Repository, *revisions: str, **walk: Unpack[Walk]) -> list[Commit]:
-    """Describe the commits with their `Commit.paths`. A merge has the files that differ from every parent."""
-    # No path begins with a slash, so that marks the header of a commit.
+    """List the commits, with `Commit.paths` filled in. A merge's paths are those that differ from every parent."""
+    # No path begins with a slash, so a leading slash can mark the header of a commit.
     form = "/" + "%n".join(commit_lists.FIELDS)
     printed = os.fsdecode(_log(repository, [f"--format={form}", "-c", *_NAMES], revisions, walk))
     commits = []
@@ -92,18 +109,24 @@ def with_paths(repository: git.Repository, *revisions: str, **walk: Unpack[Walk]
 
 
 def patches(repository: git.Repository, commits: Sequence[str]) -> dict[str, str]:
-    """Map each of these ids to its patch, without context. A merge has only the lines that it adds to both sides."""
+    """Map each commit id to its patch, without context lines.
+
+    The patch of a merge has only the lines that the merge adds to both sides.
+    """
     options = ["--format=%x00%H", "--cc", "--no-textconv", "--no-ext-diff", "--diff-algorithm=myers", *PATCH]
     printed = os.fsdecode(_log(repository, options, commits, {"ancestors": False})).removesuffix("\n")
-    found = {}
+    patch_by_commit = {}
     for record in f"\n{printed}".split("\n\0")[1:]:
         commit, _, patch = record.partition("\n")
-        found[commit] = patch
-    return found
+        patch_by_commit[commit] = patch
+    return patch_by_commit
 
 
 def diffs(repository: git.Repository, *revisions: str, **walk: Unpack[Walk]) -> list[CommitDiff]:
-    """List the changes of each commit, without renames. A merge is listed for each parent that the walk follows."""
+    """List the changed files of each commit, without detecting renames.
+
+    A merge is listed once for each parent that the walk follows.
+    """
     merges = "first-parent" if walk.get("first_parent") else "separate"
     options = ["--format=%H %P", f"--diff-merges={merges}", "--no-renames", *RAW_DIFF]
     fields = _fields(_log(repository, options, revisions, walk))
@@ -118,20 +141,23 @@ def diffs(repository: git.Repository, *revisions: str, **walk: Unpack[Walk]) -> 
 
 
 def written_blobs(repository: git.Repository, *revisions: str, **walk: Unpack[Walk]) -> set[tuple[str, str]]:
-    """Collect the path and the blob of each version that the commits write. A merge is compared with each parent."""
+    """Return the path and blob id of each file version that the commits write.
+
+    A merge is compared with each of its parents.
+    """
     options = ["--format=", "--diff-merges=separate", "--no-renames", *RAW_DIFF]
     fields = _fields(_log(repository, options, revisions, walk))
-    found = set()
+    versions = set()
     for field in fields:
         if field.lstrip().startswith(":"):
             _old_mode, _mode, _old_blob, blob, _letter = field.split()
-            found.add((next(fields), blob))
-    return found
+            versions.add((next(fields), blob))
+    return versions
 
 
 def _log(repository: git.Repository, options: Sequence[str], revisions: Sequence[str], walk: Walk) -> bytes:
-    question = git.start(repository, *git.LOG, *options, *commit_lists.arguments(revisions, walk))
-    return question.result(commit_lists.statuses(walk))
+    process = git.start(repository, *git.LOG, *options, *commit_lists.arguments(revisions, walk))
+    return process.result(commit_lists.statuses(walk))
 
 
 def _fields(printed: bytes) -> Iterator[str]:

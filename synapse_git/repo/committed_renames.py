@@ -13,7 +13,10 @@ _EACH_COMMIT = (*git.LOG, "--reverse", "--topo-order", "--format=")
 
 
 class CommittedRenames:
-    """For one command in the checkout at ``root``, since it caches Git's answers."""
+    """A reader of the renames that were committed in the checkout at ``root``.
+
+    It caches Git's answers, so use an instance for only one command.
+    """
 
     def __init__(self, root: str, objects: GitObjects) -> None:
         self._root = root
@@ -21,23 +24,26 @@ class CommittedRenames:
         self._renames = cache(self._read_renames)
 
     def follow(self, path: str, old: str, new: str) -> str:
-        """The last name, up to the commit ``new``, of the file at ``path`` in ``old`` or a later commit.
+        """Return the last name that a file had, up to the commit ``new``. The file may be deleted in ``new``.
 
-        ``new`` may have deleted it. Raises: CheckoutError.
+        ``path`` is the file's name in the commit ``old``, or in a later commit. Raises: CheckoutError.
         """
         if not (old and new) or old == new:
             return path
-        # Between the two ends alone, Git misses a rename if later commits have rewritten the file.
+        # Go through the commits one by one. Say one commit renames the file, and later commits rewrite it. A single
+        # diff from `old` to `new` would then miss the rename.
         name = path
         for old_name, new_name in self._renames(*_EACH_COMMIT, f"{old}..{new}"):
             if old_name == name:
                 name = new_name
         if self._objects.entry(new, name):
             return name
-        # The log lacks the renames of a merge, and those that a switch or a reset has taken back.
+        # The log lacks the renames that a merge made, and the renames that a switch or a reset has reversed. So also
+        # compare the two commits directly.
         return dict(self._renames("diff-tree", "-r", old, new)).get(path, name)
 
     def _read_renames(self, *command: str) -> list[tuple[str, str]]:
+        """Run the Git command, and return the old and new path of each rename that it lists."""
         fields = uncommitted.ask(self._root, [*command, *_ONLY_RENAMES, "--"]).split(b"\0")
         paths = [repo_paths.from_bytes(field) for field in fields if field]
         return list(zip(paths[1::3], paths[2::3], strict=True))

@@ -1,11 +1,14 @@
-"""Where the user keeps Git's global and system configuration, remembered for each repository.
+"""Remember, for each repository, where the user keeps Git's global and system configuration.
 
-Environment variables say that, and the hub's own are those of whoever started it. So the user's are written down in the
-state directory, where a sandbox cannot change them.
+Environment variables such as ``GIT_CONFIG_GLOBAL`` locate those files. This module calls their values "places". The hub
+(our background server) has the environment of whoever started it, which may differ from the user's. So the user's
+places are stored in the state directory, where a sandboxed agent cannot change them.
 
-Only the shell of `install` counts as the user's, and an agent's program that no other agent has started. Scripts set
-``GIT_CONFIG_GLOBAL=/dev/null`` for a single call, and storing that would make the history copy excluded files.
-``HOME`` is not followed: people change it to give an agent another account, and not to drop the guard's settings.
+Only two environments count as the user's: the shell that runs `install`, and that of an agent's program which no other
+agent has started. Scripts often set ``GIT_CONFIG_GLOBAL=/dev/null`` for a single call. If we stored that value, the
+edit history would copy files that the user's configuration excludes.
+
+``HOME`` is not stored. People change it to give an agent another account, and do not mean to drop the guard's settings.
 """
 
 from __future__ import annotations
@@ -22,16 +25,17 @@ _FILES = ("GIT_CONFIG_GLOBAL", "GIT_CONFIG_SYSTEM")
 _NO_SYSTEM = "GIT_CONFIG_NOSYSTEM"
 _VARIABLES = (*_FILES, _NO_SYSTEM, "XDG_CONFIG_HOME")
 _RECORD = Format(version=1, max_bytes=16 << 20)
-# Its two tables, by common git dir: the places that the hub uses, and those of the person's shell.
+# The record has two tables, both keyed by common git dir. `_CURRENT` has the places that the hub uses. `_PERSONS` has
+# the places of the user's own shell.
 _CURRENT, _PERSONS = "current", "persons"
 _MAX_REPOSITORIES = 5000
 
 Places = Mapping[str, str]
-"""The values of those variables that are set."""
+"""The names and values of those variables in `_VARIABLES` that are set."""
 
 
 def of(env: Mapping[str, str], root: str = "") -> Places:
-    """The places that ``env`` names. Like Git, it takes a relative file from the checkout's ``root``."""
+    """Return the places that ``env`` names. As in Git, a relative file is resolved from the checkout's ``root``."""
     places = {name: env[name] for name in _VARIABLES if name in env}
     for name in _FILES:
         if places.get(name):
@@ -40,36 +44,39 @@ def of(env: Mapping[str, str], root: str = "") -> Places:
 
 
 def applied(env: Mapping[str, str], places: Places) -> dict[str, str]:
-    """``env`` with ``places`` instead of its own."""
+    """Return a copy of ``env`` whose configuration variables are replaced by ``places``."""
     others = {name: value for name, value in env.items() if name not in _VARIABLES}
     return {**others, **places}
 
 
 def recall(env: Mapping[str, str], directory: str) -> Places:
-    """The places for the repository of a git dir, or of a directory in a checkout. By default those of ``env``.
+    """Return the places that are stored for a repository, or the places of ``env`` if none are stored.
 
-    Raises: NewerFormat.
+    ``directory`` is a git dir, or any directory in a checkout. Raises: NewerFormat.
     """
     known = _stored(env)[_CURRENT]
     return known.get(_repository(directory), of(env)) if known else of(env)
 
 
 def users_env(env: Mapping[str, str], directory: str) -> dict[str, str]:
-    """The hub's ``env``, for a command that it runs for the user in ``directory``. Raises: NewerFormat."""
+    """Adapt the hub's ``env`` for a command that the hub runs for the user in ``directory``. Raises: NewerFormat."""
     return applied(env, recall(env, directory))
 
 
 def remember_persons(env: Mapping[str, str], root: str) -> None:
-    """Use the places of the person's ``env`` in the repository at ``root``. Raises: CheckoutError, OSError."""
+    """Store the places of the user's own shell, whose environment is ``env``, for the repository at ``root``.
+
+    Raises: CheckoutError, OSError.
+    """
     places = of(env, root)
     if not is_remembered(env, root, places):
         _store(env, root, places, (_CURRENT, _PERSONS))
 
 
 def with_persons(env: Mapping[str, str], root: str, places: Places) -> Places:
-    """Complete an agent's ``places``: one that is started from the desktop lacks what the person's shell exports.
+    """Return an agent's ``places``, with missing variables filled in from the user's shell.
 
-    Raises: NewerFormat.
+    An agent that is started from the desktop lacks the variables that the user's shell exports. Raises: NewerFormat.
     """
     completed = dict(places)
     for name, value in _stored(env)[_PERSONS].get(_repository(root), of(env)).items():
@@ -79,12 +86,15 @@ def with_persons(env: Mapping[str, str], root: str, places: Places) -> Places:
 
 
 def is_remembered(env: Mapping[str, str], root: str, places: Places) -> bool:
-    """Raises: NewerFormat."""
+    """Return true if the hub already uses ``places`` for the repository at ``root``. Raises: NewerFormat."""
     return _stored(env)[_CURRENT].get(_repository(root)) == places
 
 
 def remember_agents(env: Mapping[str, str], root: str, places: Places) -> None:
-    """Use ``places`` in the repository at ``root`` until others are remembered. Raises: CheckoutError, OSError."""
+    """Store an agent's ``places`` for the repository at ``root``. The hub uses them until others are stored.
+
+    Raises: CheckoutError, OSError.
+    """
     _store(env, root, places, (_CURRENT,))
 
 
@@ -111,6 +121,7 @@ def _stored(env: Mapping[str, str]) -> Mapping[str, dict[str, Places]]:
 
 @lru_cache(maxsize=1)
 def _read(path: str, _stamp: files.Stamp) -> Mapping[str, dict[str, Places]]:
+    """Read both tables. ``_stamp`` only serves as a cache key, so that a changed file is read again."""
     document = _RECORD.read(path)
     return {table: _valid_rows(document.get(table)) for table in (_CURRENT, _PERSONS)}
 
@@ -126,7 +137,10 @@ def _valid_rows(table: object) -> dict[str, Places]:
 
 
 def _repository(directory: str) -> str:
-    """The common git dir. For a submodule it is the superproject's, whose settings apply there."""
+    """Return the key of a repository in the tables, which is its common git dir.
+
+    A submodule gets its superproject's key, since the superproject's settings apply in it.
+    """
     git_dir = directory
     if not layout.is_git_dir(directory) and (root := layout.root_around(directory)):
         git_dir = layout.git_dir_of(root)

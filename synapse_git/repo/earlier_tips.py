@@ -1,4 +1,7 @@
-"""Find the commits at which a ref has been. This starts no process unless the refs are in a reftable."""
+"""Find the commits that a ref has pointed to in the past, from its reflog.
+
+This starts no process, unless the repository stores its refs in a reftable.
+"""
 
 from __future__ import annotations
 
@@ -18,23 +21,27 @@ _IDS = re.compile(r"^([0-9a-f]{40,64}) ([0-9a-f]{40,64}) ", re.MULTILINE)
 
 
 class _LogRow(NamedTuple):
-    """``old``: '' for the creation of the ref."""
+    """One reflog entry: the ref moved from the commit ``old`` to ``new``. ``old`` is '' if the ref was created."""
 
     old: str
     new: str
 
 
 def of_ref(common_dir: str, ref: str) -> list[str]:
-    """The commits in the reflog of a branch, newest first. Raises: CheckoutError."""
+    """Return the commits in the reflog of a branch, newest first. Raises: CheckoutError."""
     tips = []
     for row in reversed(_rows(common_dir, ref)):
-        # A clone logs nothing for a remote's branch, so its first tip is only an old value.
+        # `git clone` logs nothing for a remote-tracking branch. So that branch's first tip appears only as the old
+        # value of a later entry.
         tips += [row.new, row.old]
     return [*dict.fromkeys(filter(None, tips))]
 
 
 def of_pushed(lines: Mainlines, name: str) -> list[str]:
-    """The last tips that the remotes' branch ``name`` had before its present one. Raises: CheckoutError."""
+    """Return the most recent former tips of the branch ``name`` on all remotes, without its present tips.
+
+    The list is empty for a long-lived branch, such as main. Raises: CheckoutError.
+    """
     tips, present = [], set()
     for remote in lines.remotes:
         ref = lines.refs.get(f"{FETCHED}{remote}/{name}")
@@ -45,12 +52,18 @@ def of_pushed(lines: Mainlines, name: str) -> list[str]:
 
 
 def has_gap(common_dir: str, ref: str) -> bool:
-    """Have entries in the middle of the reflog expired? Those of rewritten commits expire first."""
+    """Return true if entries in the middle of the reflog have expired.
+
+    Such gaps occur because Git expires the entries of rewritten commits first.
+    """
     return any(earlier.new != later.old for earlier, later in pairwise(_rows(common_dir, ref)))
 
 
 def _rows(common_dir: str, ref: str) -> list[_LogRow]:
-    """The entries of a reflog, oldest first. Git prints no old values, so the file is read."""
+    """Return the entries of a reflog, oldest first.
+
+    Git does not print the old value of an entry, so this reads the reflog's file directly where there is one.
+    """
     if refs.uses_reftable(common_dir):
         tips = [move.commit for move in reversed(reflogs.of(common_dir, ref))]
         return [_LogRow(old, new) for old, new in pairwise(["", *tips])]

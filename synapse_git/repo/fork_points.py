@@ -1,4 +1,10 @@
-"""Find where a commit's first parents meet those of long-lived branches. Answers are cached by those branches' tips."""
+"""Find where a commit has forked from the long-lived branches, such as main or develop.
+
+A commit's "first-parent chain" is the commit itself, its first parent, the first parent of that commit, and so on. Its
+fork point is the first commit in that chain which is also in the chain of a long-lived branch.
+
+Start reading at `find`. Answers are cached on disk until one of the long-lived branches moves.
+"""
 
 from __future__ import annotations
 
@@ -16,73 +22,83 @@ NAME = "fork-points.json"
 
 _FORMAT = Format(version=1, max_bytes=4 << 20)
 _MAX_ANSWERS = 3000
-# Git lists the newest commits first. Most branches fork recently, so a long history is read only if need be.
+# How many commits to list in each attempt, newest first. Most branches have forked recently, so a long history is read
+# only if a shorter list gave no answer.
 _LISTED_COMMITS = (2000, 20_000, 500_000)
-# Dates are not strictly ordered, so near the end of a list another branch may still be on its way to a commit.
+# Commit dates are not strictly ordered. So near the end of a truncated list, a commit may belong to a further branch
+# whose chain Git has not yet followed that far. An answer among this many last commits is checked with a longer list.
 _MARGIN_COMMITS = 500
 
 
 class ForkPoint(NamedTuple):
-    """``branches``: those that have ``commit`` among their first parents. Both are empty if none was met."""
+    """The commit at which a first-parent chain meets the long-lived branches.
+
+    ``branches`` names the branches that have ``commit`` in their own first-parent chain. Both fields are empty if the
+    chain meets no long-lived branch.
+    """
 
     commit: str = ""
     branches: tuple[str, ...] = ()
 
 
 def find(common_dir: str, starts: Collection[str], tips: Mapping[str, Sequence[str]]) -> dict[str, ForkPoint]:
-    """The fork point of each commit in ``starts``. ``tips``: the commits of each branch. Raises: CheckoutError."""
+    """Return the fork point of each commit in ``starts``.
+
+    ``tips`` maps the name of each long-lived branch to its tip commits. Raises: CheckoutError.
+    """
     state = repr((sorted(tips.items()), files.stamp(f"{common_dir}/shallow")))
     key = digests.of("sha256", state.encode(errors="replace")).hex()
-    known = _read_cache(common_dir, key)
-    found = {start: known[start] for start in starts if start in known}
-    if unknown := set(starts) - found.keys():
-        found |= _walk(common_dir, unknown, tips)
-        _write_cache(common_dir, key, known | found)
-    return found
+    cached = _read_cache(common_dir, key)
+    fork_points = {start: cached[start] for start in starts if start in cached}
+    if unknown := set(starts) - fork_points.keys():
+        fork_points |= _walk(common_dir, unknown, tips)
+        _write_cache(common_dir, key, cached | fork_points)
+    return fork_points
 
 
 def _walk(common_dir: str, starts: set[str], tips: Mapping[str, Sequence[str]]) -> dict[str, ForkPoint]:
-    found: dict[str, ForkPoint] = {}
+    """Compute the fork points, reading ever longer lists of commits until each start has an answer."""
+    fork_points: dict[str, ForkPoint] = {}
     all_tips = {tip for commits in tips.values() for tip in commits}
     for limit in _LISTED_COMMITS:
-        waiting = starts - found.keys()
-        if not waiting:
+        unresolved = starts - fork_points.keys()
+        if not unresolved:
             break
-        parents = _first_parents(common_dir, waiting | all_tips, limit)
-        is_last = len(parents) < limit or limit == _LISTED_COMMITS[-1]
-        doubtful = set() if is_last else {*[*parents][-_MARGIN_COMMITS:]}
-        holders = _holders(parents, tips)
-        for start in waiting:
+        parents = _first_parents(common_dir, unresolved | all_tips, limit)
+        is_last_attempt = len(parents) < limit or limit == _LISTED_COMMITS[-1]
+        near_end = set() if is_last_attempt else {*[*parents][-_MARGIN_COMMITS:]}
+        branches_by_commit = _branches_by_commit(parents, tips)
+        for start in unresolved:
             commit = start
-            while commit in parents and commit not in holders:
+            while commit in parents and commit not in branches_by_commit:
                 commit = parents[commit]
-            if commit in holders and commit not in doubtful:
-                found[start] = ForkPoint(commit, holders[commit])
-            elif is_last or not commit:
-                found[start] = ForkPoint()
-    return found
+            if commit in branches_by_commit and commit not in near_end:
+                fork_points[start] = ForkPoint(commit, branches_by_commit[commit])
+            elif is_last_attempt or not commit:
+                fork_points[start] = ForkPoint()
+    return fork_points
 
 
 def _first_parents(common_dir: str, tips: Collection[str], limit: int) -> dict[str, str]:
-    """The first parent of the newest commits, newest first; '' for a commit without one."""
+    """Map the newest ``limit`` commits to their first parents, newest first. A commit without a parent maps to ''."""
     options = ("--first-parent", "--parents", "--ignore-missing", f"--max-count={limit}")
     parents = {}
     for row in git.output(common_dir, "rev-list", *options, *tips, "--").splitlines():
-        commit, *above = row.split()
-        parents[commit] = above[0] if above else ""
+        commit, *commit_parents = row.split()
+        parents[commit] = commit_parents[0] if commit_parents else ""
     return parents
 
 
-def _holders(parents: Mapping[str, str], tips: Mapping[str, Sequence[str]]) -> dict[str, tuple[str, ...]]:
-    """For each listed commit, the branches that have it among their first parents."""
-    holders: dict[str, tuple[str, ...]] = {}
+def _branches_by_commit(parents: Mapping[str, str], tips: Mapping[str, Sequence[str]]) -> dict[str, tuple[str, ...]]:
+    """Map commits in ``parents`` to the branches that have them in their first-parent chain."""
+    branches: dict[str, tuple[str, ...]] = {}
     for name, commits in tips.items():
         for tip in commits:
             commit = tip
-            while commit in parents and name not in holders.get(commit, ()):
-                holders[commit] = (*holders.get(commit, ()), name)
+            while commit in parents and name not in branches.get(commit, ()):
+                branches[commit] = (*branches.get(commit, ()), name)
                 commit = parents[commit]
-    return holders
+    return branches
 
 
 def _path(common_dir: str) -> str:
@@ -90,6 +106,7 @@ def _path(common_dir: str) -> str:
 
 
 def _read_cache(common_dir: str, key: str) -> dict[str, ForkPoint]:
+    """Return the cached fork points by start commit, or none if they were stored under another ``key``."""
     found = {}
     with suppress(NewerFile):
         stored = _FORMAT.read(_path(common_dir))

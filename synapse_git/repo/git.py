@@ -1,9 +1,11 @@
-"""Ask Git, as a process, without a shell.
+"""Run Git as a child process, without a shell. Most callers need only `output` or `start`.
 
-``GIT_*`` variables name another repository than the one asked about whenever they are inherited by accident, so they
-are dropped unless the caller is a hook of that very repository.
+``GIT_*`` variables that were inherited by accident would point Git at the wrong repository. So they are dropped (see
+`scrubbed`), unless the caller is a hook of the repository in question.
 
-Every call is confined by `git_confinement`, unless it is made within `unconfined`.
+By default every call is "confined": `git_confinement` keeps Git from starting programs that an agent may have chosen.
+This matters in the hub, our background server, which runs outside the agents' sandboxes. Calls within `unconfined` are
+exempt.
 """
 
 from __future__ import annotations
@@ -22,11 +24,12 @@ from synapse_git.base.constants import GIT_TIMEOUT_SECONDS
 from synapse_git.base.errors import CheckoutError
 from synapse_git.repo import no_hooks
 
-# Never ask a file-system monitor, never take a lock that a user's own command may need, never page or prompt.
-# The monitor is empty, since Git 2.34 takes "false" for the name of a program.
+# Our Git commands never ask a file-system monitor, never take a lock that a user's own command may need, and never page
+# or prompt. The monitor is set to '' because Git 2.34 would take "false" for the name of a program.
 _SETTINGS = ("-c", "core.fsmonitor=")
 _NO_LOCKS = "--no-optional-locks"
-# Where a user's own settings lie says nothing about which repository is meant, and hooks read them there too.
+# `scrubbed` keeps these variables. They only locate the user's settings, and do not select a repository. Hooks read the
+# settings from the same files.
 _FILES = ("GIT_CONFIG_GLOBAL", "GIT_CONFIG_SYSTEM", "GIT_CONFIG_NOSYSTEM")
 
 IN_UTF_8 = "--encoding=UTF-8"
@@ -46,7 +49,7 @@ class GitTimeout(CheckoutError):
 
 
 class Access(NamedTuple):
-    """How Git finds a repository: by ``options`` before the subcommand, or else by ``env``, as in a hook."""
+    """A way to point Git at a repository: by ``options`` before the subcommand, or else by ``env``, as in a hook."""
 
     env: Mapping[str, str]
     options: Sequence[str] = ()
@@ -71,9 +74,9 @@ def deadline(seconds: float | None) -> Iterator[None]:
 
 @contextmanager
 def unconfined() -> Iterator[None]:
-    """Git calls of this thread run as the user's own would, with hooks, filters and fetches.
+    """Let the Git calls of this thread run as the user's own commands would, with hooks, filters and fetches.
 
-    This is for the command line, which has no more rights than whoever starts it.
+    This is meant for our command-line program, which has no more rights than whoever starts it.
     """
     token = _is_confined.set(False)
     try:
@@ -83,33 +86,40 @@ def unconfined() -> Iterator[None]:
 
 
 def time_left() -> float:
-    """How many seconds a Git call that starts now may take."""
+    """Return how many seconds a Git call that starts now may take."""
     end = _deadline.get()
     return GIT_TIMEOUT_SECONDS if end is None else max(end - time.monotonic(), 0.0)
 
 
 def scrubbed(env: Mapping[str, str]) -> dict[str, str]:
-    """``env`` without what redirects Git; messages are in English, since none is shown to a person untouched."""
+    """Return ``env`` without the variables that could point Git at another repository.
+
+    The result also makes Git's messages English, since we never show one to the user unprocessed.
+    """
     clean = {key: value for key, value in env.items() if not key.startswith("GIT_") or key in _FILES}
     clean["LC_ALL"] = "C"
     return clean
 
 
 def in_directory(directory: str, env: Mapping[str, str]) -> Mapping[str, str]:
-    """The environment for a Git that starts in ``directory``. If that is a git dir, it is named as by ``--git-dir``.
+    """Return the environment for a Git process that starts in ``directory``.
 
-    With ``safe.bareRepository=explicit``, Git refuses to discover it. These are the variables that a discovery sets.
-    The second keeps Git from taking the directory for a worktree.
+    If ``directory`` is a git dir, the environment names it explicitly, as ``--git-dir`` would. Git refuses to discover
+    a git dir by itself if the user has set ``safe.bareRepository=explicit``.
     """
     if "GIT_DIR" in env or not layout.is_git_dir(directory) or layout.is_embedded(directory):
         return env
+    # Git sets these same variables when it discovers a git dir. GIT_IMPLICIT_WORK_TREE=0 keeps Git from taking the
+    # directory for a worktree.
     return {**env, "GIT_DIR": os.path.realpath(directory), "GIT_IMPLICIT_WORK_TREE": "0"}
 
 
 def program(env: Mapping[str, str]) -> str:
-    """The absolute path of ``git``; relative entries of PATH are passed over, since a repository could plant one.
+    """Return the absolute path of ``git``.
 
-    Raises: CheckoutError, where there is none.
+    Relative entries of PATH are skipped, since a repository could plant its own ``git`` there.
+
+    Raises: CheckoutError, if Git is not found.
     """
     if _is_confined.get():
         if path := trusted_programs.find("git", env):
@@ -122,14 +132,21 @@ def program(env: Mapping[str, str]) -> str:
 
 
 def users_places(directory: str) -> Mapping[str, str]:
-    """Where Git calls of this thread find the user's configuration for ``directory``. Raises: CheckoutError."""
+    """Return the variables, such as GIT_CONFIG_GLOBAL, that locate the user's configuration for ``directory``.
+
+    A confined thread gets the values that `config_places` has stored. Any other thread gets those of this process.
+    Raises: CheckoutError.
+    """
     from synapse_git.repo import config_places
 
     return config_places.recall(os.environ, directory) if _is_confined.get() else config_places.of(os.environ)
 
 
 def _with_users_config(arguments: Sequence[str], env: Mapping[str, str]) -> Mapping[str, str]:
-    """Lead the hub's Git to the user's configuration, unless the caller has chosen another than the hub's own."""
+    """Return ``env`` with the variables that point the hub's Git at the user's configuration.
+
+    ``env`` is left alone if the caller has already chosen another configuration than the hub's own.
+    """
     from synapse_git.repo import config_places
 
     directory = arguments[1] if arguments[0] in ("-C", "--git-dir") else env.get("GIT_DIR")
@@ -147,13 +164,13 @@ def _prepared(
     discovers: bool = False,
     drivers: bool = True,
 ) -> tuple[list[str], Mapping[str, str]]:
-    """The command line and the environment of a Git process. Raises: CheckoutError."""
+    """Return the command line and the environment with which to start Git. Raises: CheckoutError."""
     if _is_confined.get():
         from synapse_git.repo import git_confinement  # commands start sooner without it
 
-        given = env if keeps_config else _with_users_config(arguments, env)
+        config_env = env if keeps_config else _with_users_config(arguments, env)
         arguments, env = git_confinement.confined(
-            arguments, given, lambda words: run(words, given, ok=(0, 1)), drivers=drivers
+            arguments, config_env, lambda words: run(words, config_env, ok=(0, 1)), drivers=drivers
         )
         env = {**env, "PATH": trusted_programs.search_path(env)}
     if arguments[0] == "-C" and "--git-dir" not in arguments and not discovers:
@@ -163,7 +180,10 @@ def _prepared(
 
 class _Child(subprocess.Popen[bytes]):
     def wait(self, timeout: float | None = None) -> int:  # noqa: ARG002 - overrides
-        """Git has closed its output by now, and is exiting. With a timeout, Popen would poll and lose 1 ms."""
+        """Wait without a timeout. Git has closed its output by now, and is exiting.
+
+        With a timeout, Popen would poll and lose 1 ms.
+        """
         return super().wait()
 
 
@@ -182,12 +202,15 @@ class GitProcess:
         discovers: bool = False,
         drivers: bool = True,
     ) -> None:
-        """Its input is the file ``stdin``, or the output of ``reads``, whose `finish` then gives none.
+        """Start Git.
 
-        ``owns_index``: nobody else uses the index that ``env`` names, so Git may lock it to update its caches.
-        ``keeps_config``: the user's configuration is where ``env`` says, whatever `config_places` remembers.
-        ``discovers``: the directory after ``-C`` may be anybody's, so Git must apply its ``safe.*`` checks.
-        ``drivers``: a confined Git may run the filters and merge drivers of a trusted configuration.
+        Args:
+            reads: a process whose output is piped into this one. The `finish` of that process then returns no output.
+            stdin: a file to use as the input instead.
+            owns_index: nobody else uses the index that ``env`` names, so Git may lock it to update its caches.
+            keeps_config: use the configuration files that ``env`` names, whatever `config_places` has stored.
+            discovers: the directory after ``-C`` may be anybody's, so Git must apply its ``safe.*`` checks.
+            drivers: a confined Git may run the filters and merge drivers of a trusted configuration.
         """
         self._arguments = arguments
         self._may_repeat = drivers and _is_confined.get() and not reads and (stdin is None or stdin.seekable())
@@ -209,51 +232,58 @@ class GitProcess:
             reads._may_repeat = False
 
     def finish(self) -> tuple[int, bytes, str]:
-        """Exit status, output and error output, for callers to whom the status is the answer. Raises: GitTimeout."""
+        """Wait for Git, and return its exit status, output and error output. Raises: GitTimeout.
+
+        Use this if the status is the answer that you want. Otherwise use `result`.
+        """
         try:
             printed, errors = self._child.communicate(timeout=time_left())
         except subprocess.TimeoutExpired:
             self._kill()
             raise GitTimeout(f"{self._name()} took too long") from None
-        status, complaint = self._child.returncode, errors.decode("utf-8", "replace").strip()
+        status, error_text = self._child.returncode, errors.decode("utf-8", "replace").strip()
         if status and self._may_repeat:
             from synapse_git.repo import git_confinement
 
-            # The hub's PATH may lack a filter. That must not hide the changes in all other files.
-            if git_confinement.may_work_without_filters(self._arguments, status, complaint):
+            # A filter such as git-lfs may be missing from the hub's PATH, which makes the whole command fail. That must
+            # not hide the changes in all other files, so retry without filters.
+            if git_confinement.may_work_without_filters(self._arguments, status, error_text):
                 if self._stdin:
                     os.lseek(self._stdin.fileno(), 0, os.SEEK_SET)  # the file object does not know how far Git has read
                 return self._again(drivers=False, stdin=self._stdin).finish()
-        return status, printed or b"", complaint
+        return status, printed or b"", error_text
 
     def result(self, ok: Collection[int] = (0,)) -> bytes:
-        """The output. ``ok``: the exit statuses that are no failure. Raises: GitFailed, GitTimeout."""
+        """Wait for Git, and return its output. Raises: GitFailed, GitTimeout.
+
+        ``ok`` lists the exit statuses that count as success.
+        """
         status, printed, errors = self.finish()
         if status not in ok:
             raise GitFailed(f"{self._name()} failed: {errors.removeprefix('fatal: ') or f'exit status {status}'}")
         return printed
 
     def cancel(self) -> None:
-        """End it, unless it was finished."""
+        """Kill the process, unless it has already been finished."""
         if self._child.returncode is None:
             self._kill()
 
     def _kill(self) -> None:
-        """Close the pipes instead of draining them: a child of Git may hold them open."""
+        """Kill Git and close its pipes. They are not drained, because a child of Git may hold them open."""
         self._child.kill()
         self._child.wait()
         for pipe in filter(None, (self._child.stdout, self._child.stderr)):
             pipe.close()
 
     def _name(self) -> str:
-        """``git`` and its subcommand."""
+        """Return the command's name for error messages, such as ``git status``."""
         from synapse_git.repo import git_confinement
 
         return f"git {git_confinement.split(self._arguments).verb}".rstrip()
 
 
 def start_batch(git_dir: str) -> subprocess.Popen[bytes]:
-    """A ``git cat-file --batch`` that never fetches. Raises: CheckoutError."""
+    """Start a ``git cat-file --batch`` that never fetches. Raises: CheckoutError."""
     offline = scrubbed(os.environ) | {"GIT_NO_LAZY_FETCH": "1", "GIT_TERMINAL_PROMPT": "0"}
     arguments, env = _prepared(["--git-dir", git_dir, "cat-file", "--batch"], offline)
     pipe = subprocess.PIPE
@@ -261,17 +291,20 @@ def start_batch(git_dir: str) -> subprocess.Popen[bytes]:
 
 
 def ask(arguments: Sequence[str], env: Mapping[str, str]) -> tuple[int, bytes, str]:
-    """`GitProcess` and `finish` in one. The caller must check the status. Raises: GitTimeout."""
+    """Run Git, and return its exit status, output and error output. The caller must check the status.
+
+    Raises: GitTimeout.
+    """
     return GitProcess(arguments, env).finish()
 
 
 def run(arguments: Sequence[str], env: Mapping[str, str], *, ok: Collection[int] = (0,)) -> bytes:
-    """`GitProcess` and `result` in one. Raises: GitFailed, GitTimeout."""
+    """Run Git, and return its output. An exit status outside ``ok`` is a failure. Raises: GitFailed, GitTimeout."""
     return GitProcess(arguments, env).result(ok)
 
 
 def offline(directory: str) -> Access:
-    """Reach the repository at ``directory`` without any fetch or hook, even if Git is `unconfined`."""
+    """Return an `Access` to the repository at ``directory`` that allows no fetch or hook, even within `unconfined`."""
     env = {**scrubbed(os.environ), "GIT_NO_LAZY_FETCH": "1", "GIT_TERMINAL_PROMPT": "0"}
     return Access(env, ("-C", directory, *no_hooks.OPTIONS))
 
@@ -284,13 +317,13 @@ def start(repository: Repository, *arguments: str) -> GitProcess:
 
 
 def output(repository: Repository, *arguments: str, ok: Collection[int] = (0,)) -> str:
-    """What Git prints in ``repository``, without the last newline. Raises: GitFailed, GitTimeout."""
+    """Run Git in ``repository``, and return its output without the last newline. Raises: GitFailed, GitTimeout."""
     return os.fsdecode(start(repository, *arguments).result(ok)).removesuffix("\n")
 
 
 def commit_id(directory: str, revision: str) -> str:
-    """The commit that ``revision`` names, '' if there is none. Raises: GitFailed, GitTimeout."""
-    # A search in commit messages would take the suffix for a part of its pattern.
+    """Return the id of the commit that ``revision`` names, or '' if there is none. Raises: GitFailed, GitTimeout."""
+    # `:/text` searches commit messages, and would take the suffix `^{commit}` for a part of its pattern.
     peeled = revision if revision.startswith(":/") else f"{revision}^{{commit}}"
     # Git exits with 128 instead of 1 for some names that do not exist, such as stash@{9}, but prints nothing.
     arguments = ["-C", directory, "rev-parse", "--quiet", "--verify", "--end-of-options", peeled]

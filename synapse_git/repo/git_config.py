@@ -1,4 +1,7 @@
-"""The reader of Git's configuration. Git itself lists it, so includes and their conditions count as they do for Git."""
+"""Read and cache Git's configuration.
+
+We let ``git config --list`` do the parsing, so includes and their conditions apply exactly as they do for Git.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +18,8 @@ from synapse_git.repo import git, settings
 if TYPE_CHECKING:
     from synapse_git.repo.config_places import Places
 
-_OF_A_CHECKOUT = re.compile(
+# The keys that `Config.settings` keeps.
+_CHECKOUT_SETTING_KEYS = re.compile(
     r"core\.(ignorecase|precomposeunicode|hookspath)|synapse\..*|remote\..*\.url|merge\..*\.driver"
 )
 _LIST = ("config", "-z", "--list", "--show-scope", "--show-origin")
@@ -25,8 +29,10 @@ _MAX_CACHED = 1000
 class ConfigEntry(NamedTuple):
     """One line of the configuration. A key without ``=`` has the value ``true``.
 
-    ``scope``: such as ``global`` or ``local``. ``file``: absolute, or relative to the checkout's root.
-    ``key``: as Git prints it, in lower case but for its middle part.
+    Attributes:
+        scope: such as ``global`` or ``local``.
+        file: the file that has the line. The path is absolute, or relative to the checkout's root.
+        key: as Git prints it, which is in lower case except for the subsection (the middle part).
     """
 
     scope: str
@@ -36,51 +42,62 @@ class ConfigEntry(NamedTuple):
 
     @property
     def name(self) -> str:
-        """The key to compare. Those of our settings count in any letter case."""
+        """Return the key in the form used for comparisons. The keys of our own settings match in any letter case."""
         lower = self.key.lower()
         return lower if lower in settings.ALL else self.key
 
 
 class Config:
-    """All entries in Git's order. ``settings``: the last values of the keys that `Checkout.settings` has."""
+    """All entries of a configuration, in the order in which Git reads them.
+
+    ``settings`` has the last value of each key that belongs in `Checkout.settings`.
+    """
 
     def __init__(self, entries: Iterable[ConfigEntry]) -> None:
         self.entries = tuple(entries)
-        self.settings = {entry.name: entry.value for entry in self.entries if _OF_A_CHECKOUT.fullmatch(entry.key)}
+        self.settings = {
+            entry.name: entry.value for entry in self.entries if _CHECKOUT_SETTING_KEYS.fullmatch(entry.key)
+        }
 
     def last(self, key: str) -> ConfigEntry | None:
-        """The entry that counts for a key with one value. ``key``: as `ConfigEntry.name`."""
+        """Return the last entry for ``key``, which is the effective one if the key takes a single value.
+
+        Spell ``key`` as `ConfigEntry.name` does.
+        """
         return next((entry for entry in reversed(self.entries) if entry.name == key), None)
 
     def all_values(self, setting: settings.Setting) -> list[str]:
-        """The values of a setting that may be set several times."""
+        """Return all values of a setting that may be set several times."""
         return [entry.value for entry in self.entries if entry.name == setting.key.lower()]
 
 
 def read(directory: str, env: Mapping[str, str]) -> Config:
-    """The configuration that applies in ``directory``. Raises: CheckoutError."""
+    """Read the configuration that applies in ``directory``. Raises: CheckoutError."""
     return parse(start(directory, env).result())
 
 
 def read_file(path: str, env: Mapping[str, str]) -> Config:
-    """One file, and those that it includes. Raises: CheckoutError."""
+    """Read one configuration file, and the files that it includes. Raises: CheckoutError."""
     return parse(git.run(["-C", "/", *_LIST, "--includes", "--file", path], git.scrubbed(env)))
 
 
 def of_git_dir(git_dir: str, env: Mapping[str, str], *, keeps_config: bool = False) -> Config:
-    """The configuration of a git dir. ``keeps_config``: as for `git.GitProcess`. Raises: CheckoutError."""
-    # Git fails in a deleted working directory, which is where `recover` may be run.
+    """Read the configuration of a git dir. `git.GitProcess` explains ``keeps_config``. Raises: CheckoutError."""
+    # `-C /` is needed because Git fails in a deleted working directory, and the user may run `recover` in one.
     arguments = ["--git-dir", os.path.abspath(git_dir), "-C", "/", *_LIST]
     return parse(git.GitProcess(arguments, git.scrubbed(env), keeps_config=keeps_config).result())
 
 
 def of_hook(env: Mapping[str, str]) -> Config:
-    """The configuration of the Git command whose hook this process is, with its ``-c``. Raises: CheckoutError."""
+    """Read the configuration from within a Git hook. Raises: CheckoutError.
+
+    The result includes the ``-c`` options of the Git command that has started the hook.
+    """
     return parse(git.GitProcess(_LIST, env, keeps_config=True).result())
 
 
 def start(directory: str, env: Mapping[str, str]) -> git.GitProcess:
-    """Begin `read`, to run it beside another Git command. `parse` takes the output."""
+    """Start listing the configuration, so that another Git command can run in parallel. Pass the output to `parse`."""
     return git.GitProcess(["-C", directory, *_LIST], git.scrubbed(env))
 
 
@@ -95,7 +112,7 @@ def parse(listed: bytes) -> Config:
 
 
 def file_text(values: Iterable[tuple[str, str]]) -> str:
-    """Write keys and their values as the text of a configuration file."""
+    """Format keys and their values as the text of a configuration file."""
     lines = []
     for key, value in values:
         section, _, rest = key.partition(".")
@@ -111,7 +128,11 @@ def _quoted(text: str) -> str:
 
 
 class _Cached(NamedTuple):
-    """``stamps``: of each file that the result depends on, from before it was read. None if that was not taken."""
+    """A cached configuration, with the means to tell whether it is still valid.
+
+    ``stamps`` has the `files.stamp` of each file that the configuration depends on, taken before Git read the file. A
+    stamp is None if it was not taken in time.
+    """
 
     config: Config
     stamps: Mapping[str, files.Stamp | None]
@@ -122,39 +143,42 @@ _cache_lock = threading.Lock()
 
 
 def cached(git_dir: str, places: Places | None = None) -> Config:
-    """As `of_git_dir`, but Git is asked again only after a file has changed. Thread-safe.
+    """Return the configuration of a git dir. Git is asked again only after one of its files has changed. Thread-safe.
 
-    ``places``: by default the user's. Raises: CheckoutError.
+    ``places`` has the variables, such as GIT_CONFIG_GLOBAL, that locate the global and system files. By default the
+    user's values are used. Raises: CheckoutError.
     """
     key = git_dir, repr(places)
-    known = _cache.get(key)
-    if known and all(files.stamp(path) == stamp for path, stamp in known.stamps.items()):
-        return known.config
-    fresh = _read_with_stamps(git_dir, places, known.stamps if known else ())
+    previous = _cache.get(key)
+    if previous and all(files.stamp(path) == stamp for path, stamp in previous.stamps.items()):
+        return previous.config
+    reloaded = _read_with_stamps(git_dir, places, previous.stamps if previous else ())
     with _cache_lock:
-        _cache[key] = fresh
+        _cache[key] = reloaded
         trim(_cache, _MAX_CACHED)
-    return fresh.config
+    return reloaded.config
 
 
 def _read_with_stamps(git_dir: str, places: Places | None, earlier_files: Iterable[str]) -> _Cached:
+    """Read the configuration for the cache. ``earlier_files`` are the files that the previous result depended on."""
     from synapse_git.repo import config_places  # commands start sooner without it
 
-    record = config_places.record_file(os.environ)
-    before = {record: files.stamp(record)}
+    places_file = config_places.record_file(os.environ)
+    stamps_before = {places_file: files.stamp(places_file)}
     if places is None:
         places = git.users_places(git_dir)
     usual = _usual_files(git_dir, places)
     for path in (*usual, *earlier_files):
-        before.setdefault(path, files.stamp(path))
+        stamps_before.setdefault(path, files.stamp(path))
     config = of_git_dir(git_dir, config_places.applied(os.environ, places), keeps_config=True)
-    # A file that only this result names may have changed since Git read it. It gets no stamp until the next call.
-    paths = {record, *usual, *_named_files(git_dir, config)}
-    return _Cached(config, {path: before.get(path) for path in paths})
+    # We may learn of a file, such as a new include, only from this result. That file may have changed since Git read
+    # it, so a stamp taken now could hide the change. The file gets None, which makes the next call read it again.
+    paths = {places_file, *usual, *_named_files(git_dir, config)}
+    return _Cached(config, {path: stamps_before.get(path) for path in paths})
 
 
 def _usual_files(git_dir: str, places: Places) -> list[str]:
-    """The files that Git looks for, whether they exist or not."""
+    """List the files in which Git looks for configuration, whether they exist or not."""
     paths = [f"{layout.common_dir(git_dir)}/config", f"{git_dir}/config.worktree"]
     if "GIT_CONFIG_GLOBAL" in places:
         paths.append(places["GIT_CONFIG_GLOBAL"])
@@ -169,13 +193,13 @@ def _usual_files(git_dir: str, places: Places) -> list[str]:
 
 
 def user_directory(places: Places) -> str:
-    """Where Git looks for the user's ``config``, ``ignore`` and ``attributes``."""
+    """Return the directory in which Git looks for the user's ``config``, ``ignore`` and ``attributes``."""
     parent = places.get("XDG_CONFIG_HOME") or f"{hub_process.home(os.environ)}/.config"
     return f"{parent}/git"
 
 
 def _named_files(git_dir: str, config: Config) -> set[str]:
-    """The files that have entries, those that are included, and those that decide a condition."""
+    """Return the files that have entries, that are included, or that decide the condition of an include."""
     paths = set()
     for entry in config.entries:
         paths.add(entry.file)

@@ -13,9 +13,9 @@ from synapse_git.repo import checkout
 
 
 def may_be_held(lock: str, common_dir: str, checkout_root: str) -> bool:
-    """Does a Git still run in the repository that ran when ``lock`` was made?
+    """Return true if a Git process that was running when ``lock`` was created still runs in the repository.
 
-    Its open files would not tell: Git closes a lock file while it waits for an editor or a hook.
+    Checking a process's open files would not work: Git closes a lock file while it waits for an editor or a hook.
     """
     made_at = files.written_at(lock)
     roots = [os.path.dirname(common_dir), checkout_root]
@@ -26,7 +26,7 @@ def may_be_held(lock: str, common_dir: str, checkout_root: str) -> bool:
         with suppress(psutil.Error, OSError):
             if process.name() != "git" or process.create_time() > made_at + START_PRECISION_S:
                 continue
-            serves = not {"cat-file", "fsmonitor--daemon", "credential-cache--daemon"}.isdisjoint(process.cmdline())
-            if not serves and any(repo_paths.covers(root, process.cwd()) for root in roots):
+            is_helper = not {"cat-file", "fsmonitor--daemon", "credential-cache--daemon"}.isdisjoint(process.cmdline())
+            if not is_helper and any(repo_paths.covers(root, process.cwd()) for root in roots):
                 return True
     return False

@@ -27,7 +27,8 @@ _MAX_CACHED_TREES = 1024
 _MAX_CACHED_BLOBS = 4
 _MAX_CACHED_BLOB_BYTES = 128 << 10
 _READ_BYTES = 1 << 16
-# So many ids fit into the smallest pipe, so writing them does not wait for Git, which may wait for us to read.
+# How many ids to send at once. This many fit into the smallest pipe, so the write never blocks. A blocked write could
+# deadlock, since Git may be waiting for us to read its output.
 _BATCH = 50
 
 
@@ -37,12 +38,15 @@ class TreeEntry(NamedTuple):
 
     @property
     def key(self) -> str:
-        """The form in which the history stores it."""
+        """Return the entry in the text form that the edit history stores."""
         return f"{self.mode:o} {self.id}"
 
 
 class GitObjects:
-    """Safe for several threads. Every lookup may raise `git.GitFailed` or `git.GitTimeout`."""
+    """A reader of one repository's objects. Thread-safe.
+
+    Every lookup may raise `git.GitFailed` or `git.GitTimeout`. The parameter ``most`` is always a size limit in bytes.
+    """
 
     def __init__(self, common_dir: str) -> None:
         self._common_dir = common_dir
@@ -54,49 +58,53 @@ class GitObjects:
         self.used_at = 0.0
 
     def entry(self, commit: str, path: str) -> TreeEntry | None:
-        """What ``commit`` (or a tree) has at ``path``. An empty ``commit`` has nothing."""
+        """Return the entry at ``path`` in a commit or tree. Return None if it is absent, or if ``commit`` is ''."""
         directory, _, name = path.rpartition("/")
         return self.directory(commit, directory).get(name)
 
     def directory(self, commit: str, path: str) -> dict[str, TreeEntry]:
-        """The entries of a directory by name; none if there is no such directory."""
+        """Return the entries of a directory by name. The result is empty if there is no such directory."""
         entries = self._tree(commit) if commit else {}
         for name in path.split("/") if path else ():
-            found = entries.get(name)
-            entries = self._tree(found.id) if found and stat.S_ISDIR(found.mode) else {}
+            entry = entries.get(name)
+            entries = self._tree(entry.id) if entry and stat.S_ISDIR(entry.mode) else {}
         return entries
 
     def beneath(self, commit: str, path: str) -> Iterator[str]:
-        """The paths of all files below a directory."""
-        for name, found in self.directory(commit, path).items():
-            if stat.S_ISDIR(found.mode):
+        """Yield the paths of all files below a directory."""
+        for name, entry in self.directory(commit, path).items():
+            if stat.S_ISDIR(entry.mode):
                 yield from self.beneath(commit, f"{path}/{name}")
             else:
                 yield f"{path}/{name}"
 
     def read(self, name: str, most: int) -> bytes | None:
-        """The content of an object; None if it is missing or has more than ``most`` bytes."""
+        """Return the content of an object, or None if it is missing or has more than ``most`` bytes."""
         cached = self._blobs.get(name)
         return cached if cached is not None and len(cached) <= most else self.read_all([name], most)[name]
 
     def has(self, name: str) -> bool:
-        """Is the object here? A partial clone may lack it."""
+        """Return true if the repository has the object. A partial clone may lack it."""
         with self._lock:
             try:
                 self._request([name])
                 return len(self._header()) == 3
             finally:
-                self.close()  # instead of reading the content
+                # Git sends the content after the header. Ending the process saves reading it.
+                self.close()
 
     def cache(self, blob: str, content: bytes) -> None:
-        """The caller has verified that this is the content of ``blob``, which is likely to be `read` soon."""
+        """Cache the content of a blob that is likely to be `read` soon.
+
+        The caller must have verified that ``content`` belongs to ``blob``.
+        """
         if len(content) <= _MAX_CACHED_BLOB_BYTES:
             with self._lock:
                 self._blobs[blob] = content
                 trim(self._blobs, _MAX_CACHED_BLOBS)
 
     def read_all(self, names: Iterable[str], most: int) -> dict[str, bytes | None]:
-        """`read` for each. Asking for many at once saves a switch between the processes for each of them."""
+        """Return the result of `read` for each name. Sending the names in batches saves a process switch for each."""
         waiting, contents = deque(names), dict[str, bytes | None]()
         with self._lock:
             self.used_at = time.monotonic()
@@ -106,15 +114,17 @@ class GitObjects:
                     self._request(batch)
                     for _ in batch:
                         contents[waiting.popleft()] = self._receive(most)
-                        if not self._child:  # it has ended at a large object, or a missing one
+                        # A large or missing object can end the process. The rest of the batch is then requested again.
+                        if not self._child:
                             break
             except BaseException:
-                self.close()  # the stream is out of step now
+                # Unread output would be mistaken for the answer to the next request.
+                self.close()
                 raise
         return contents
 
     def close(self) -> None:
-        """End the process. The next lookup starts another."""
+        """End the Git process. The next lookup starts another."""
         with self._lock:
             child, self._child = self._child, None
             self._buffer.clear()
@@ -142,15 +152,16 @@ class GitObjects:
         try:
             os.write(self._child.stdin.fileno(), lines)  # type: ignore[union-attr]
         except BrokenPipeError:
-            raise self._ended() from None
+            raise self._exit_error() from None
 
     def _header(self) -> list[bytearray]:
-        """Three fields for an object that is here, and fewer otherwise."""
+        """Read the next header line. It has three fields (id, type, size) if the object exists, and fewer otherwise."""
         try:
             while (end := self._buffer.find(b"\n")) < 0:
                 self._fill()
         except git.GitFailed:
-            # An older Git exits at an object that it may not fetch, where a newer one says that it is missing.
+            # In a partial clone, an older Git exits at an object that it may not fetch. A newer Git reports the object
+            # as missing. Treat both alike.
             if not partial_clones.is_partial(self._common_dir):
                 raise
             self.close()
@@ -160,6 +171,7 @@ class GitObjects:
         return header
 
     def _receive(self, most: int) -> bytes | None:
+        """Read the next answer. Return the content, or None if the object is missing or too large."""
         header = self._header()
         if len(header) != 3:
             return None
@@ -174,6 +186,7 @@ class GitObjects:
         return content
 
     def _fill(self) -> None:
+        """Wait for more output from Git, and append it to the buffer."""
         pipe = self._child.stdout.fileno()  # type: ignore[union-attr]
         ready = select.poll()
         ready.register(pipe, select.POLLIN)
@@ -181,10 +194,10 @@ class GitObjects:
             raise git.GitTimeout("git cat-file took too long")
         chunk = os.read(pipe, _READ_BYTES)
         if not chunk:
-            raise self._ended()
+            raise self._exit_error()
         self._buffer += chunk
 
-    def _ended(self) -> git.GitFailed:
+    def _exit_error(self) -> git.GitFailed:
         return git.GitFailed(f"git cat-file failed in {self._common_dir}. To see why: git fsck")
 
 

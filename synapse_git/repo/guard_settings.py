@@ -1,4 +1,10 @@
-"""What a repository wants of its guard: Git's configuration, and a file it may track that can only be stricter."""
+"""Read and validate the policy of the guard, which checks edits, commits and pushes against other agents' claims.
+
+The policy has two sources. One is Git's configuration. The other is the "tracked file" ``.synapse.toml``, which a
+project may commit. The tracked file can only make the policy stricter.
+
+Start reading at `read`.
+"""
 
 from __future__ import annotations
 
@@ -19,15 +25,20 @@ MAX_FILE_BYTES = 65_536
 
 _KEYS = POLICIES | {settings.SHARE: "guard.share", settings.LAND_BASES: "land.bases"}
 _TABLES = ("guard", "watch", "land")
-# The similarity that two swapped letters leave in a word of four.
+# How similar a name must be to a known name to count as its misspelling. Swapping two letters in a word of four gives
+# this similarity.
 _NEAR_MISS = 0.75
 
 
 class TrackedFile(NamedTuple):
-    """``values``: the valid ones. ``errors`` refuse commits, and ``remarks`` do not; each has its fix.
+    """The parsed content of ``.synapse.toml``.
 
-    ``unknown_keys``: the warning about keys that a newer release may know, '' if there are none.
-    ``team``: the namespace of the team that the file names, or ''.
+    Attributes:
+        values: the settings that have a valid value.
+        errors: messages about mistakes that make the guard refuse commits. Each says how to fix the mistake.
+        remarks: like ``errors``, for mistakes that do not block commits.
+        unknown_keys: a warning about keys that a newer release may know, or '' if there are none.
+        team: the namespace of the team that the file names, or ''.
     """
 
     values: dict[Setting, str]
@@ -38,64 +49,68 @@ class TrackedFile(NamedTuple):
 
 
 class Policy:
-    """What holds in one checkout.
+    """The effective policy of one checkout.
 
-    ``unclaimed``: what is said of a change that no claim of its author covers, ``allow``, ``warn`` or ``refuse``;
-    ``hub_down``: whether a change goes in that no hub can judge, ``refuse`` or ``warn``; ``owner_down``: the same where
-    this hub answers, but the owner of the namespace does not; ``own_agents``: whether a person may commit what the
-    person's own agents work on, ``allow`` or ``refuse``; ``auto_claim``: does an edit of a free path claim it?;
-    ``pre_push``: what happens to a push of what others hold, ``off``, ``warn`` or ``refuse``; ``on_conflict``: is
-    work that an agent's command took from another agent put back, ``report`` or ``restore``; ``land_agents``: what
-    an agent may land without the person's yes: anything (``allow``), its own branch if a test command is set
-    (``tested``), or nothing (``ask``).
-
-    ``show_task``: is the start of an agent's first prompt kept, to be shown as its task?
-    ``share_at_most``: the patterns to which the tracked file limits sharing, None if it does not; see `sharing`.
-    ``looser``: settings in the tracked file that would have weakened the guard, and therefore do not count.
-    ``warnings``: what to say at a commit or a landing if the file has keys that this release cannot apply.
-    ``team``: the team that the tracked file names; '' if it names none, or the user wants no reminder.
+    Attributes:
+        unclaimed: how to treat a change that its author has not claimed: ``allow``, ``warn`` or ``refuse``.
+        hub_down: how to treat a change if no hub (our server) is there to check it: ``refuse`` or ``warn``.
+        owner_down: the same if our hub answers, but the hub that grants the team's claims does not.
+        own_agents: whether a user may commit files that the user's own agents work on: ``allow`` or ``refuse``.
+        auto_claim: whether editing an unclaimed path claims it.
+        pre_push: how to treat a push of files that others have claimed: ``off``, ``warn`` or ``refuse``.
+        on_conflict: what to do if an agent's command discards another agent's changes: ``report`` or ``restore``.
+        land_agents: what an agent may land without the user's approval: anything (``allow``), its own branch if a test
+            command is set (``tested``), or nothing (``ask``).
+        show_task: whether the start of an agent's first prompt is stored, to be shown as its task.
+        share_at_most: the patterns to which the tracked file limits `sharing`, or None if it sets no limit.
+        looser: the settings in the tracked file that are ignored because they would weaken the guard.
+        warnings: what to print at a commit or a landing if the file has keys that this release cannot apply.
+        team: the team that the tracked file names. It is '' if there is none, or if the user wants no reminder.
     """
 
     def __init__(self, values: Mapping[str, str], file: TrackedFile) -> None:
-        """``values``: of Git's configuration."""
+        """Combine the ``values`` of Git's configuration with the stricter values of the tracked ``file``."""
         tracked = file.values
         self.warnings = [f"warning: {file.unknown_keys}"] if file.unknown_keys else []
         self.team = file.team if settings.TEAM_REMIND.is_on(values) else ""
         self.share_at_most = tuple(tracked[settings.SHARE].splitlines()) if settings.SHARE in tracked else None
         self.looser: list[Setting] = []
-        words, stricter = {}, {}
+        effective, stricter = {}, {}
         for setting in POLICIES:
-            words[setting] = setting.get(values)
+            effective[setting] = setting.get(values)
             if setting not in tracked:
                 continue
-            if setting.is_looser(tracked[setting], than=words[setting]):
+            if setting.is_looser(tracked[setting], than=effective[setting]):
                 self.looser.append(setting)
             else:
                 stricter[setting] = tracked[setting]
-        self._release_on = words[settings.RELEASE_ON]
+        self._release_on = effective[settings.RELEASE_ON]
         self._at_least = stricter.get(settings.RELEASE_ON, "commit")
-        words |= stricter
-        self.unclaimed = words[settings.UNCLAIMED]
-        self.hub_down = words[settings.HUB_DOWN]
-        self.owner_down = words[settings.OWNER_DOWN]
-        self.own_agents = words[settings.OWN_AGENTS]
-        self.pre_push = words[settings.PRE_PUSH]
-        self.auto_claim = words[settings.AUTO_CLAIM] == "true"
-        self.on_conflict = words[settings.ON_CONFLICT]
-        self.show_task = words[settings.SHOW_TASK] == "true"
-        self.land_agents = words[settings.LAND_AGENTS]
+        effective |= stricter
+        self.unclaimed = effective[settings.UNCLAIMED]
+        self.hub_down = effective[settings.HUB_DOWN]
+        self.owner_down = effective[settings.OWNER_DOWN]
+        self.own_agents = effective[settings.OWN_AGENTS]
+        self.pre_push = effective[settings.PRE_PUSH]
+        self.auto_claim = effective[settings.AUTO_CLAIM] == "true"
+        self.on_conflict = effective[settings.ON_CONFLICT]
+        self.show_task = effective[settings.SHOW_TASK] == "true"
+        self.land_agents = effective[settings.LAND_AGENTS]
 
     def release_on(self, task_id: str) -> str:
-        """When the claim of a task goes back by itself: ``manual`` (never), ``commit`` or ``merge``."""
+        """Return when a task's claim is released automatically: ``manual`` (never), at ``commit`` or at ``merge``."""
         usual = self._release_on or ("commit" if ClaimKind.of(task_id) is ClaimKind.AUTOMATIC else "manual")
         return max(usual, self._at_least, key=settings.RELEASE_ON.words.index)
 
 
 class Settings(NamedTuple):
-    """``policy``: has the default for whatever is wrong. The lists say what is wrong, each with its fix.
+    """A policy, with messages about the mistakes in its sources. Each message says how to fix the mistake.
 
-    ``errors``: these refuse commits. ``invalid``: values of the settings that are no policy.
-    ``unknown``: names outside ``synapse.guard``, which a newer release may know.
+    Attributes:
+        policy: uses the default in place of each wrong setting.
+        errors: mistakes that make the guard refuse commits.
+        invalid: invalid values of settings that are not part of the policy.
+        unknown: unknown keys outside ``synapse.guard``, which a newer release may know.
     """
 
     policy: Policy
@@ -109,9 +124,10 @@ class Settings(NamedTuple):
 
 
 def of(here: Checkout) -> Policy:
-    """The policy of a checkout whose settings were read. A submodule has its superproject's.
+    """Return the policy of a checkout whose Git settings have been read. A submodule has its superproject's policy.
 
-    Raises: CheckoutError, for an invalid name or value, saying where it stands and what to type.
+    Raises:
+        CheckoutError: for an invalid key or value. The message says where it is set, and how to fix it.
     """
     found = read(here)
     if found.errors:
@@ -120,7 +136,7 @@ def of(here: Checkout) -> Policy:
 
 
 def read(here: Checkout) -> Settings:
-    """The same for callers that must go on whatever is wrong."""
+    """Return a checkout's policy together with its mistakes. Unlike `of`, this does not raise for a wrong setting."""
     errors, invalid, unknown = [], [], []
     for key, value in here.settings.items():
         if not settings.is_wrong(key, value):
@@ -138,7 +154,8 @@ def read(here: Checkout) -> Settings:
     unknown += tracked.remarks
     if tracked.unknown_keys:
         unknown.append(tracked.unknown_keys)
-    if here.outer is not here:  # a submodule lands by its own rules
+    # A submodule uses its superproject's tracked file, except that its own file decides what agents may land.
+    if here.outer is not here:
         tracked.values.pop(settings.LAND_AGENTS, None)
         if land_agents := read_file(here.root).values.get(settings.LAND_AGENTS):
             tracked.values[settings.LAND_AGENTS] = land_agents
@@ -181,28 +198,31 @@ def describe_mistake(key: str, value: str) -> str:
 
 
 def correction(key: str, value: str, file: str = "") -> str:
-    """The command that corrects a wrong entry in ``file``, by default in the repository's configuration."""
+    """Return the command that corrects a wrong entry in ``file``, by default in the repository's configuration."""
     config = f"git config --file {texts.shell(file)}" if file else "git config"
     setting = settings.ALL.get(key.lower())
     if setting is None:
         return f"{config} --unset-all {texts.shell(key)}"
-    # Git tells the letter case of the middle part apart.
+    # The middle part of a key is case-sensitive in Git. So keep the user's spelling if it has capitals.
     return f"{config} --replace-all {setting.key if key.islower() else key} {_likely_value(setting, value)}"
 
 
 def _likely_value(setting: Setting, invalid: str) -> str:
+    """Return a valid value to suggest in place of ``invalid``."""
     import difflib
 
     if setting.kind is SettingType.DURATION:
         return "20m"
     if close := difflib.get_close_matches(invalid.lower(), setting.words, n=1):
         return close[0]
-    if setting is settings.LAND_BY:  # a wrong guess must not move main
+    # Suggest pull requests, because a wrong guess of "local" would make `land` move the main branch.
+    if setting is settings.LAND_BY:
         return "pr"
     return setting.default or setting.words[-1]
 
 
 def read_file(root: str) -> TrackedFile:
+    """Parse the tracked file of the checkout at ``root``. A missing file counts as empty."""
     path = f"{root}/{FILE}"
     try:
         return _interpret(_load(path), path)
@@ -211,7 +231,7 @@ def read_file(root: str) -> TrackedFile:
 
 
 def read_content(raw: bytes, path: str) -> TrackedFile:
-    """`read_file`, for a committed version. ``path``: what errors call it."""
+    """Parse a committed version of the tracked file. ``path`` is the name that error messages use for it."""
     try:
         return _interpret(_parse(raw), path)
     except (ValueError, RecursionError) as error:
@@ -223,13 +243,14 @@ def _unreadable(path: str, error: Exception) -> TrackedFile:
 
 
 def _interpret(document: Mapping[str, object], path: str) -> TrackedFile:
-    known = {_folded(key): setting for setting, key in _KEYS.items()}
+    """Sort the entries of the parsed TOML into valid values, mistakes, remarks and unknown keys."""
+    known = {_normalized(key): setting for setting, key in _KEYS.items()}
     values, mistakes, remarks, unknown = {}, [], [], []
     team = ""
     for table, entries in document.items():
         if table.lower() == "team" and isinstance(entries, dict) and not _is_wrong_table(table, entries):
             team = _team_name(entries)
-            unknown += [f"{table}.{name}" for name in entries if _folded(name) != "namespace"]
+            unknown += [f"{table}.{name}" for name in entries if _normalized(name) != "namespace"]
             if not team:
                 remarks.append(f'{path}: [team] names no team. It needs a line such as: namespace = "acme/api"')
         elif table.lower() == "prepare":
@@ -240,13 +261,13 @@ def _interpret(document: Mapping[str, object], path: str) -> TrackedFile:
         elif table.lower() in _TABLES and isinstance(entries, dict):
             for name, given in entries.items():
                 key = f"{table}.{name}"
-                setting = known.get(_folded(key))
+                setting = known.get(_normalized(key))
                 if setting and (value := _value(setting, given)) is not None:
                     values[setting] = value
                 elif setting:
                     mistakes.append(_invalid_value(setting, key, given))
-                elif meant := _meant_key(table, name, given):
-                    mistakes.append(f"{texts.safe(key)} is not a known policy. Use {meant}")
+                elif intended_key := _meant_key(table, name, given):
+                    mistakes.append(f"{texts.safe(key)} is not a known policy. Use {intended_key}")
                 else:
                     unknown.append(key)
         elif _is_wrong_table(table, entries):
@@ -259,13 +280,13 @@ def _interpret(document: Mapping[str, object], path: str) -> TrackedFile:
 
 def _team_name(entries: Mapping[str, object]) -> str:
     for name, given in entries.items():
-        if _folded(name) == "namespace" and isinstance(given, str):
+        if _normalized(name) == "namespace" and isinstance(given, str):
             return given.strip()
     return ""
 
 
 def _value(setting: Setting, given: object) -> str | None:
-    """The standard spelling of a value in the tracked file, None if it is invalid."""
+    """Return the standard spelling of a value in the tracked file, or None if the value is invalid."""
     if setting is settings.SHARE and isinstance(given, bool):
         return str(given)
     if setting.kind is SettingType.PATTERNS:
@@ -275,7 +296,8 @@ def _value(setting: Setting, given: object) -> str | None:
         return None
     text = str(given).strip().lower()
     if setting.kind is SettingType.BOOLEAN and text not in settings.BOOLEAN_WORDS:
-        return None  # Git would take an empty text, or any number
+        # `setting.parse` follows Git, which would also accept an empty text or any number.
+        return None
     return setting.parse(text)
 
 
@@ -288,35 +310,37 @@ def _invalid_value(setting: Setting, key: str, given: object) -> str:
 
 
 def _meant_key(table: str, name: str, given: object) -> str:
-    """The known key that an entry misspells, or has in the wrong table; '' for none."""
+    """Return the known key that an entry misspells or puts in the wrong table, or '' if there is none."""
     candidates = {}
     for setting, key in _KEYS.items():
         known_table, _, known_name = key.partition(".")
         if known_table == table.lower():
-            candidates[_folded(known_name)] = key
-        elif _folded(name) in (_folded(known_name), _folded(key)) and _value(setting, given) is not None:
+            candidates[_normalized(known_name)] = key
+        elif _normalized(name) in (_normalized(known_name), _normalized(key)) and _value(setting, given) is not None:
             return key
     return candidates.get(_closest(name, candidates), "")
 
 
 def _is_wrong_table(name: str, entries: object) -> bool:
-    """Is an entry at the top of the file a misspelled table, or a wrong place for known keys?"""
+    """Return true if a top-level entry of the file is a misspelled table, or the wrong place for known keys."""
     if _closest(name, _TABLES):
         return True
     if not isinstance(entries, dict):
         return bool(_meant_key("", name, entries))
-    if name.lower() == "synapse":  # as in Git's configuration
+    # The user has copied the layout of Git's configuration, as in [synapse.guard].
+    if name.lower() == "synapse":
         return any(key.lower() in _TABLES for key in entries)
     return any(_meant_key(name, key, given) for key, given in entries.items())
 
 
 def _closest(name: str, known: Iterable[str]) -> str:
+    """Return the entry of ``known`` that ``name`` probably misspells, or '' if none is similar enough."""
     import difflib
 
-    return "".join(difflib.get_close_matches(_folded(name), known, n=1, cutoff=_NEAR_MISS))
+    return "".join(difflib.get_close_matches(_normalized(name), known, n=1, cutoff=_NEAR_MISS))
 
 
-def _folded(key: str) -> str:
+def _normalized(key: str) -> str:
     return key.lower().replace("_", "").replace("-", "")
 
 
@@ -324,14 +348,14 @@ def _unknown_keys_warning(path: str, unknown: Sequence[str]) -> str:
     if not unknown:
         return ""
     names = texts.few([texts.safe(key) for key in unknown])
-    if any(_folded(key.rpartition(".")[2]) in ("namespace", "namespaces") for key in unknown):
+    if any(_normalized(key.rpartition(".")[2]) in ("namespace", "namespaces") for key in unknown):
         return (
             f"{path}: this release ignores {names}. This file cannot set up a team. "
             "To start one: synapse-git team init NAMESPACE    To join one: synapse-git team join URL"
         )
     warning = f"{path}: this release ignores {names}, which a newer one may know. Upgrade synapse-git"
     for key in unknown:
-        if setting := settings.ALL.get(f"synapse.{_folded(key)}"):
+        if setting := settings.ALL.get(f"synapse.{_normalized(key)}"):
             return f"{warning}, or set {setting.key} in Git's configuration instead"
     return warning
 

@@ -1,4 +1,8 @@
-"""Have one Git command run only some of a checkout's hooks, through a temporary ``core.hooksPath``."""
+"""Make one Git command run only some of a checkout's hooks.
+
+`write` fills a temporary folder with scripts that forward to the wanted hooks. `redirected` then points
+``core.hooksPath`` at that folder.
+"""
 
 from __future__ import annotations
 
@@ -12,15 +16,15 @@ from synapse_git.repo import git, project_hooks
 
 
 def hooks_directory(root: str, env: Mapping[str, str]) -> str:
-    """Ask Git where it looks for hooks. That may be the guard's own directory. Raises: CheckoutError."""
+    """Ask Git where it looks for hooks. That may be the directory of our own hooks. Raises: CheckoutError."""
     printed = git.run(["-C", root, "rev-parse", "--git-path", "hooks"], env)
     return os.path.join(root, os.fsdecode(printed).removesuffix("\n"))
 
 
 def write(root: str, env: Mapping[str, str], folder: str, *, without: Collection[str]) -> None:
-    """Create ``folder``, with scripts that run the hooks of the checkout at ``root``.
+    """Create ``folder``, with a forwarding script for each hook of the checkout at ``root`` that is not in ``without``.
 
-    Lead Git there with `redirected`. Raises: CheckoutError, OSError.
+    Use `redirected` to make Git run these scripts. Raises: CheckoutError, OSError.
     """
     original = hooks_directory(root, env)
     os.mkdir(folder, 0o700)
@@ -30,7 +34,8 @@ def write(root: str, env: Mapping[str, str], folder: str, *, without: Collection
         hook = f"{original}/{name}"
         if "." in name or name in without or not os.access(hook, os.X_OK):
             continue
-        # A hook must not see our settings: it may look up `core.hooksPath` to find the next one.
+        # A hook may look up `core.hooksPath` to find the next hook to run, so it must not see our temporary value.
+        # Resetting GIT_CONFIG_COUNT hides the settings that `redirected` appends.
         script = f'#!/bin/sh\nexport GIT_CONFIG_COUNT={_setting_count(env)}\nexec {shlex.quote(hook)} "$@"\n'
         files.write(f"{folder}/{name}", os.fsencode(script), 0o700)
         if not os.access(f"{folder}/{name}", os.X_OK):  # on a noexec mount, Git would skip every hook
@@ -38,15 +43,16 @@ def write(root: str, env: Mapping[str, str], folder: str, *, without: Collection
 
 
 def redirected(git_dir: str, env: Mapping[str, str], folder: str, *, without: Collection[str]) -> dict[str, str]:
-    """Return an environment in which Git runs the scripts in ``folder``, and skips the configured hooks ``without``.
+    """Return an environment in which Git runs the scripts in ``folder`` as its hooks.
 
-    Raises: CheckoutError.
+    Hooks can also be defined in Git's settings (``hook.NAME.command``). The environment turns those off for the events
+    in ``without``. Raises: CheckoutError.
     """
     return _extended(env, [("core.hooksPath", folder), *project_hooks.settings_to_skip(git_dir, without)])
 
 
 def with_settings(env: Mapping[str, str], settings: Mapping[str, str]) -> dict[str, str]:
-    """Add Git settings to an environment, after those that it has."""
+    """Return ``env`` with these Git settings added after any settings that it already has."""
     return _extended(env, settings.items())
 
 

@@ -1,4 +1,7 @@
-"""What a repository's files say about its use of Git LFS."""
+"""Detect the use of Git LFS, and read its pointers and stored files, without running ``git lfs``.
+
+A "pointer" is the short text that Git stores in place of a large file's content.
+"""
 
 from __future__ import annotations
 
@@ -17,17 +20,17 @@ POINTER_START = b"version https://git-lfs.github.com/spec/v1\n"
 
 
 def is_used(common_dir: str) -> bool:
-    """Has Git LFS ever run in the repository?"""
+    """Return true if Git LFS has ever run in the repository."""
     return os.path.isdir(f"{common_dir}/lfs")
 
 
 def has_content(common_dir: str) -> bool:
-    """Does its usual storage hold anything that a push may have to upload?"""
+    """Return true if the default LFS storage holds any object, which a push may have to upload."""
     return bool(glob.glob(f"{glob.escape(common_dir)}/lfs/objects/??"))
 
 
 def uploads(hook: str) -> bool:
-    """Does the script at that path run ``git lfs pre-push``?"""
+    """Return true if the script at the path ``hook`` runs ``git lfs pre-push``."""
     try:
         return _UPLOAD.search(files.read(hook, _MAX_HOOK_BYTES)) is not None
     except OSError:
@@ -35,12 +38,11 @@ def uploads(hook: str) -> bool:
 
 
 def is_pointer(stored: bytes) -> bool:
-    """Is that what Git stores in place of a file's content?"""
     return _POINTER.fullmatch(stored) is not None
 
 
 def pointer_to(content: bytes) -> bytes:
-    """What Git LFS would store for it. Pointers and empty files stay as they are."""
+    """Return the pointer that Git LFS would make for ``content``. Pointers and empty files are returned unchanged."""
     if not content or is_pointer(content):
         return content
     digest = digests.of("sha256", content).hex().encode()
@@ -48,14 +50,17 @@ def pointer_to(content: bytes) -> bytes:
 
 
 def content(common_dir: str, pointer: bytes, most: int) -> bytes | None:
-    """None if the storage lacks it, or it has more than ``most`` bytes. Raises: CheckoutError."""
-    found = _POINTER.fullmatch(pointer)
-    if found is None or int(found[2]) > most:
+    """Return the content that ``pointer`` stands for, from the local LFS storage.
+
+    Return None if the storage lacks the content, or if it has more than ``most`` bytes. Raises: CheckoutError.
+    """
+    match = _POINTER.fullmatch(pointer)
+    if match is None or int(match[2]) > most:
         return None
-    name = found[1].decode()
+    oid = match[1].decode()
     configured = git_config.cached(common_dir).last("lfs.storage")
     storage = os.path.join(common_dir, (configured and configured.value) or "lfs")
     try:
-        return files.read(f"{storage}/objects/{name[:2]}/{name[2:4]}/{name}", most)
+        return files.read(f"{storage}/objects/{oid[:2]}/{oid[2:4]}/{oid}", most)
     except OSError:
         return None

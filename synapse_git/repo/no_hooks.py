@@ -6,6 +6,6 @@ import os
 
 # The hooks that those commands can start.
 EVENTS = ("post-checkout", "post-index-change", "reference-transaction")
-# `core.hooksPath` has no effect on the hooks in Git's settings.
+# `core.hooksPath` has no effect on hooks that are defined in Git's settings, so those are disabled event by event.
 SETTINGS = {"core.hooksPath": os.devnull, **{f"hook.{event}.enabled": "false" for event in EVENTS}}
 OPTIONS = tuple(word for key, value in SETTINGS.items() for word in ("-c", f"{key}={value}"))
