@@ -1,4 +1,7 @@
-"""How a claim came about. The prefix of its task's id stores that, so hubs of all releases agree on it."""
+"""The kinds of claims. A claim is an agent's reservation of files, and belongs to a task.
+
+The kind is stored as a prefix of the task's id, such as ``auto:``, so that hubs of all releases agree on it.
+"""
 
 from __future__ import annotations
 
@@ -8,20 +11,20 @@ from synapse_git.base import constants
 
 
 class ClaimKind(Enum):
-    """The kinds of claims, each with its prefix."""
+    """The way in which a claim was taken. The value is the prefix of the task's id."""
 
-    # Somebody asked for it, with `claim` or `run`.
+    # Somebody asked for the claim, with the command `claim` or `run`.
     EXPLICIT = ""
-    # An edit took it.
+    # The claim was taken automatically when an agent edited a file.
     AUTOMATIC = constants.AUTOMATIC
-    # It holds a name while a command runs.
+    # The claim reserves a name, such as that of a test database, while a command runs.
     COMMAND = constants.COMMAND
-    # It holds a worktree while its branch lands.
+    # The claim reserves a worktree while `synapse-git land` merges the worktree's branch.
     LANDING = constants.LANDING
 
     @staticmethod
     def of(task_id: str) -> ClaimKind:
-        """Tell the kind of the claim on this task."""
+        """Return the kind of this task's claim."""
         word, colon, _ = task_id.partition(":")
         return _BY_PREFIX.get(word + colon, ClaimKind.EXPLICIT)
 

@@ -1,4 +1,4 @@
-"""Tell a process that is slow because the machine is busy from one that hangs."""
+"""Distinguish a process that is slow, because the machine is busy, from a process that hangs."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ _OVERLOAD_PER_CORE = 2
 
 
 def used_s(pid: int) -> float:
-    """The processor time of the process so far, on Linux that of its main thread; 0 if it cannot be read."""
+    """Return the CPU seconds that the process has used, or 0 if unknown. On Linux, only its main thread counts."""
     if times := _scheduled_s(pid):
         return times[0]
     import psutil
@@ -24,7 +24,7 @@ def used_s(pid: int) -> float:
 
 
 def startup_s() -> float:
-    """How long this process has taken to get here, provided that it has not slept yet."""
+    """Return the seconds since this process started. The result is right only if the process has not slept yet."""
     if sys.platform == "darwin":
         import psutil
 
@@ -37,7 +37,7 @@ def startup_s() -> float:
 
 
 def is_overloaded() -> bool:
-    """Have processes spent more of the last minute waiting for a processor than using one?"""
+    """Return true if, over the last minute, processes have spent more time waiting for a CPU than using one."""
     try:
         return os.getloadavg()[0] > _OVERLOAD_PER_CORE * (os.cpu_count() or 1)
     except OSError:
@@ -45,7 +45,7 @@ def is_overloaded() -> bool:
 
 
 def _scheduled_s(pid: int) -> tuple[float, ...]:
-    """The time on a processor and the time in the queue for one. Empty unless Linux tells them."""
+    """Return the seconds that the process has spent on a CPU and waiting for one, or () unless Linux reports them."""
     try:
         running_ns, queued_ns, _ = map(int, files.read(f"/proc/{pid}/schedstat", 256).split())
     except (OSError, ValueError):

@@ -1,6 +1,7 @@
-"""How the test suite changes the deadlines of hooks and commands, to pass on a busy machine and to save waits.
+"""Let the test suite change the deadlines of hooks and commands.
 
-It is not for users: a coding agent runs its tool unchecked if a hook outlasts the agent's own timeout.
+Tests need longer deadlines to pass on a busy machine, and shorter waits to save time. Users should not set these
+variables: if a hook outlasts a coding agent's own timeout, the agent runs its tool unchecked.
 """
 
 import os
@@ -12,7 +13,7 @@ _COMMIT_WAIT_S = 60
 
 
 def _read_factor() -> int:
-    """A whole number from 1 to 10. A hook must not fail on a wrong value, so that counts as 1."""
+    """Return the factor for deadlines, from 1 to 10. An invalid value counts as 1, because a hook must not fail."""
     try:
         factor = int(os.environ.get(VARIABLE, "1"))
     except ValueError:
@@ -24,6 +25,6 @@ FACTOR = _read_factor()
 
 
 def commit_wait_s(env: Mapping[str, str]) -> int:
-    """How long `commit` waits for another agent. Only the test suite changes that."""
+    """Return how many seconds `synapse-git commit` waits for another agent. Only the test suite changes the value."""
     given = env.get("SYNAPSE_TEST_COMMIT_WAIT_S", "")
     return int(given) if given.isdecimal() else _COMMIT_WAIT_S

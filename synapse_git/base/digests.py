@@ -17,14 +17,14 @@ _MAX_SMALL_BYTES = 512 << 10
 
 
 def of(algorithm: str, data: bytes) -> bytes:
-    """The digest. ``algorithm``: ``sha1`` or ``sha256``."""
+    """Return the digest of ``data``. ``algorithm`` is ``sha1`` or ``sha256``."""
     is_worth_avoiding = len(data) <= _MAX_SMALL_BYTES and "hashlib" not in sys.modules
     built_in = _built_in(algorithm) if is_worth_avoiding else None
     return (built_in(data) if built_in else stream(algorithm, data)).digest()
 
 
 def stream(algorithm: str, start: bytes = b"") -> _Hash:
-    """For data that comes in parts."""
+    """Return a `hashlib` object that has been fed ``start``, for data that arrives in parts."""
     import hashlib
 
     return cast("_Hash", hashlib.new(algorithm, start, usedforsecurity=False))

@@ -1,4 +1,7 @@
-"""Recognise a full disk. SQLite reports one as an I/O error, and a log on that disk reports nothing."""
+"""Detect a full disk, so that an error message can name the real cause.
+
+SQLite reports a full disk as an I/O error, and a log file on that disk cannot record anything.
+"""
 
 from __future__ import annotations
 
@@ -6,12 +9,15 @@ import os
 
 from synapse_git.base import layout, repo_paths
 
-# With less, the hub cannot count on opening its journal and an edit history.
+# With less free space, the hub may fail to open its databases: the journal and an edit history.
 _MIN_FREE_BYTES = 1 << 20
 
 
 def shortage(path: str) -> str:
-    """Say that the disk with ``path`` is full; '' if it has room, or does not tell. The path need not exist yet."""
+    """Return a message if the disk with ``path`` is full, or '' if it has room or its free space is unknown.
+
+    ``path`` need not exist yet.
+    """
     try:
         disk = os.statvfs(next(filter(os.path.exists, layout.upwards(path)), "/"))
     except OSError:

@@ -17,26 +17,29 @@ _UNITS = {
     )
     for name in names.split()
 }
-# Not compiled here: every command imports this module, and few parse a duration.
+# A number and an optional unit, such as `1.5 days`. The patterns are not compiled here, because every command imports
+# this module, and few parse a duration.
 _PART = r"([0-9]+(?:\.[0-9]*)?|\.[0-9]+)\s*([a-z]*)"
-# A comma between digits is no separator: 1,5h may mean one and a half hours.
+# What separates two parts, as in `1h30m`, `1h, 30m` or `1h and 30m`. A comma between digits is not a separator, because
+# `1,5h` may mean one and a half hours.
 _SEPARATOR = r"(?<=[a-z])\s*(?:,\s*)?(?:and\s+)?(?=[0-9.])"
 
 
 def parse(text: str, *, may_be_zero: bool = False) -> float:
-    """Seconds, from ``30``, ``10min``, ``10 min``, ``1H``, ``1h 30m``, ``1.5 days`` or ``1w``.
+    """Return the seconds in a text such as ``30``, ``10min``, ``10 min``, ``1H``, ``1h 30m``, ``1.5 days`` or ``1w``.
 
-    A number without a unit is seconds, also at the end: ``1m30``.
+    A number without a unit means seconds, also at the end, as in ``1m30``.
 
-    Raises: ValueError, with a message for the user, unless it is a positive length of time, or an allowed zero.
+    Raises:
+        ValueError: with a message for the user, if the text is invalid, or is zero without ``may_be_zero``.
     """
     invalid = ValueError(f"{text!r} is not a valid duration. Use seconds, or 90m, 2h, 1h 30m, 1d, 1w")
     seconds = 0.0
     for part in re.split(_SEPARATOR, text.strip().lower()):
-        found = re.fullmatch(_PART, part)
-        if not found or (unit := found[2] or "s") not in _UNITS:
+        match = re.fullmatch(_PART, part)
+        if not match or (unit := match[2] or "s") not in _UNITS:
             raise invalid
-        seconds += float(found[1]) * _UNITS[unit]
+        seconds += float(match[1]) * _UNITS[unit]
     if not seconds and not may_be_zero:
         raise invalid
     return min(seconds, _MAX_SECONDS)

@@ -1,7 +1,8 @@
-"""Every way in which a command can end without doing what was asked.
+"""The exceptions with which a command can fail, and their exit statuses.
 
-A refusal is an expected "no" and travels as data: a reason code, and the members of a problem document
-(RFC 9457). The exceptions here exist on the client's side only, to carry it to the exit status.
+The hub (our background server) may refuse a request, for example because another agent has claimed a file. That is an
+expected outcome, so the hub sends it as data: a problem document (RFC 9457) with a reason code. The exceptions here
+exist only on the client's side, to carry a failure to the point where the process exits.
 """
 
 from __future__ import annotations
@@ -9,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-# reason code: (HTTP status, exit status). HTTP 0: never on the wire.
+# Maps each reason code to (HTTP status, exit status). An HTTP status of 0 means that the hub never sends this code.
 REASONS = {
     "LEASE_LIVE": (409, 1),
     "SCOPE_CONFLICT": (409, 1),
@@ -44,7 +45,12 @@ EXIT_OUTPUT = 74
 
 
 class SynapseError(Exception):
-    """Base of all; ``exit_status`` is what the process ends with, ``reason`` a code of `REASONS` or ''."""
+    """The base class of our errors.
+
+    Attributes:
+        exit_status: the status with which the process exits.
+        reason: a key of `REASONS`, or ''.
+    """
 
     exit_status = EXIT_BUG
     reason = ""
@@ -67,18 +73,18 @@ class CheckoutError(SynapseError):
 
 
 class HubUnreachable(SynapseError):
-    """No hub answered in time: exit 3. The text says how to go on."""
+    """No hub answered in time: exit 3. The message tells the user what to do."""
 
     exit_status = EXIT_UNREACHABLE
     reason = "HUB_UNREACHABLE"
 
 
 class AnotherHub(HubUnreachable):
-    """The hub that granted in the repository is not the one to be had: that one knows nothing of what is held."""
+    """The hub that granted this repository's claims is not available, and the available hub knows nothing of them."""
 
 
 class Refused(SynapseError):
-    """The hub said no. ``problem`` is its problem document, with ``reason`` in it."""
+    """The hub refused the request. ``problem`` is the hub's problem document, which includes the ``reason`` code."""
 
     def __init__(self, problem: Mapping[str, Any]) -> None:
         self.problem = dict(problem)
@@ -88,7 +94,7 @@ class Refused(SynapseError):
 
 
 class InvalidScope(SynapseError):
-    """A path that cannot be claimed. On the command line the client sees it first: exit 2."""
+    """A path cannot be claimed: exit 2. For a path on the command line, the client detects this before the hub does."""
 
     exit_status = EXIT_USAGE
     reason = "INVALID_SCOPE"

@@ -35,7 +35,7 @@ def _c_library() -> ctypes.CDLL:
 
 
 def exchange(first: str, second: str) -> bool:
-    """Swap two names atomically. False if that has failed or is not supported, and nothing has changed then."""
+    """Swap two files atomically. Return false, with nothing changed, if the swap fails or is not supported."""
     library, names = _c_library(), (os.fsencode(first), os.fsencode(second))
     if hasattr(library, "renameat2"):
         return not library.renameat2(_AT_FDCWD, names[0], _AT_FDCWD, names[1], _EXCHANGE)
@@ -43,7 +43,7 @@ def exchange(first: str, second: str) -> bool:
 
 
 def clone(source: str, target: str) -> None:
-    """Copy a file to a new one. They share their blocks where the file system can. Raises: OSError."""
+    """Copy ``source`` to the new file ``target``, sharing disk blocks if the file system can. Raises: OSError."""
     if sys.platform == "darwin" and _clone_on_macos(source, target):
         return
     with open(source, "rb", buffering=0) as old, open(target, "xb", opener=files.private) as new:
@@ -61,7 +61,7 @@ def _clone_on_macos(source: str, target: str) -> bool:
 
 
 def created_at(path: str) -> float:
-    """The file's birth time in Unix seconds, or 0 if the file system keeps none. Raises: OSError."""
+    """Return the file's creation time in Unix seconds, or 0 if the file system does not record it. Raises: OSError."""
     import ctypes  # slow to load
 
     library = _c_library()
@@ -76,7 +76,10 @@ def created_at(path: str) -> float:
 
 
 def rename_if_free(source: str, target: str) -> bool:
-    """False if ``target`` exists. Without hard links, the check and the rename are two steps. Raises: OSError."""
+    """Rename ``source`` to ``target`` unless ``target`` exists. Return true if the file was renamed.
+
+    On a file system without hard links, the check and the rename are not atomic. Raises: OSError.
+    """
     try:
         os.link(source, target, follow_symlinks=False)
     except FileExistsError:
@@ -91,18 +94,21 @@ def rename_if_free(source: str, target: str) -> bool:
 
 
 def is_open_for_writing(path: str) -> bool:
-    """Does a process have this regular file open for writing? Only Linux can tell; elsewhere it is False."""
+    """Return true if a process has this regular file open for writing. Always false on systems other than Linux."""
     if sys.platform == "linux":
         try:
             descriptor = os.open(path, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK)
         except OSError:
             return False
         try:
-            fcntl.fcntl(descriptor, fcntl.F_SETSIG, signal.SIGURG)  # the default for a broken lease would kill us
+            # Linux refuses a read lease while the file is open for writing, so try to take one. If a writer opens the
+            # file while we hold the lease, the kernel sends us a signal. The default signal would kill this process, so
+            # choose SIGURG, which is ignored.
+            fcntl.fcntl(descriptor, fcntl.F_SETSIG, signal.SIGURG)
             fcntl.fcntl(descriptor, fcntl.F_SETLEASE, fcntl.F_RDLCK)
             fcntl.fcntl(descriptor, fcntl.F_SETLEASE, fcntl.F_UNLCK)
         except OSError as error:
-            # Network file systems also refuse a lease when nobody writes.
+            # A network file system may refuse a lease even if nobody writes, so confirm the writer in /proc.
             return error.errno == errno.EAGAIN and _has_writer_in_proc(os.path.realpath(path))
         finally:
             os.close(descriptor)

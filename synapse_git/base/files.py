@@ -1,4 +1,4 @@
-"""Read and write files so that nobody waits for ever, and nobody finds half a file."""
+"""Helpers to read files without blocking forever, to write them atomically, and to lock them."""
 
 from __future__ import annotations
 
@@ -15,9 +15,10 @@ Stamp = tuple[int, ...]
 
 
 def read(path: str, most: int) -> bytes:
-    """The first ``most`` bytes of the file at ``path``.
+    """Return the first ``most`` bytes of the file at ``path``.
 
-    Raises: OSError, where it cannot be read, or is not a regular file.
+    Raises:
+        OSError: if the file cannot be read, or is not a regular file.
     """
     descriptor = os.open(path, os.O_RDONLY | os.O_NONBLOCK | os.O_NOCTTY | os.O_CLOEXEC)
     try:
@@ -26,16 +27,16 @@ def read(path: str, most: int) -> bytes:
             raise OSError(errno.EINVAL, "it is not a regular file", path)
         # Allocating `most` bytes can cost more than the read. The size is only a hint: /proc reports 0.
         buffer_bytes = max(status.st_size, 1 << 16)
-        found = b""
-        while len(found) < most and (part := os.read(descriptor, min(most - len(found), buffer_bytes))):
-            found += part
-        return found
+        content = b""
+        while len(content) < most and (part := os.read(descriptor, min(most - len(content), buffer_bytes))):
+            content += part
+        return content
     finally:
         os.close(descriptor)
 
 
 def open_file(full: str) -> BinaryIO:
-    """Follows no link and waits for no pipe. Raises: OSError."""
+    """Open a file for reading, without following a symbolic link or blocking on a named pipe. Raises: OSError."""
     return open(os.open(full, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC), "rb")
 
 
@@ -47,7 +48,7 @@ def written_at(path: str, missing: float = 0.0) -> float:
 
 
 def stamp(path: str) -> Stamp:
-    """A value that changes when the file is written or replaced. It follows links, and is empty for a missing file."""
+    """Return a value that changes when the file is written or replaced, or () if it is missing. Follows symlinks."""
     try:
         status = os.stat(path)
     except OSError:
@@ -56,18 +57,21 @@ def stamp(path: str) -> Stamp:
 
 
 def make_folder(path: str) -> None:
-    """Have a folder at ``path``, in one that is there: a repository that somebody deletes does not come back."""
+    """Create the directory ``path`` unless it exists.
+
+    Missing parents are deliberately not created, so that we never recreate a repository that somebody has deleted.
+    """
     with suppress(FileExistsError):
         os.mkdir(path)
 
 
 def private(path: str, flags: int) -> int:
-    """An opener for `open`: a file that it makes is for this user's eyes only."""
+    """Open a file so that, if it is created, only this user can access it. Pass this to `open` as ``opener``."""
     return os.open(path, flags, 0o600)
 
 
 def lock(descriptor: int, patience_s: float = 0.0) -> bool:
-    """Lock a file until the descriptor is closed. False where somebody else has had it all that time."""
+    """Lock a file until the descriptor is closed. Return false if the lock is still taken after ``patience_s``."""
     deadline = time.monotonic() + patience_s
     while True:
         with suppress(BlockingIOError):
@@ -79,7 +83,7 @@ def lock(descriptor: int, patience_s: float = 0.0) -> bool:
 
 
 def is_locked(path: str) -> bool:
-    """Does any process, this one included, have the `lock` on this file or folder? Raises: OSError."""
+    """Return true if any process, including this one, holds a `lock` on this file or folder. Raises: OSError."""
     descriptor = os.open(path, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK)
     try:
         fcntl.flock(descriptor, fcntl.LOCK_SH | fcntl.LOCK_NB)
@@ -92,7 +96,7 @@ def is_locked(path: str) -> bool:
 
 @contextmanager
 def locked(folder: str, patience_s: float = 3600.0) -> Iterator[None]:
-    """Nobody else who locks ``folder`` goes on meanwhile. Raises: OSError, where that takes too long."""
+    """Hold an exclusive lock on ``folder`` during the block. Raises: OSError, if not free within ``patience_s``."""
     descriptor = os.open(folder, os.O_RDONLY)
     try:
         if not lock(descriptor, patience_s):
@@ -102,14 +106,16 @@ def locked(folder: str, patience_s: float = 3600.0) -> Iterator[None]:
         os.close(descriptor)
 
 
+# The suffix of the temporary file that `write` fills and then renames.
 DRAFT = ".synapse-draft"
 
 
 def write(path: str, content: bytes, mode: int, *, sync: bool = True) -> bool:
-    """Make ``path`` hold ``content`` with ``mode``; was that a change? A link in its place is replaced.
+    """Atomically give the file ``path`` this content and mode. Return false if it already had both.
 
-    Without ``sync``, a power cut may leave the file empty.
-    Raises: OSError, where it cannot be written.
+    A symbolic link at ``path`` is replaced. Without ``sync``, a power cut may leave the file empty.
+
+    Raises: OSError.
     """
     if holds(path, content, mode):
         return False
@@ -127,16 +133,16 @@ def write(path: str, content: bytes, mode: int, *, sync: bool = True) -> bool:
 
 
 def remove(path: str) -> None:
-    """Have nothing there, nor what a killed predecessor left of it. Raises: OSError."""
-    for one in (path, path + DRAFT):
-        if os.path.lexists(one):
-            os.unlink(one)
+    """Delete ``path`` if it exists, and any temporary file that a killed `write` has left. Raises: OSError."""
+    for candidate in (path, path + DRAFT):
+        if os.path.lexists(candidate):
+            os.unlink(candidate)
 
 
 def holds(path: str, content: bytes, mode: int) -> bool:
-    """Is ``path`` a file with exactly this content and mode?"""
+    """Return true if ``path`` is a regular file with exactly this content and mode."""
     try:
-        found = os.lstat(path)
-        return found.st_mode == stat.S_IFREG | mode and read(path, len(content) + 1) == content
+        status = os.lstat(path)
+        return status.st_mode == stat.S_IFREG | mode and read(path, len(content) + 1) == content
     except FileNotFoundError:
         return False

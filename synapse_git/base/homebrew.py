@@ -6,9 +6,10 @@ import os
 
 
 def stable_path(path: str) -> str:
-    """Turn ``Cellar/NAME/VERSION/…`` into ``opt/NAME/…``. Any other path stays as it is.
+    """Turn ``Cellar/NAME/VERSION/…`` into ``opt/NAME/…``. Return any other path unchanged.
 
-    Python on macOS resolves that link when it starts, and an upgrade deletes the old version.
+    Homebrew's ``opt/NAME`` is a symbolic link to the current version. Python on macOS resolves the link when it starts,
+    and so reports paths in ``Cellar``. Those stop working when an upgrade deletes the old version.
     """
     prefix, cellar, below = path.rpartition("/Cellar/")
     if not cellar or below.count("/") < 2:

@@ -1,6 +1,7 @@
-"""Where the hub keeps what, where it listens, and how its process is started and ended.
+"""Locate the hub's files and socket, and start and stop its process.
 
-The one module that knows, used by hub, hooks and command line alike, so that they cannot disagree.
+The hub is the user's background server. The hub, the hooks and the command line all use this module, so that they
+cannot disagree about these paths. A parameter named ``state`` is the directory that `state_dir` returns.
 """
 
 from __future__ import annotations
@@ -27,7 +28,7 @@ APP = "synapse-git"
 
 
 def home(env: Mapping[str, str]) -> str:
-    """The user's home; without HOME the password database knows it."""
+    """Return the user's home directory, from HOME or else from the password database."""
     found = env.get("HOME", "")
     if found.startswith("/"):
         return found
@@ -37,52 +38,68 @@ def home(env: Mapping[str, str]) -> str:
 
 
 def state_dir(env: Mapping[str, str]) -> str:
-    """The directory for the hub's journal, keys, log and address file: mode 0700, kept over reboots.
+    """Return the directory for the hub's journal, keys, log and address file. It has mode 0700, and survives reboots.
 
-    ``env`` leads to another hub than this process's own where XDG_STATE_HOME says so.
+    XDG_STATE_HOME in ``env`` can select a different hub from the one that this process would use itself.
     """
-    return _named(env, "XDG_STATE_HOME") or _on_linux("XDG_STATE_HOME", ".local/state") or _usual().user_state_dir
+    return (
+        _from_variable(env, "XDG_STATE_HOME")
+        or _linux_default("XDG_STATE_HOME", ".local/state")
+        or _platform_dirs().user_state_dir
+    )
 
 
 def data_dir(env: Mapping[str, str]) -> str:
-    """The directory for installed files, such as the hooks of repositories that set ``core.hooksPath``."""
-    return _named(env, "XDG_DATA_HOME") or _on_linux("XDG_DATA_HOME", ".local/share") or _usual().user_data_dir
+    """Return the directory for installed files, such as the hooks of repositories that set ``core.hooksPath``."""
+    return (
+        _from_variable(env, "XDG_DATA_HOME")
+        or _linux_default("XDG_DATA_HOME", ".local/share")
+        or _platform_dirs().user_data_dir
+    )
 
 
-def _named(env: Mapping[str, str], variable: str) -> str:
+def _from_variable(env: Mapping[str, str], variable: str) -> str:
     chosen = env.get(variable, "")
     return f"{chosen.rstrip('/')}/{APP}" if chosen.startswith("/") else ""
 
 
-def _on_linux(variable: str, default: str) -> str:
-    """What `_usual` says in the most common case, without its import; '' in any other."""
+def _linux_default(variable: str, default: str) -> str:
+    """Return the default directory on a typical Linux system without importing `platformdirs`; '' in other cases."""
     is_plain = sys.platform == "linux" and variable not in os.environ and os.environ.get("HOME", "").startswith("/")
     return f"{os.environ['HOME'].rstrip('/')}/{default}/{APP}" if is_plain else ""
 
 
-def _usual() -> PlatformDirs:
-    import platformdirs  # takes as long as Python's start; in a repository, what `install` wrote down is read
+def _platform_dirs() -> PlatformDirs:
+    # This import takes as long as starting Python. Inside a repository, callers read the location that `synapse-git
+    # install` has recorded instead.
+    import platformdirs
 
     return platformdirs.PlatformDirs(APP)
 
 
 def address_file(state: str) -> str:
-    """The file in which the hub records its socket's path."""
+    """Return the path of the file in which the hub records its socket's path."""
     return state + "/address"
 
 
 def pipes_dir(state: str) -> str:
-    """Where hook scripts reach the hub. On macOS ``state`` is also the data directory, so no name may be in both."""
+    """Return the directory through which hook scripts reach the hub.
+
+    On macOS, ``state`` is also the `data_dir`, so the two directories must not use the same name for different things.
+    """
     return state + "/pipes"
 
 
 def token_file(state: str) -> str:
-    """The file with the bearer token for the hub's loopback listener: 0600, one line."""
+    """Return the path of the bearer token for the hub's loopback listener. The file has one line, and mode 0600."""
     return state + "/token"
 
 
 def namespaces_file(state: str) -> str:
-    """The file in which the hub lists its shared namespaces for hooks. It is missing if there are none."""
+    """Return the path of the file in which the hub lists, for hooks, the projects that it shares with a team.
+
+    The file is missing if there are none.
+    """
     return state + "/namespaces"
 
 
@@ -92,17 +109,17 @@ def configured(env: Mapping[str, str]) -> str:
 
 
 def recorded(state: str) -> str:
-    """The socket path that the last hub wrote down, or ''."""
+    """Return the socket path that the most recent hub has recorded, or ''."""
     try:
         path = files.read(address_file(state), 4096).removesuffix(b"\n")
     except OSError:
         return ""
-    # What cannot be a path was not written by a hub: look as if nothing were there, and it is written anew.
+    # No hub writes anything but an absolute path. Treat other content as missing, so that the file is written anew.
     return os.fsdecode(path) if path.startswith(b"/") and b"\0" not in path else ""
 
 
 def recorded_id(state: str) -> str:
-    """The id of the hub that last ran on this state directory, or ''."""
+    """Return the id of the hub that last ran on this state directory, or ''."""
     try:
         return files.read(state + "/hub.id", 256).decode("ascii", "replace")
     except OSError:
@@ -110,44 +127,44 @@ def recorded_id(state: str) -> str:
 
 
 def candidates(state: str, env: Mapping[str, str]) -> list[str]:
-    """Socket paths for a hub to bind, best first; each fits into ``sockaddr_un``.
+    """Return the socket paths that a hub may bind, best first. Each is short enough for ``sockaddr_un``.
 
-    The recorded one leads, so that the address stays the same whatever the next hub's environment is.
+    The recorded path comes first, so that the address stays the same even if the next hub has a different environment.
     """
     uid = os.geteuid()
-    found = [recorded(state)]
+    paths = [recorded(state)]
     runtime = env.get("XDG_RUNTIME_DIR", "")
     for directory in (runtime, f"/run/user/{uid}" if sys.platform != "darwin" else ""):
         if directory.startswith("/") and owned_private(directory):
-            # All hubs of a user share this directory, whatever state each has.
-            found.append(f"{directory.rstrip('/')}/{APP}/hub-{_short(state)}.sock")
+            # All hubs of a user share this directory, so the socket's name must depend on the state directory.
+            paths.append(f"{directory.rstrip('/')}/{APP}/hub-{_short_hash(state)}.sock")
             break
-    found.append(state + "/hub.sock")
-    found.append(f"/tmp/{APP}-{uid}-{_short(state)}/hub.sock")  # noqa: S108 - made 0700 and checked by lstat
-    return [path for path in found if path and len(os.fsencode(path)) <= MAX_SOCKET_PATH_BYTES]
+    paths.append(state + "/hub.sock")
+    paths.append(f"/tmp/{APP}-{uid}-{_short_hash(state)}/hub.sock")  # noqa: S108 - made 0700 and checked by lstat
+    return [path for path in paths if path and len(os.fsencode(path)) <= MAX_SOCKET_PATH_BYTES]
 
 
-def _short(text: str) -> str:
-    """Eight characters that tell one state directory from another."""
+def _short_hash(text: str) -> str:
+    """Return eight hex digits that distinguish one state directory from another."""
     import hashlib
 
     return hashlib.sha256(os.fsencode(text)).hexdigest()[:8]
 
 
 def owned_private(directory: str) -> bool:
-    """Is this a real directory that only this user can access?"""
+    """Return true if this is a directory, not a symbolic link, that only this user can access."""
     try:
-        found = os.lstat(directory)
+        status = os.lstat(directory)
     except OSError:
         return False
-    return (found.st_mode & 0o170077) == 0o040000 and found.st_uid == os.geteuid()
+    return (status.st_mode & 0o170077) == 0o040000 and status.st_uid == os.geteuid()
 
 
-# ---- its socket ----
+# ---- the hub's socket ----
 
 
 def connected(path: str, timeout_s: float) -> socket.socket:
-    """A connection to the user's own hub at ``path``. Raises: OSError, HubUnreachable, as `check_socket` does."""
+    """Connect to the user's own hub at ``path``. Raises: OSError, HubUnreachable, as described in `check_socket`."""
     check_socket(path)
     sock = socket.socket(socket.AF_UNIX)
     try:
@@ -162,26 +179,26 @@ def connected(path: str, timeout_s: float) -> socket.socket:
 
 
 def check_socket(path: str) -> None:
-    """Is this a socket of ours that nobody else can use?
+    """Check that ``path`` is a socket that belongs to this user, and that nobody else can use.
 
     Raises:
-        OSError: nothing is there.
-        HubUnreachable: something is there that must not be trusted.
+        OSError: if ``path`` does not exist.
+        HubUnreachable: if ``path`` exists, but must not be trusted.
     """
-    found = os.lstat(path)
-    if not stat.S_ISSOCK(found.st_mode):
+    status = os.lstat(path)
+    if not stat.S_ISSOCK(status.st_mode):
         raise HubUnreachable(
             f"the hub's address, {path}, is not a socket. To repair it: synapse-git doctor --fix    "
             "If SYNAPSE_HUB names it, unset that"
         )
-    if found.st_uid != os.geteuid():
-        raise HubUnreachable(f"{path} belongs to uid {found.st_uid}, not to you; not using it")
-    if found.st_mode & 0o077:
+    if status.st_uid != os.geteuid():
+        raise HubUnreachable(f"{path} belongs to uid {status.st_uid}, not to you; not using it")
+    if status.st_mode & 0o077:
         raise HubUnreachable(f"{path} is open to other users; not using it. Restart the hub: {RESTART_HUB}")
 
 
 def peer(sock: Any) -> tuple[int, int]:
-    """The process that listens at the other end of a connected Unix socket, and its uid, from the kernel."""
+    """Ask the kernel for the PID and uid of the process at the other end of a connected Unix socket."""
     if sys.platform == "darwin":
         # LOCAL_PEERPID 2 and LOCAL_PEERCRED 1 of <sys/un.h>; struct xucred is cr_version, cr_uid, …
         pid, credentials = sock.getsockopt(0, 2, 4), sock.getsockopt(0, 1, 8)
@@ -191,14 +208,25 @@ def peer(sock: Any) -> tuple[int, int]:
     return int.from_bytes(pid, sys.byteorder), int.from_bytes(credentials[4:8], sys.byteorder)
 
 
-# ---- its process ----
+# ---- the hub's process ----
 
-# What a hub keeps of its starter's environment. Git's variables, proxies and Python's own stay out of it.
-_KEPT = (deadlines.VARIABLE, "HOME", "LANG", "LC_ALL", "LC_CTYPE", "PATH", "SHELL", "TMPDIR", "TZ", "USER")
+# The variables that a hub inherits from the process that starts it, besides `XDG_*`. Git's variables, proxy settings
+# and Python's own variables are deliberately left out.
+_INHERITED_VARIABLES = (
+    deadlines.VARIABLE,
+    "HOME",
+    "LANG",
+    "LC_ALL",
+    "LC_CTYPE",
+    "PATH",
+    "SHELL",
+    "TMPDIR",
+    "TZ",
+    "USER",
+)
 
 
 def log_file(state: str) -> str:
-    """The path of the hub's log."""
     return state + "/hub.log"
 
 
@@ -216,7 +244,7 @@ def log_bug(bug: Exception, name: str, env: Mapping[str, str]) -> str:
 
 
 def open_lock(state: str) -> int:
-    """Open the lock file for starting a hub. Raises: HubUnreachable."""
+    """Open the lock file for starting a hub, and return its descriptor. Raises: HubUnreachable."""
     try:
         os.makedirs(state, mode=0o700, exist_ok=True)
         return os.open(state + "/start.lock", os.O_RDWR | os.O_CREAT, 0o600)
@@ -230,7 +258,7 @@ def open_lock(state: str) -> int:
 
 def spawn(state: str, env: Mapping[str, str]) -> int:
     """Start a hub, and return its PID. It detaches itself and writes to the log from its first line on."""
-    kept = {key: value for key, value in env.items() if key in _KEPT or key.startswith("XDG_")}
+    kept = {key: value for key, value in env.items() if key in _INHERITED_VARIABLES or key.startswith("XDG_")}
     kept["PATH"] = trusted_programs.search_path(env)
     with open(log_file(state), "ab", opener=files.private) as log:
         return os.posix_spawn(
@@ -246,37 +274,38 @@ def spawn(state: str, env: Mapping[str, str]) -> int:
 
 
 def last_words(state: str) -> str:
-    """Why a hub gave up, by the last line of its log."""
+    """Return a message that says why the hub exited at startup, based on the last line of its log."""
     with open(log_file(state), encoding="utf-8", errors="replace") as log:
         last = (log.read().strip().splitlines() or ["no reason given"])[-1]
     return f"the hub exited at startup: {last.rpartition(' ERROR ')[2]} (full log: {log_file(state)})"
 
 
 def is_older(version: str, *, than: str = __version__) -> bool:
-    """Is ``version`` older than this program's, or than another? An empty one is."""
-    return _numbers(version) < _numbers(than)
+    """Return true if ``version`` is older than ``than``, by default this program's. An empty version is older."""
+    return _version_numbers(version) < _version_numbers(than)
 
 
 def is_newer(version: str) -> bool:
-    """Is ``version`` newer than this program's?"""
-    return _numbers(version) > _numbers(__version__)
+    """Return true if ``version`` is newer than this program's."""
+    return _version_numbers(version) > _version_numbers(__version__)
 
 
-def _numbers(version: str) -> list[int]:
+def _version_numbers(version: str) -> list[int]:
     return [int(part) for part in version.split(".") if part.isascii() and part.isdigit()]
 
 
 def retire(env: Mapping[str, str], version: str, pid: int, patience_s: float = CLIENT_DEADLINE_SECONDS) -> bool:
-    """Drain and end the hub ``pid`` if it is of an older ``version``; whoever needs one next starts this one.
+    """Stop the hub ``pid`` gracefully if its ``version`` is older than ours. Return true if it has exited.
 
-    A newer hub, one that SYNAPSE_HUB names, and one whose PID is not visible (0) are left alone. Is it gone?
+    The next client that needs a hub then starts the current version. A hub is left alone if it is newer, if SYNAPSE_HUB
+    names it, or if its PID is not visible (``pid`` is 0).
     """
-    outdated = bool(_numbers(version)) and is_older(version)
+    outdated = bool(_version_numbers(version)) and is_older(version)
     return outdated and pid > 0 and not configured(env) and end(pid, signal.SIGTERM, patience_s)
 
 
 def end(pid: int, number: int, patience_s: float = CLIENT_DEADLINE_SECONDS) -> bool:
-    """Signal ``pid`` and wait; is it gone?"""
+    """Send the signal ``number`` to ``pid``, and return true if the process exits within ``patience_s``."""
     deadline = time.monotonic() + patience_s
     with suppress(ProcessLookupError):
         os.kill(pid, number)

@@ -1,7 +1,8 @@
-"""Start one hub, however many clients need it, and see whether it makes progress.
+"""Start a single hub (our background server), however many clients need one, and watch its progress.
 
-Whoever starts a hub holds ``start.lock`` and writes the hub's PID into it. On a busy machine a hook may have to answer
-before the hub is up. The next client then waits for that hub, and does not start a second one beside it.
+The client that starts a hub locks ``start.lock`` and writes the hub's PID into that file. On a busy machine, that
+client may be a hook that must exit before the hub is up. The next client then finds the PID and waits for that hub,
+instead of starting a second one.
 """
 
 from __future__ import annotations
@@ -17,11 +18,14 @@ _RECORD_BYTES = 64
 
 
 class HubBusy(HubUnreachable):
-    """The hub is at work, but has not answered in the time that the caller has. A retry can succeed."""
+    """The hub is running, but has not answered within the caller's deadline. A retry can succeed."""
 
 
 class HubStart:
-    """One client's wait for the hub of the directory ``state``. Close it. Raises: HubUnreachable."""
+    """One client's attempt to start, or wait for, the hub whose state directory is ``state``.
+
+    Call `close` afterwards. Raises: HubUnreachable.
+    """
 
     def __init__(self, state: str, env: Mapping[str, str]) -> None:
         self._state = state
@@ -34,7 +38,7 @@ class HubStart:
         os.close(self._lock)
 
     def is_our_turn(self) -> bool:
-        """Take the lock if it is free. Is it up to this client to start a hub?"""
+        """Take the lock if it is free. Return true if this client should now start a hub."""
         return not self._child and files.lock(self._lock) and not self.is_busy()
 
     def spawn(self) -> None:
@@ -47,29 +51,30 @@ class HubStart:
                 os.pwrite(self._lock, f"{self._child} {process.start}".encode().ljust(_RECORD_BYTES), 0)
 
     def check_alive(self) -> None:
-        """Raises HubUnreachable if the hub that this client started has ended."""
+        """Raise HubUnreachable if the hub that this client started has exited."""
         if self._child and os.waitpid(self._child, os.WNOHANG)[0]:
             raise self._failure(hub_process.last_words(self._state))
 
     def has_progressed(self) -> bool:
-        """Has the starting hub used a processor since the last call?"""
+        """Return true if the starting hub has used CPU time since the last call."""
         pid, before_s = self._pid(), self._used_s
         self._used_s = cpu_time.used_s(pid) if pid else 0.0
         return self._used_s > before_s
 
     def is_busy(self) -> bool:
-        """Is the starting hub using a processor now, or waiting for one?"""
+        """Return true if the starting hub is using a CPU now, or is waiting for one."""
         pid = self._pid()
         return pid > 0 and processes.is_busy(pid)
 
     def _failure(self, symptom: str) -> HubUnreachable:
-        """On a full disk the log may end with the words of an earlier hub, so the symptom is left out."""
+        """Return the error for a failed start."""
+        # On a full disk, the log may still end with a message of an earlier hub, so ``symptom`` could mislead.
         if shortage := disk_space.shortage(self._state):
             return HubUnreachable(f"the hub cannot start, because {shortage}. Free some space there")
         return HubUnreachable(symptom)
 
     def _pid(self) -> int:
-        """The hub that was started last, by any client; 0 if it has ended."""
+        """Return the PID of the hub that any client started last, or 0 if that hub has exited."""
         with suppress(OSError, ValueError):
             pid, start = os.pread(self._lock, _RECORD_BYTES, 0).decode().split()
             if processes.is_running(int(pid), start):

@@ -1,4 +1,4 @@
-"""Ctrl-C, SIGTERM and SIGHUP in commands that have to clean up. Only for the main thread."""
+"""Handle SIGINT (Ctrl-C), SIGTERM and SIGHUP in commands that must clean up. Use it only in the main thread."""
 
 from __future__ import annotations
 
@@ -15,14 +15,14 @@ _SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 
 @contextmanager
 def interruptible() -> Iterator[None]:
-    """SIGTERM and SIGHUP raise KeyboardInterrupt too, so that they clean up as Ctrl-C does."""
+    """Make SIGTERM and SIGHUP raise KeyboardInterrupt during the block, so that they clean up as Ctrl-C does."""
     with handled_by(signal.default_int_handler):
         yield
 
 
 @contextmanager
 def uninterrupted() -> Iterator[None]:
-    """Postpone these signals until the block has ended."""
+    """Postpone SIGINT, SIGTERM and SIGHUP until the block has ended."""
     caught: list[int] = []
     try:
         with handled_by(lambda number, _: caught.append(number)):
@@ -34,8 +34,9 @@ def uninterrupted() -> Iterator[None]:
 
 @contextmanager
 def handled_by(handler: Callable[..., object]) -> Iterator[None]:
-    """``handler`` gets these signals during the block."""
-    wanted = [number for number in _SIGNALS if signal.getsignal(number) != signal.SIG_IGN]  # respect nohup
+    """Install ``handler`` for SIGINT, SIGTERM and SIGHUP during the block."""
+    # A signal that is ignored, as SIGHUP is under `nohup`, stays ignored.
+    wanted = [number for number in _SIGNALS if signal.getsignal(number) != signal.SIG_IGN]
     before = {number: signal.signal(number, handler) for number in wanted}
     try:
         yield
@@ -45,7 +46,7 @@ def handled_by(handler: Callable[..., object]) -> Iterator[None]:
 
 
 class Forwarder:
-    """Passes signals on to a child process. ``caught``: those that have arrived."""
+    """A signal handler that passes signals on to a child process. ``caught`` lists the signals received so far."""
 
     def __init__(self) -> None:
         self.caught: list[int] = []
@@ -57,7 +58,7 @@ class Forwarder:
             self._child.send_signal(number)
 
     def wait_for(self, child: Popen[bytes]) -> int:
-        """Return the child's exit status. It also gets a signal that has arrived while it was starting."""
+        """Wait for the child and return its exit status. First forward a signal that arrived while it was starting."""
         self._child = child
         if self.caught:
             child.send_signal(self.caught[0])
@@ -66,7 +67,7 @@ class Forwarder:
 
 @contextmanager
 def forwarded() -> Iterator[Forwarder]:
-    """Let a child process decide whether these signals end it, so that the block can clean up after it."""
+    """Forward signals to a child process instead of exiting, so that the block can clean up after the child."""
     forwarder = Forwarder()
     with handled_by(forwarder):
         yield forwarder

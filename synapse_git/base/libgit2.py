@@ -1,7 +1,7 @@
-"""pygit2, loaded without the system's TLS certificates. Import it only from here.
+"""Load pygit2 without the system's TLS certificates. Always import pygit2 from this module.
 
-We never use its network code. Reading the certificates takes time and memory, and where there are none, or
-``SSL_CERT_FILE`` and ``SSL_CERT_DIR`` lead nowhere, a plain ``import pygit2`` fails.
+We never use pygit2's network code, and reading the certificates takes time and memory. A plain ``import pygit2`` even
+fails if the system has no certificates, or if ``SSL_CERT_FILE`` and ``SSL_CERT_DIR`` name paths that do not exist.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from contextlib import contextmanager
 
 __all__ = ["pygit2"]
 
-# It needs a file or a directory. It would look into a directory only for a connection.
+# libgit2 requires a certificate file or directory. It would read the directory only when it opens a connection.
 _NO_CERTIFICATES = {"SSL_CERT_FILE": os.devnull, "SSL_CERT_DIR": "/"}
 
 

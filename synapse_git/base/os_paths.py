@@ -12,5 +12,5 @@ def to_wire(path: str) -> repo_paths.WirePath:
 
 
 def from_wire(path: repo_paths.WirePath) -> str:
-    """Raises: InvalidScope, as `repo_paths.from_wire` does."""
+    """Convert a path from JSON for use with `os`. Raises: InvalidScope, if its JSON form is malformed."""
     return os.fsdecode(repo_paths.to_bytes(repo_paths.from_wire(path)))

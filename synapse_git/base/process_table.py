@@ -1,4 +1,7 @@
-"""psutil's processes, for callers that ask for a name, a command line or a start time. It is slow to import."""
+"""Work around psutil's quirks on macOS, for callers that need a process's name, command line or start time.
+
+This module is slow to import.
+"""
 
 from __future__ import annotations
 
@@ -16,15 +19,16 @@ class SafeProcess(psutil.Process):
     """A `psutil.Process` that raises only `psutil.Error` and `OSError`."""
 
     def cmdline(self) -> list[str]:
-        """psutil 7.2.2 on macOS can raise `SystemError` where it means `AccessDenied`. `name` calls this too."""
+        """Return the command line. psutil's `name` calls this method too."""
         try:
             return super().cmdline()
         except SystemError as error:
+            # psutil 7.2.2 on macOS can raise `SystemError` where it means `AccessDenied`.
             raise psutil.AccessDenied(self.pid) from error
 
 
 def entries() -> Iterator[SafeProcess]:
-    """All processes, except those that exit meanwhile."""
+    """Yield all processes, except those that exit during the iteration."""
     for pid in psutil.pids():
         with suppress(psutil.Error, OSError):
             yield SafeProcess(pid)

@@ -1,7 +1,10 @@
-"""Whether this process may read a path in a worktree. Commands ask before they give out a stored copy of a file.
+"""Decide whether this process may read a path in a worktree.
 
-The hub makes the copies outside of any sandbox. A sandbox on macOS denies a path with an error. One on Linux mounts
-something over it: /dev/null or a stand-in over a file, an empty tmpfs over a directory.
+The hub (our background server) stores copies of files, and runs outside any sandbox. If a sandbox hides a file from an
+agent, a command must not give the agent a stored copy of it. So commands check here first.
+
+A sandbox on macOS denies access with an error. A sandbox on Linux mounts something over the path: /dev/null or a
+placeholder over a file, and an empty tmpfs over a directory.
 """
 
 from __future__ import annotations
@@ -21,7 +24,7 @@ _MAX_FDINFO_BYTES = 4096
 
 
 class _Mount(NamedTuple):
-    """The directory or file ``source`` of a file system is mounted at ``point``."""
+    """One mount: the directory or file ``source`` of a file system appears at the path ``point``."""
 
     device: str
     source: str
@@ -30,7 +33,7 @@ class _Mount(NamedTuple):
 
 
 class _Location(NamedTuple):
-    """Where a path leads, whichever mounts it goes through. ``path`` starts at the root of the file system."""
+    """The real location of a path, with all mounts resolved. ``path`` starts at the root of its file system."""
 
     device: str
     file_system: str
@@ -38,7 +41,7 @@ class _Location(NamedTuple):
 
 
 class ReadAccess:
-    """``common_dir``: the repository's, '' if it is gone."""
+    """A checker for the files of one repository. ``common_dir`` is its shared git dir, or '' if that is gone."""
 
     def __init__(self, env: Mapping[str, str], common_dir: str) -> None:
         self._env = env
@@ -46,12 +49,15 @@ class ReadAccess:
 
     @cached_property
     def in_sandbox(self) -> bool:
-        """A sandbox cannot write to the hub's directories."""
+        """True if this process seems to run in a sandbox, because it cannot write to one of the hub's directories."""
         folders = hub_process.state_dir(self._env), hub_process.data_dir(self._env)
         return any(os.path.isdir(folder) and not os.access(folder, os.W_OK) for folder in folders)
 
     def allows(self, root: str, path: str) -> bool:
-        """``path``: relative to ``root``, which has no links. If it is missing, the directory above it decides."""
+        """Return true if this process may read ``path``. For a missing path, check the nearest directory above it.
+
+        ``path`` is relative to ``root``, and ``root`` must contain no symbolic links.
+        """
         full = os.path.join(root, os.fsdecode(repo_paths.to_bytes(path)))
         try:
             _open_nearest(full)
@@ -61,7 +67,7 @@ class ReadAccess:
             return False
 
     def check(self, root: str, path: str) -> None:
-        """Raises: CheckoutError, unless `allows`."""
+        """Raise CheckoutError unless this process may read ``path``."""
         if not self.allows(root, path):
             raise CheckoutError(f"{repo_paths.show(path)} cannot be read here, so neither can its copies. {self.fix}")
 
@@ -70,20 +76,24 @@ class ReadAccess:
         return texts.outside_sandbox() if self.in_sandbox else "Check the permissions, also of the directories above"
 
     def _is_masked(self, root: str, full: str) -> bool:
+        """Return true if a mount hides the path ``full``, or the whole worktree at ``root``."""
         worktree, file = self._locate(root), self._locate(full)
         if worktree is None or file is None:
             return False
-        # Sandboxes also mount paths onto themselves, to make them read-only or writable. That hides nothing.
-        if file != worktree._replace(path=os.path.normpath(f"{worktree.path}/{os.path.relpath(full, root)}")):
+        # The file is hidden if it is not where the worktree's location says that it should be. A mount alone proves
+        # nothing: sandboxes also mount paths onto themselves, to make them read-only or writable.
+        expected = worktree._replace(path=os.path.normpath(f"{worktree.path}/{os.path.relpath(full, root)}"))
+        if file != expected:
             return True
         if os.path.lexists(f"{root}/.git") or worktree.file_system != "tmpfs":
             return False
-        # The worktree is hidden as a whole, unless it was removed from a tmpfs that the repository is on too.
+        # The worktree is on a tmpfs and has no `.git`, so a sandbox has probably mounted an empty tmpfs over it. But if
+        # the repository is on the same tmpfs, the worktree was simply removed.
         repository = self._locate(os.path.realpath(self._common_dir)) if self._common_dir else None
         return repository is None or repository.device != worktree.device
 
     def _locate(self, full: str) -> _Location | None:
-        """None on systems without Linux's table of mounts."""
+        """Return the real location of ``full``, or None if unknown, as on systems without Linux's mount table."""
         if not self._mounts:
             return None
         for existing in _upwards(full):
@@ -97,7 +107,7 @@ class ReadAccess:
 
     @cached_property
     def _mounts(self) -> dict[bytes, _Mount]:
-        """By id."""
+        """The mounts that this process sees, by mount id."""
         mounts = {}
         with suppress(OSError), open("/proc/self/mountinfo", "rb") as table:
             for line in table:
@@ -112,7 +122,11 @@ def _upwards(full: str) -> list[str]:
 
 
 def _open_nearest(full: str) -> None:
-    """Open ``full``, or else the nearest directory above it. Raises: PermissionError, also for a device."""
+    """Try to open ``full`` or, if it is missing, the nearest directory above it.
+
+    Raises:
+        PermissionError: if access is denied, or if the path is a character device such as /dev/null.
+    """
     for path in _upwards(full):
         try:
             mode = os.lstat(path).st_mode

@@ -1,7 +1,7 @@
-"""What a path is and when two overlap: pure, the one place that knows.
+"""Normalise, compare, encode and display paths inside a repository. This module does no I/O.
 
-A path here is text, relative to its tree's root, ``/``-separated, without ``.``, ``..`` or empty parts; ``""`` is
-the root. Bytes that are not UTF-8 stand as surrogates (PEP 383).
+A path here is a `str` that is relative to the worktree's root. It is separated by ``/``, and has no ``.``, ``..`` or
+empty parts. The root itself is ``""``. Bytes that are not valid UTF-8 are represented as surrogates (PEP 383).
 """
 
 from __future__ import annotations
@@ -16,12 +16,12 @@ ROOT = ""
 
 
 def from_bytes(raw: bytes) -> str:
-    """A path as Git writes it, as text. Never fails."""
+    """Decode a path that Git has printed. This never fails."""
     return raw.decode("utf-8", "surrogateescape")
 
 
 def to_bytes(path: str) -> bytes:
-    """The inverse of `from_bytes`. A surrogate that stands for no byte, as JSON may smuggle one in, is replaced."""
+    """Encode a path, reversing `from_bytes`. A surrogate that stands for no byte, as JSON can carry, is replaced."""
     try:
         return path.encode("utf-8", "surrogateescape")
     except UnicodeEncodeError:
@@ -29,7 +29,7 @@ def to_bytes(path: str) -> bytes:
 
 
 def to_wire(path: str) -> str | dict[str, str]:
-    """A path as it travels in JSON: text, or ``{"b64": …}`` where its bytes are not UTF-8."""
+    """Return the JSON form of a path: a string, or ``{"b64": …}`` if its bytes are not valid UTF-8."""
     if path.isascii():
         return path
     try:
@@ -40,9 +40,10 @@ def to_wire(path: str) -> str | dict[str, str]:
 
 
 def normalise(path: str) -> str:
-    """``path`` in the form in which it is stored and compared.
+    """Return ``path`` in the form in which it is stored and compared.
 
-    Raises: InvalidScope, where it is absolute, climbs out with ``..``, holds a NUL, or is over `MAX_PATH_BYTES`.
+    Raises:
+        InvalidScope: if the path is absolute, has a ``..`` part or a NUL, or is longer than `MAX_PATH_BYTES`.
     """
     if "\0" in path:
         raise InvalidScope("a path cannot contain a NUL byte")
@@ -58,9 +59,12 @@ def normalise(path: str) -> str:
 
 
 def declare(paths: Iterable[str]) -> tuple[str, ...]:
-    """The path set of a claim: normalised, each once, sorted; ``()`` when any is the root (Spec: INV-ME-4).
+    """Return ``paths`` as a claim stores them: normalised, sorted, and without duplicates.
 
-    Raises: InvalidScope, where a path is not usable, or more than `MAX_DECLARED_PATHS` are left.
+    If one of them is the root, return ``()``, which stands for the whole tree (Spec: INV-ME-4).
+
+    Raises:
+        InvalidScope: if a path is invalid, or if there are more than `MAX_DECLARED_PATHS` different paths.
     """
     clean = {normalise(path) for path in paths}
     if ROOT in clean:
@@ -78,17 +82,17 @@ def check_count(paths: int) -> None:
 
 
 def innermost(directories: Iterable[str], path: str) -> str:
-    """The longest of ``directories`` that covers ``path``; '' if none does."""
+    """Return the longest of ``directories`` that is or contains ``path``, or '' if there is none."""
     return max((directory for directory in directories if covers(directory, path)), key=len, default="")
 
 
 def covers(outer: str, inner: str) -> bool:
-    """Is ``inner`` the same as ``outer`` or beneath it? The root covers everything."""
+    """Return true if ``inner`` is the same as ``outer`` or lies beneath it. The root covers every path."""
     return outer == ROOT or inner == outer or inner.startswith(outer + "/")
 
 
 def upwards(path: str) -> Iterator[str]:
-    """``path``, and every directory above it up to the root."""
+    """Yield ``path``, and every directory above it up to the root."""
     yield path
     while path:
         path = path.rpartition("/")[0]
@@ -96,12 +100,16 @@ def upwards(path: str) -> Iterator[str]:
 
 
 def overlap(a: str, b: str) -> bool:
-    """Spec: INV-ME-2. Symmetric and reflexive."""
+    """Return true if the paths are equal, or if one lies beneath the other. Spec: INV-ME-2."""
     return covers(a, b) or covers(b, a)
 
 
 def common(first: Collection[str], second: Collection[str]) -> list[str]:
-    """List the paths of either collection that the other one covers, sorted."""
+    """Return, sorted, the paths of each collection that are equal to or beneath a path of the other collection.
+
+    >>> common(["src", "a.py"], ["src/b.py", "docs"])
+    ['src/b.py']
+    """
     found = set[str]()
     for inner, outer in ((first, set(second)), (second, set(first))):
         found.update(path for path in inner if not outer.isdisjoint(upwards(path)))
@@ -109,11 +117,17 @@ def common(first: Collection[str], second: Collection[str]) -> list[str]:
 
 
 def fold(path: str, *, case: bool, compose: bool) -> str:
-    """The spelling under which a file system that folds case or composes accents finds the file."""
+    """Return a spelling of ``path`` for comparisons on a file system that ignores case or Unicode normalisation.
+
+    Args:
+        case: ignore the difference between upper and lower case.
+        compose: treat a letter with a combining accent like the precomposed letter.
+    """
     if path.isascii():
         return path.lower() if case else path
     if case or compose:
-        import unicodedata  # a megabyte of tables, wanted by few names
+        # Imported late, because it loads a megabyte of tables, and few paths need them.
+        import unicodedata
 
         if case:
             path = unicodedata.normalize("NFD", path).casefold()
@@ -122,7 +136,10 @@ def fold(path: str, *, case: bool, compose: bool) -> str:
 
 
 def show(path: str) -> str:
-    """``path`` for a person: what cannot be printed is escaped, blanks at the ends are quoted, the root is ``.``."""
+    """Format ``path`` for display. The root is shown as ``.``.
+
+    Unprintable characters are escaped. A printable path that begins or ends with a space is quoted.
+    """
     if path == ROOT:
         return "."
     if path.isprintable():
@@ -132,7 +149,8 @@ def show(path: str) -> str:
 
 def _escape(character: str) -> str:
     point = ord(character)
-    if 0xDC80 <= point <= 0xDCFF:  # a byte that PEP 383 carries
+    # These surrogates stand for bytes that are not valid UTF-8 (PEP 383).
+    if 0xDC80 <= point <= 0xDCFF:
         return f"\\x{point - 0xDC00:02x}"
     return character.encode("unicode_escape").decode("ascii")
 
@@ -142,13 +160,13 @@ WirePath = str | dict[str, str]
 
 
 def from_wire(path: WirePath) -> str:
-    """A path of a document, as text with surrogates (PEP 383).
+    """Decode the JSON form of a path, reversing `to_wire`.
 
     Raises:
-        InvalidScope: neither text nor a well-formed ``{"b64": …}``.
+        InvalidScope: if ``path`` is neither a string nor a well-formed ``{"b64": …}``.
     """
     if isinstance(path, str):
-        # A lone surrogate cannot come out of the parser; a NUL can and is caught where paths are normalised.
+        # No check is needed here. The JSON parser yields no lone surrogate, and `normalise` rejects a NUL.
         return path
     if set(path) != {"b64"}:
         raise InvalidScope('a path is text, or {"b64": …} where its bytes are not UTF-8')

@@ -12,7 +12,7 @@ SIDECARS = (*LOGS, "-shm")
 
 
 def main_path(path: str) -> str:
-    """The database that ``path`` would be a sidecar of; '' if it has no such name."""
+    """Return the database's path for a sidecar, such as ``a.db`` for ``a.db-wal``; '' for any other name."""
     return path.rpartition("-")[0] if path.endswith(SIDECARS) else ""
 
 
