@@ -1,6 +1,7 @@
-"""Read how a turn began from Codex's transcript. Its hooks say nothing of that, and a goal's rounds run no prompt hook.
+"""Read from Codex's transcript who started a turn, and with which prompt. A turn is the agent's work on one prompt.
 
-A transcript that is missing or has an unknown format gives an unknown origin and no prompt.
+Codex's hooks do not say who started a turn. And when Codex works towards a goal by itself, the prompt hook does not run
+at all. If the transcript is missing or has an unknown format, the origin is unknown and the prompt is empty.
 """
 
 from __future__ import annotations
@@ -16,7 +17,8 @@ from synapse_hub.guard.dialects import editor_context
 from synapse_hub.guard.dialects.origins import Origin, Trigger
 
 _TAIL_BYTES = 1 << 20
-# The client chooses the trigger: the terminal sends `user` for a typed prompt, and the desktop app `composer`.
+# The client chooses the trigger's name. For a prompt that the user enters, the terminal sends `user`, and the desktop
+# app sends `composer`.
 _ORIGINS = {
     "user": Origin.PERSON,
     "composer": Origin.PERSON,
@@ -29,7 +31,7 @@ _ORIGINS = {
 
 
 def trigger(transcript: str, turn_id: str) -> Trigger:
-    """Find who has begun the turn with this id. It must be the latest one."""
+    """Return who started the turn with this id. The origin is unknown unless that turn is the latest one."""
     for payload in _newest_first(transcript, b'"task_started"'):
         match payload:
             case {"type": "task_started", "turn_attribution": dict(turn)}:

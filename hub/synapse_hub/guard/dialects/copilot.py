@@ -1,6 +1,7 @@
-"""GitHub Copilot: its command line, and VS Code's own agent.
+"""Translate the hook payloads of GitHub Copilot into `AgentEvent`s, and build the answers.
 
-GPT models edit by patches. In the command line a subagent has a session of its own, and names the one it works for.
+This covers both the Copilot CLI and VS Code's built-in agent. With a GPT model, Copilot edits files by applying
+patches. The base class `Dialect` explains the class attributes.
 """
 
 from __future__ import annotations
@@ -24,15 +25,18 @@ from synapse_hub.guard.dialects.agent_event import (
 from synapse_hub.guard.dialects.claude import Claude
 
 # Tools that edit several files, and the argument that lists them.
-_SEVERAL = {"multi_replace_string_in_file": "replacements", "editfiles": "files"}
-# How a result ends if its command goes on: `<command with shellId: 0 is still running after 30 seconds. …>`, or
-# `<command started in background with shellId: 1>`. After an exit it ends with `<shellId: 0 completed with …>`.
-_GOES_ON = re.compile(r"<command [a-z ]*shellId: [^<>]*>\s*\Z")
-# How the prompt begins with which Copilot tells its model that such a command has ended.
-_OWN_PROMPT = "<system_notification>"
+_MULTI_FILE_TOOLS = {"multi_replace_string_in_file": "replacements", "editfiles": "files"}
+# Matches the end of a tool result whose command is still running: `<command with shellId: 0 is still running after 30
+# seconds. …>` or `<command started in background with shellId: 1>`. It does not match `<shellId: 0 completed with …>`,
+# which follows an exit.
+_STILL_RUNNING = re.compile(r"<command [a-z ]*shellId: [^<>]*>\s*\Z")
+# When a background command ends, Copilot itself sends the model a prompt that starts with this tag.
+_NOTIFICATION_PREFIX = "<system_notification>"
 
 
 class Copilot(Dialect):
+    """The native hook format of Copilot."""
+
     program = PROGRAM
     moments: ClassVar[Mapping[str, Moment]] = {
         "preToolUse": Moment.BEFORE,
@@ -60,42 +64,48 @@ class Copilot(Dialect):
     def variant_for(self, installed_for: Dialect, payload: Mapping[str, Any]) -> Dialect | None:
         if not isinstance(installed_for, Claude | Copilot) or "cursor_version" in payload:
             return None
-        # Claude Code itself sends no timestamp. Others that do are known by their own marks, or by unknown tools.
+        # Claude Code itself sends no timestamp. Other programs that send a timestamp are recognised elsewhere, by
+        # features of their own payloads or by tool names that we do not know.
         if "timestamp" in payload and ("hook_event_name" in payload or "hookEventName" in payload):
             return CopilotLikeClaude()
         return None
 
     def read(self, payload: Mapping[str, Any], event: str) -> AgentEvent:
         session, agent = text(payload, "sessionId", "session_id"), text(payload, "agentId", "agent_id")
-        top = text(payload, "parentAgentId", "parent_agent_id") or session
-        subagent = agent if agent != top else ""
-        found = AgentEvent(self.name, self.moments.get(event, Moment.OTHER), top, text(payload, "cwd"), subagent)
-        # Only the command line sends this spelling. VS Code has not been seen to ask.
-        prompts = event == "preToolUse" and "toolName" in payload
-        found = self.with_session(found, payload, event)._replace(prompts=prompts)
-        if found.moment is Moment.END:
-            found = found._replace(awaits_jobs=payload.get("reason") == "complete")
-        if found.prompt.startswith(_OWN_PROMPT):
-            found = found._replace(prompt="")
+        # In the CLI, a subagent has a separate session, and its payloads name the parent session.
+        main_session = text(payload, "parentAgentId", "parent_agent_id") or session
+        subagent = agent if agent != main_session else ""
+        parsed = AgentEvent(
+            self.name, self.moments.get(event, Moment.OTHER), main_session, text(payload, "cwd"), subagent
+        )
+        # Only the CLI can be told to ask the user about a call, and only the CLI uses these spellings. VS Code has
+        # never been observed to ask.
+        can_ask_user = event == "preToolUse" and "toolName" in payload
+        parsed = self.with_session(parsed, payload, event)._replace(prompts=can_ask_user)
+        if parsed.moment is Moment.END:
+            parsed = parsed._replace(awaits_jobs=payload.get("reason") == "complete")
+        if parsed.prompt.startswith(_NOTIFICATION_PREFIX):
+            parsed = parsed._replace(prompt="")
         tool = text(payload, "toolName", "tool_name").lower()
-        given = payload.get("toolArgs") or payload.get("tool_input")
-        if isinstance(given, str) and PATCH in given:
-            return with_patch(found, given)
-        known = tool in ("apply_patch", *_SEVERAL, *self.edits, *self.shells)
-        if known:
-            found = self.with_tool(found, tool, table(payload, "toolArgs", "tool_input"))
-            return found._replace(background=True) if found.command and _goes_on(payload) else found
+        tool_input = payload.get("toolArgs") or payload.get("tool_input")
+        if isinstance(tool_input, str) and PATCH in tool_input:
+            return with_patch(parsed, tool_input)
+        is_known_tool = tool in ("apply_patch", *_MULTI_FILE_TOOLS, *self.edits, *self.shells)
+        if is_known_tool:
+            parsed = self.with_tool(parsed, tool, table(payload, "toolArgs", "tool_input"))
+            return parsed._replace(background=True) if parsed.command and _is_still_running(payload) else parsed
         if tool.startswith("mcp"):
-            return found
+            return parsed
         return with_unknown_tool(
-            found, text(payload, "toolName", "tool_name"), given if isinstance(given, dict) else {}
+            parsed, text(payload, "toolName", "tool_name"), tool_input if isinstance(tool_input, dict) else {}
         )
 
     def with_tool(self, found: AgentEvent, tool: str, given: Mapping[str, Any]) -> AgentEvent:
         if tool == "apply_patch":
             return with_patch(found, text(given, "input", "patch"))
-        if tool in _SEVERAL:
-            parts = given.get(_SEVERAL[tool]) or ()
+        if tool in _MULTI_FILE_TOOLS:
+            # Each element is either a path or an object with a `filePath`.
+            parts = given.get(_MULTI_FILE_TOOLS[tool]) or ()
             paths = (
                 part if isinstance(part, str) else text(table({"part": part}, "part"), "filePath") for part in parts
             )
@@ -106,12 +116,18 @@ class Copilot(Dialect):
         return {"permissionDecision": "deny", "permissionDecisionReason": reason}
 
     def ask(self, reason: str) -> dict[str, Any]:
-        """Under ``-p`` and on autopilot this is a denial, and the hook cannot tell."""
+        """Build the answer that makes Copilot ask the user.
+
+        Under ``copilot -p`` and on autopilot, this answer denies the call. The hook cannot detect those modes.
+        """
         return {"permissionDecision": "ask", "permissionDecisionReason": f"{reason}\n{IF_UNATTENDED}"}
 
 
 class CopilotLikeClaude(Copilot):
-    """Both run the hooks of Claude Code as well, call their events as that does, and take its answers."""
+    """The format that the Copilot CLI and VS Code use when they run hooks that were installed for Claude Code.
+
+    They then use Claude Code's event names, and accept answers in Claude Code's format.
+    """
 
     moments = Claude.moments
     told = ""
@@ -123,12 +139,15 @@ class CopilotLikeClaude(Copilot):
         return Claude().deny(reason)
 
 
-def _goes_on(payload: Mapping[str, Any]) -> bool:
-    """Does the tool's result say that its command still runs? Copilot waits only 30 seconds for one by default."""
+def _is_still_running(payload: Mapping[str, Any]) -> bool:
+    """Return true if the tool's result says that its command is still running.
+
+    By default, Copilot waits only 30 seconds for a command.
+    """
     result = payload.get("toolResult") or payload.get("tool_result")
     if isinstance(result, dict):
         result = result.get("textResultForLlm") or result.get("text_result_for_llm")
-    return isinstance(result, str) and bool(_GOES_ON.search(result))
+    return isinstance(result, str) and bool(_STILL_RUNNING.search(result))
 
 
 DIALECT = Copilot()

@@ -1,4 +1,8 @@
-"""Cursor: a conversation is a session, and may have several roots."""
+"""Translate the hook payloads of Cursor into `AgentEvent`s, and build the answers.
+
+Each Cursor conversation counts as one session. Its workspace may have several root directories. The base class
+`Dialect` explains the class attributes.
+"""
 
 from __future__ import annotations
 
@@ -9,6 +13,7 @@ from synapse_git.agents.programs.cursor import PROGRAM
 from synapse_hub.guard.dialects.agent_event import AgentEvent, Dialect, Malformed, Moment, text
 from synapse_hub.guard.dialects.claude import Claude
 
+# The arguments in which an edit tool may name its file, separated by spaces.
 _PATH = "file_path path target_file target_notebook"
 
 
@@ -49,12 +54,19 @@ class Cursor(Dialect):
         return {"continue": True} if moment is Moment.PROMPT else {}
 
     def allow(self) -> dict[str, Any]:
-        """Cursor blocks the tool when the answer does not match its schema, which has ``permission``."""
+        """Build the answer that lets the tool run.
+
+        An empty answer is not enough. Cursor's schema has ``permission``, and Cursor blocks the tool if the answer does
+        not match the schema.
+        """
         return {"permission": "allow"}
 
 
 class CursorLikeClaude(Cursor):
-    """Cursor runs the hooks of Claude Code as well. It takes its own answers there too."""
+    """The format that Cursor uses when it runs hooks that were installed for Claude Code.
+
+    The events have Claude Code's names, but Cursor still accepts answers in its native format.
+    """
 
     moments = Claude.moments
     shells = ("Shell", "Bash")

@@ -1,4 +1,8 @@
-"""Grok Build. It also runs the hooks of Claude Code and of Cursor, and takes Claude Code's answers in all of them."""
+"""Translate the hook payloads of Grok Build into `AgentEvent`s, and build the answers.
+
+Grok Build also runs hooks that were installed for Claude Code or Cursor. From all hooks, it accepts answers in Claude
+Code's format. The base class `agent_event.Dialect` explains the class attributes.
+"""
 
 from __future__ import annotations
 
@@ -12,10 +16,11 @@ from synapse_hub.guard.dialects import short_denials
 from synapse_hub.guard.dialects.agent_event import AgentEvent, Malformed, Moment, text
 from synapse_hub.guard.dialects.claude import ClaudeShaped
 
-# Most members come in Claude Code's spelling too. These do not.
+# Grok Build sends most keys in Claude Code's spelling as well as in camel case. These keys come only in camel case.
 _RENAMED = {"lastAssistantMessage": "last_assistant_message", "backgroundTasks": "background_tasks"}
 _STOPS_AT_EXIT = ("shutdown", "channel_closed")
-# In its always-approve mode, it takes a decision to ask for a yes.
+# The permission modes in which Grok Build really asks the user. In always-approve mode, it treats a hook's "ask" as an
+# approval.
 _ASKING_MODES = ("default", "auto")
 _FILE_PATH = re.compile(r'[{,]\s*"file_path":\s*("(?:[^"\\]|\\.)*")')
 
@@ -36,29 +41,34 @@ class Grok(ClaudeShaped):
     headless_arguments = ("-p", "--single", "--prompt-json", "--prompt-file", "agent")
     max_reason = 256
     silent_at_new_chat = True
-    silent_at_interrupt = True  # a prompt that replaces a running turn, or any interrupt in Claude Code's hooks
+    # Grok Build reports no interrupt when a new prompt replaces a running turn. To hooks that were installed for Claude
+    # Code, it reports no interrupts at all.
+    silent_at_interrupt = True
 
     def has_sent(self, payload: Mapping[str, Any]) -> bool:
         return "workspaceRoot" in payload and "hookEventName" in payload
 
     def read(self, payload: Mapping[str, Any], event: str) -> AgentEvent:
-        members = {_RENAMED.get(name, name): value for name, value in payload.items()}
+        normalized = {_RENAMED.get(name, name): value for name, value in payload.items()}
         if payload.get("toolInputTruncated") is True:
-            members["tool_input"] = _start_of_input(text(payload, "tool_input"))
-        found = super().read(members, event)
-        if event == "Stop" and payload.get("reason") in _STOPS_AT_EXIT:  # it follows the session's end
-            return found._replace(moment=Moment.REDUNDANT)
+            normalized["tool_input"] = _start_of_input(text(payload, "tool_input"))
+        parsed = super().read(normalized, event)
+        # This Stop event arrives after the session has ended.
+        if event == "Stop" and payload.get("reason") in _STOPS_AT_EXIT:
+            return parsed._replace(moment=Moment.REDUNDANT)
         if payload.get("isBackgrounded") is True:
-            found = found._replace(background=True)
+            parsed = parsed._replace(background=True)
         if event == "PostCompact":
-            found = found._replace(source="compact")
-        if found.prompt.startswith("<system-reminder>"):  # its own report, as of a background command
-            found = found._replace(prompt="")
-        if payload.get("subagentType"):  # a subagent has a session of its own, and does not say whose it is
-            is_in_copy = f"subagent-{found.session}" in found.directory.split("/")
-            return found._replace(session="", subagent=found.session, is_in_copy=is_in_copy)
+            parsed = parsed._replace(source="compact")
+        # Grok Build has sent this prompt itself, for example to report on a background command.
+        if parsed.prompt.startswith("<system-reminder>"):
+            parsed = parsed._replace(prompt="")
+        # A subagent has a separate session, and its payloads do not name the parent session.
+        if payload.get("subagentType"):
+            is_in_copy = f"subagent-{parsed.session}" in parsed.directory.split("/")
+            return parsed._replace(session="", subagent=parsed.session, is_in_copy=is_in_copy)
         asks = payload.get("permission_mode") in _ASKING_MODES
-        return found._replace(prompts=asks and found.moment is Moment.BEFORE)
+        return parsed._replace(prompts=asks and parsed.moment is Moment.BEFORE)
 
     def with_tool(self, found: AgentEvent, tool: str, given: Mapping[str, Any]) -> AgentEvent:
         found = super().with_tool(found, f"mcp__{tool}" if "__" in tool else tool, given)
@@ -72,7 +82,12 @@ class Grok(ClaudeShaped):
 
 
 def _start_of_input(start: str) -> dict[str, Any]:
-    """What can be used of a large input, of which only the start comes, as text. Raises: Malformed."""
+    """Recover the file path from a truncated tool input, and return it as the tool's only argument.
+
+    If a tool's input is large, Grok Build sends only the start of its JSON text.
+
+    Raises: Malformed.
+    """
     if not (path := _FILE_PATH.search(start)):
         raise Malformed("Grok Build has cut off the tool's input")
     return {"file_path": json.loads(path[1])}

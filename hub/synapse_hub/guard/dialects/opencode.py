@@ -1,4 +1,8 @@
-"""OpenCode, versions 1 and 2: our plugin asks as the hooks of others do, and throws where the answer is a reason."""
+"""Translate the events of OpenCode (versions 1 and 2) into `AgentEvent`s, and build the answers.
+
+The events come from our OpenCode plugin, which queries the hub just as other agents' hooks do. If the answer has a
+``reason``, the plugin throws an error to block the tool. The base class `Dialect` explains the class attributes.
+"""
 
 from __future__ import annotations
 
@@ -30,10 +34,10 @@ class OpenCode(Dialect):
 
     def read(self, payload: Mapping[str, Any], event: str) -> AgentEvent:
         found = super().read(payload, event)._replace(may_drop_answer=payload.get("drops_answer") is True)
-        # A subagent has one turn only.
-        return (
-            found._replace(moment=Moment.SUBAGENT_END) if found.moment is Moment.TURN_END and found.subagent else found
-        )
+        # A subagent handles only one prompt, so the end of its turn is the end of the subagent.
+        if found.moment is Moment.TURN_END and found.subagent:
+            return found._replace(moment=Moment.SUBAGENT_END)
+        return found
 
     def with_tool(self, found: AgentEvent, tool: str, given: Mapping[str, Any]) -> AgentEvent:
         if tool in ("patch", "apply_patch"):

@@ -1,4 +1,8 @@
-"""Pi: our extension asks as the hooks of others do, and blocks the tool where the answer is a reason."""
+"""Translate the events of the coding agent Pi into `AgentEvent`s, and build the answers.
+
+The events come from our Pi extension, which queries the hub just as other agents' hooks do. If the answer has a
+``reason``, the extension blocks the tool. The base class `Dialect` explains the class attributes.
+"""
 
 from __future__ import annotations
 
@@ -10,12 +14,12 @@ from synapse_git.agents.programs.pi import PROGRAM
 from synapse_git.agents.prompt_keys import PromptBlock
 from synapse_hub.guard.dialects.agent_event import AgentEvent, Dialect, Moment
 
-# Why a session ends when its process goes on with another, or with the same one.
+# Reasons for a session's end after which the process keeps running, with another session or with the same session.
 _REPLACED = ("new", "resume", "fork", "reload")
 
 
 class Pi(Dialect):
-    """Reads the payloads of our extension for Pi, and words the answers."""
+    """The message format of our Pi extension."""
 
     program = PROGRAM
     prompt_block = PromptBlock({}, "reason")
@@ -36,16 +40,17 @@ class Pi(Dialect):
 
     def read(self, payload: Mapping[str, Any], event: str) -> AgentEvent:
         """Parse a payload from our Pi extension."""
-        found = super().read(payload, event)
+        parsed = super().read(payload, event)
         if payload.get("aborted") is True:
-            found = found._replace(moment=Moment.INTERRUPT)
-        if found.source == "new":  # `/new` is what others call `/clear`
-            found = found._replace(source="clear")
-        return found._replace(
-            edits=tuple(map(_as_path, found.edits)),
+            parsed = parsed._replace(moment=Moment.INTERRUPT)
+        # Pi's `/new` is what other agent programs call `/clear`.
+        if parsed.source == "new":
+            parsed = parsed._replace(source="clear")
+        return parsed._replace(
+            edits=tuple(map(_as_path, parsed.edits)),
             failed=payload.get("failed") is True,
             may_drop_answer=payload.get("drops_answer") is True,
-            # Our extension cannot stop a queued prompt, and that of an earlier release stops none.
+            # Our extension cannot block a queued prompt. Earlier releases of the extension cannot block any prompt.
             is_unstoppable=payload.get("can_block") is not True,
             has_successor=payload.get("reason") in _REPLACED,
         )
@@ -56,7 +61,7 @@ class Pi(Dialect):
 
 
 def _as_path(name: str) -> str:
-    """Its tools also take a file's URL."""
+    """Convert a ``file://`` URL to a path, because Pi's tools accept both."""
     return unquote(urlsplit(name).path) if name.startswith("file://") else name
 
 

@@ -1,4 +1,8 @@
-"""Qwen Code: the events and answers of Claude Code, with tools of its own."""
+"""Translate the hook payloads of Qwen Code into `AgentEvent`s, and build the answers.
+
+Qwen Code uses the same events and answers as Claude Code, but has different tools. The base class `agent_event.Dialect`
+explains the class attributes.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +27,7 @@ _TRANSCRIPT = re.compile(r"/projects/[^/]+/chats/[^/]+\.jsonl$")
 
 
 class Qwen(ClaudeShaped):
-    """Reads the payloads of Qwen Code, and words the answers."""
+    """The hook format of Qwen Code."""
 
     program = PROGRAM
     prompt_block = PromptBlock({"decision": "block"}, "reason")
@@ -47,33 +51,42 @@ class Qwen(ClaudeShaped):
 
     def read(self, payload: Mapping[str, Any], event: str) -> AgentEvent:
         """Parse a hook's payload. Detect new subagents, and tell a prompt from the end of a batch of tools."""
-        # Its list of background tasks does not say of which kind they are.
-        found = super().read(payload, event)._replace(left_running=None)
-        if found.moment is Moment.BEFORE and payload.get("tool_name") == "agent":
-            given = table(payload, "tool_input")
-            is_isolated = given.get("isolation") == "worktree"
-            return found._replace(spawn=Spawn(text(payload, "tool_call_id"), text(given, "working_dir"), is_isolated))
-        if found.moment is Moment.BEFORE:  # a subagent in the background cannot ask
-            return found._replace(prompts=not found.subagent)
-        if found.moment is not Moment.PROMPT:
-            return found
-        if not found.prompt:  # it runs this hook again whenever it sends the results of tools
-            return found._replace(moment=Moment.BATCH_END)
-        # No call runs any more, and no hook has reported one that the person declined.
-        return found._replace(prompt=text(payload, "submitted_prompt") or found.prompt, ran_s=0.0)
+        # Ignore Qwen Code's list of background tasks, because it does not say what kind of task each entry is.
+        parsed = super().read(payload, event)._replace(left_running=None)
+        if parsed.moment is Moment.BEFORE and payload.get("tool_name") == "agent":
+            tool_input = table(payload, "tool_input")
+            is_isolated = tool_input.get("isolation") == "worktree"
+            return parsed._replace(
+                spawn=Spawn(text(payload, "tool_call_id"), text(tool_input, "working_dir"), is_isolated)
+            )
+        # A subagent that runs in the background cannot ask the user for approval.
+        if parsed.moment is Moment.BEFORE:
+            return parsed._replace(prompts=not parsed.subagent)
+        if parsed.moment is not Moment.PROMPT:
+            return parsed
+        # Qwen Code also runs the prompt hook, without a prompt, whenever it sends tool results to the model.
+        if not parsed.prompt:
+            return parsed._replace(moment=Moment.BATCH_END)
+        # At a new prompt, no tool call is still running, although no hook reports the end of a call that the user has
+        # declined. `ran_s=0.0` says that such a call has not run.
+        return parsed._replace(prompt=text(payload, "submitted_prompt") or parsed.prompt, ran_s=0.0)
 
     def with_tool(self, found: AgentEvent, tool: str, given: Mapping[str, Any]) -> AgentEvent:
         """Add the tool's input to the event, also for Qwen Code's worktree tools."""
-        if tool == "enter_worktree":  # as a tool that may write anything, it is credited with the worktree
+        # Treat this as a tool that may write anything, so that the new worktree is attributed to this call.
+        if tool == "enter_worktree":
             return found._replace(tool=tool)
         if tool == "exit_worktree" and given.get("action") == "remove":
-            # It deletes the branch only if another one has the commits.
+            # The tool also deletes the worktree's branch, but only if another branch has its commits.
             worktree = f".qwen/worktrees/{text(given, 'name')}"
             return found._replace(command=worktree_removal(worktree, forced=given.get("discard_changes") is True))
         return super().with_tool(found, tool, given)
 
     def ask(self, reason: str) -> dict[str, Any]:
-        """With a prompt as its only argument it is headless too, and this is a denial."""
+        """Build the answer that makes Qwen Code ask the user.
+
+        Qwen Code also runs headless if a prompt is its only argument. This answer then denies the call.
+        """
         return super().ask(f"{reason}\n{IF_UNATTENDED}")
 
 

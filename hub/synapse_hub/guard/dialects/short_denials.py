@@ -1,4 +1,8 @@
-"""Shorten a denial for an agent program that passes only its start on. The remedy stays, and no command is cut."""
+"""Shorten the message for a denied tool call, for agent programs that show the model only the start of it.
+
+The remedies, which say what the agent can do next, take priority over the reason. A remedy is kept whole or dropped, so
+that no suggested command is cut off.
+"""
 
 from __future__ import annotations
 
@@ -11,33 +15,39 @@ _MIN_REASON_CHARACTERS = 90
 
 
 class ShortDenial(NamedTuple):
-    """``lacks_remedy``: no way on has fitted, so the caller has to send the whole denial as a notice."""
+    """A shortened denial message.
+
+    If ``lacks_remedy`` is true, no remedy fitted. The caller must then send the full message separately, as a notice.
+    """
 
     text: str
     lacks_remedy: bool = False
 
 
 def shorten(denial: Explanation, limit: int) -> ShortDenial:
-    """Keep the reason, the way to an approval, and as many whole remedies as fit into ``limit`` characters."""
+    """Fit the reason, the hint on how to get approval, and as many whole remedies as possible into ``limit``
+    characters.
+    """
     if len(denial.text()) <= limit:
         return ShortDenial(denial.text())
     code = f" ({denial.code})" if denial.code else ""
-    ending = [denial.approval.brief] if denial.approval else []
+    approval_hint = [denial.approval.brief] if denial.approval else []
     remedies = denial._replace(approval=None).best_ways()
     cause = "\n".join([denial.reason, *denial.details])
-    room = limit - len(code) - _length(ending)
+    room = limit - len(code) - _length(approval_hint)
     kept: list[str] = []
     for remedy in remedies:
-        # Only the first remedy is worth a part of the reason.
-        for_reason = len(cause) if kept else min(len(cause), _MIN_REASON_CHARACTERS)
-        if for_reason + _length([*kept, remedy]) > room:
-            break  # a later step may depend on this one
+        # Shorten the reason only to make room for the first remedy.
+        reserved_for_reason = len(cause) if kept else min(len(cause), _MIN_REASON_CHARACTERS)
+        if reserved_for_reason + _length([*kept, remedy]) > room:
+            # Do not skip to a later remedy, which may depend on this one.
+            break
         kept.append(remedy)
-    lacks_remedy = not kept and (bool(remedies) or not ending)
+    lacks_remedy = not kept and (bool(remedies) or not approval_hint)
     if lacks_remedy:
         kept.append(_SEE_NEXT_RESULT)
     reason = clip(cause, room - _length(kept))
-    return ShortDenial("\n".join([reason + code, *kept, *ending]), lacks_remedy)
+    return ShortDenial("\n".join([reason + code, *kept, *approval_hint]), lacks_remedy)
 
 
 def clip(text: str, limit: int) -> str:

@@ -1,1 +1,4 @@
-"""The answers to Git's hooks, and a file for each check that they run."""
+"""Decide whether Git may go ahead with a commit, push or ref update. Start reading at `git_hooks.GitHooks`.
+
+Each check that the hooks run has a separate module.
+"""

@@ -1,4 +1,11 @@
-"""Judge what Git is about to change: by the claims, then by the rules. Hooks and foreseen commits both ask here."""
+"""Check a commit, merge, push or branch move: first against other agents' claims on files, then against the rules.
+
+The ``inspect…`` methods collect the objections to a change, and `ChangeChecks.enforce` refuses the change if necessary.
+Git's hooks use both. A "foreseen" commit, which is checked before the agent's ``git commit`` has started, goes through
+the same inspection.
+
+An author can override the check by giving a reason in an environment variable (`overrides.VARIABLE`).
+"""
 
 from __future__ import annotations
 
@@ -35,9 +42,9 @@ _MAX_OVERRIDDEN = 256
 
 
 class ChangeChecks:
-    """Finds what stands against a change by Git. Methods raise `SynapseError` if they fail.
+    """The checks for a change that Git is about to make. Methods raise `SynapseError` if they fail.
 
-    ``objectors`` are asked in their order about a change that the claims allow, until one objects.
+    If the claims allow a change, the ``objectors`` are called in order until one of them objects.
     """
 
     def __init__(
@@ -54,6 +61,7 @@ class ChangeChecks:
         self._log = guard_log
         self._sweeps = sweeps
         self.resets = ResetReverts()
+        # The paths for which an override has been logged, by Git process.
         self._overridden: dict[tuple[int, object], set[str]] = {}
 
     def inspect_commit(
@@ -65,7 +73,7 @@ class ChangeChecks:
         options: CommitOptions | None = None,
         reverted: Reverted | None = None,
     ) -> Inspection:
-        """Look at a commit. ``root``, ``options``, ``reverted``: see `Staged`."""
+        """Collect the objections to a commit. `Staged` explains ``root``, ``options`` and ``reverted``."""
         env = proposed_change.index_env(hook, here)
         change = proposed_change.of_commit(hook, author, here, env)
         if strays := stray_check.find(hook, change, env):
@@ -81,15 +89,21 @@ class ChangeChecks:
         return inspection._replace(remarks=[*inspection.remarks, *lines.remarks()])
 
     def inspect_move(self, hook: HookCall, change: ProposedChange, new: str) -> Inspection:
-        """Look at a move of a checkout's branch to ``new``. Where `land` keeps the edits, their claims give way."""
+        """Collect the objections to moving a checkout's branch to the commit ``new``."""
         here, exempt_paths = change.here, set()
+        # `synapse-git land` preserves the uncommitted edits in these files. So claims that agents hold only because of
+        # such edits need not block the move.
         for path in landing_journal.planned_paths(here.git_dir, new):
             if self._guard.claims.holders_by_edits(change.author.name, here, path):
                 exempt_paths.add(here.spell(path))
         return self.inspect(hook, change, Staged(exempt_paths=exempt_paths))
 
     def inspect(self, hook: HookCall, change: ProposedChange, staged: Staged = NO_COMMIT) -> Inspection:
-        """Look at any change, by the claims and by others' work in it. An override is logged, and finds nothing."""
+        """Collect the objections to any change, based on the claims and on others' uncommitted changes that it
+        includes.
+
+        If the author overrides the check, the override is logged and there are no objections.
+        """
         if not change.changed.paths and not staged.reverted:
             return Inspection(change)
         if change.overriding:
@@ -102,10 +116,15 @@ class ChangeChecks:
         return Inspection(change, findings, verdict.remarks, staged.kept_out, verdict)
 
     def enforce(self, hook: HookCall, inspection: Inspection) -> list[str]:
-        """Act on what Git's hook has found, and return the remarks for the author. Raises: Denied."""
+        """Refuse the change if the inspection requires it. Otherwise return the remarks for its author.
+
+        Raises: Denied.
+        """
         change = inspection.change
-        meets_others = any(isinstance(finding.fact, GitChange) for finding in inspection.findings)
-        if meets_others and changed_paths.is_overtaken(hook.git_env(), change.here.root, change.changed.paths):
+        affects_others = any(isinstance(finding.fact, GitChange) for finding in inspection.findings)
+        # If somebody else commits just as `git commit FILE` starts, this commit seems to undo theirs. The objection
+        # would then be misleading.
+        if affects_others and changed_paths.is_overtaken(hook.git_env(), change.here.root, change.changed.paths):
             moved = "somebody else committed at the same moment, so HEAD has moved. Run the same command again"
             raise Denied(Explanation(moved), is_logged=inspection.is_logged)
         agent = change.author.name
@@ -120,9 +139,10 @@ class ChangeChecks:
         return list(inspection.remarks)
 
     def note_refusal(self, inspection: Inspection) -> None:
-        """The change may not go in, so the files that the agent has staged for it may have to be unstaged."""
+        """Record that the change was refused, so that the files that the agent staged for it can be unstaged later."""
         for finding in inspection.findings:
-            # In a merge or a rebase, the index also has what that has brought.
+            # Skip this during a merge or rebase (which has a `way_out`), because the index then also contains that
+            # operation's changes.
             if (
                 isinstance(finding.fact, GitChange)
                 and inspection.kept_out
@@ -131,12 +151,12 @@ class ChangeChecks:
                 self._sweeps.note_refusal(inspection.change.author.name, inspection.change.here, inspection.kept_out)
 
     def note_unchecked(self, inspection: Inspection) -> None:
-        """The change goes in. Log it if the team's owner has not seen it."""
+        """Log an allowed change if the hub that grants the team's claims gave no verdict on it."""
         if inspection.claims.unchecked:
             self._log.unchecked(inspection.change, inspection.claims.unchecked)
 
     def _override(self, hook: HookCall, change: ProposedChange, staged: Staged) -> Sequence[str]:
-        """Log the override if anything stands against the change, and return the remarks for its author."""
+        """Log the override if the change would have been objected to, and return the remarks for its author."""
         paths, process = change.changed.paths, (hook.pid, processes.look_up(hook.pid))
         if self._overridden.get(process, set()).issuperset(paths):
             return ()
@@ -160,6 +180,7 @@ class ChangeChecks:
         return []
 
     def _about_persons_claims(self, hook: HookCall, change: ProposedChange) -> list[Finding]:
+        """Return the questions that the user must approve before an agent changes files that the user has claimed."""
         if not self._guard.sessions.has_tool_hooks(change.author):
             return []
         here = change.here

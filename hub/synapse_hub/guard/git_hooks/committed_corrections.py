@@ -1,4 +1,8 @@
-"""Tell the person which of their lines an agent commits unasked. The lines may hold secrets, so none is quoted."""
+"""Tell the user which of their lines an agent's commit includes without their approval.
+
+These are the user's corrections of lines that an agent wrote, and "doubtful" changes, which either the user or the
+agent may have made. The lines may contain secrets, so the text gives only file names and line numbers.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +25,12 @@ _MAX_RANGES = 10
 
 
 def describe(ctx: CheckContext, here: Checkout, commit: Commit, env: Mapping[str, str]) -> str:
-    """Such as ``your corrections at a.py:2,7-9``, or ''. ``env`` names the commit's index. Raises: CheckoutError."""
+    """Return a phrase such as ``your corrections at a.py:2,7-9``, or '' if there is nothing to report.
+
+    ``env`` points Git to the commit's index.
+
+    Raises: CheckoutError.
+    """
     paths = [file.path for file in commit.files if file.doubtful or PERSON in file.owners]
     if not paths:
         return ""
@@ -30,27 +39,29 @@ def describe(ctx: CheckContext, here: Checkout, commit: Commit, env: Mapping[str
     doubtful: dict[str, list[int]] = {file.path: [] for file in commit.files if file.doubtful}
     for path, entry in index_entries.read(here.root, paths, env).items():
         for number, line in _staged_lines(work, work.file(path), entry.id):
+            # A writer without agents stands for the user.
             if line.corrects and any(not writer.agents for writer in line.added_by):
                 corrected.setdefault(path, []).append(number)
             elif path in doubtful and any(writer.is_doubtful for writer in line.added_by):
                 doubtful[path].append(number)
     parts = []
     if corrected:
-        parts.append(f"your corrections at {_places(corrected)}")
+        parts.append(f"your corrections at {_format_locations(corrected)}")
     if doubtful:
-        parts.append(f"changes that may be yours at {_places(doubtful)}")
+        parts.append(f"changes that may be yours at {_format_locations(doubtful)}")
     return ", and ".join(parts)
 
 
 def _staged_lines(work: Work, file: FileWork | None, blob: str) -> Iterator[tuple[int, Line]]:
-    """The recorded lines that ``blob`` has, each with its number there."""
+    """Yield ``(line number, line)`` for each line of the staged ``blob`` that the edit history has on record."""
     if file is None or not file.owned.lines:
         return
     content = work.tree.objects.read(blob, HISTORY_MAX_FILE_BYTES) or b""
     first = 1
     for span in separation.align(file.owned.lines, line_matching.split(content)):
         yield from enumerate(span.present, first)
-        # A partial commit may give a line another comma or line end.
+        # If only part of a file is committed, a line's trailing comma or line ending may differ from the recorded line.
+        # Ignore those characters when matching the remaining lines.
         missing = {line.text.rstrip(b",\r\n"): line for line in span.missing}
         for number, text in enumerate(span.unknown, first + len(span.present)):
             if line := missing.get(text.rstrip(b",\r\n")):
@@ -58,7 +69,7 @@ def _staged_lines(work: Work, file: FileWork | None, blob: str) -> Iterator[tupl
         first += len(span.present) + len(span.unknown)
 
 
-def _places(numbers: Mapping[str, Sequence[int]]) -> str:
+def _format_locations(numbers: Mapping[str, Sequence[int]]) -> str:
     places = []
     for path in sorted(numbers):
         place = repo_paths.show(path)
@@ -69,7 +80,11 @@ def _places(numbers: Mapping[str, Sequence[int]]) -> str:
 
 
 def _ranges(numbers: Sequence[int]) -> str:
-    """Ascending numbers as ``2,7-9``."""
+    """Format ascending line numbers as ranges.
+
+    >>> _ranges([2, 7, 8, 9])
+    '2,7-9'
+    """
     ranges: list[str] = []
     first = previous = -1
     for number in numbers:

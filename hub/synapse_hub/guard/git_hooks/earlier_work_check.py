@@ -1,4 +1,8 @@
-"""Keep an agent without hooks from committing what was uncommitted before ``session run`` started it."""
+"""Keep an agent without hooks from committing changes that were already uncommitted when it started.
+
+Such an agent does not report its edits. But ``synapse-git session run`` records the uncommitted changes before it
+starts the agent, and this check compares the commit with that record.
+"""
 
 from __future__ import annotations
 
@@ -34,12 +38,18 @@ class EarlierWorkCheck:
         self._services = services
         self._sessions = sessions
         self._log = guard_log
-        # Several hooks of one Git process ask. Its override is logged once.
+        # One Git process runs several hooks. Remember its PID, so that its override is logged only once.
         self._overridden_pid = 0
 
     def check(self, hook: HookCall, author: Author, here: Checkout) -> list[str]:
-        """Refuse a commit that has such work. There are no remarks. Raises: Denied, SynapseError."""
+        """Refuse the commit if it includes changes from before the agent started.
+
+        The returned remarks are always empty.
+
+        Raises: Denied, SynapseError.
+        """
         sessions = self._sessions
+        # `picks_writers` means that Git runs for `synapse-git commit`, which was told whose changes to commit.
         if not author.session or author.picks_writers or sessions.has_hooks(author.name):
             return []
         earlier = earlier_work.of(sessions.env, author.session)
@@ -50,47 +60,54 @@ class EarlierWorkCheck:
         suspects = self._unclaimed(author.name, here, [path for path in staged if path in earlier.changes])
         head, entries = refs.head(here.git_dir), index_entries.read(here.root, suspects, env)
         with closing(GitObjects(here.common_dir)) as objects:
-            swept = [
+            earlier_paths = [
                 path
                 for path in suspects
                 if earlier.changes[path].is_in(objects, objects.entry(head, path), entries.get(path))
             ]
-        if not swept:
+        if not earlier_paths:
             return []
         if not (reason := overrides.reason(hook.env)):
-            own = [path for path in staged if path not in swept]
-            refusal = _refusal(author.name, here, swept, own, running_commit.options(hook))
+            other_paths = [path for path in staged if path not in earlier_paths]
+            refusal = _refusal(author.name, here, earlier_paths, other_paths, running_commit.options(hook))
             self._log.refusal(author.name, here, Action.COMMIT, refusal.reason)
             raise Denied(refusal, is_logged=True)
         if self._overridden_pid != hook.pid:
             change = ProposedChange(
-                author, here, guard_settings.of(here), Action.COMMIT, ChangedPaths(swept, swept), True
+                author, here, guard_settings.of(here), Action.COMMIT, ChangedPaths(earlier_paths, earlier_paths), True
             )
             self._log.override(change, reason)
             self._overridden_pid = hook.pid
         return []
 
     def _unclaimed(self, agent: str, here: Checkout, paths: Sequence[str]) -> list[str]:
-        """By a claim the agent says that the work in a file is its own, such as that of its last run."""
+        """Return the ``paths`` that the agent has not claimed.
+
+        By claiming a file, the agent declares that the changes in it are the agent's, for example from its previous
+        run.
+        """
         state, now = self._services.claims.state(), self._services.hub.now()
-        rest = dict(zip(changed_paths.in_tree(paths, here), paths, strict=True))
+        unclaimed = dict(zip(changed_paths.in_tree(paths, here), paths, strict=True))
         trees = {tree_key("", here.tree()), tree_key(here.namespace(), "")}
         for claim in state.owned(agent, now):
             if claim.tree in trees:
                 held = Paths([*claim.scope()])
-                rest = {key: path for key, path in rest.items() if not held.touch(*comparable(claim.worktree, [key]))}
-        return [*rest.values()]
+                unclaimed = {
+                    key: path for key, path in unclaimed.items() if not held.touch(*comparable(claim.worktree, [key]))
+                }
+        return [*unclaimed.values()]
 
 
 def _refusal(
-    agent: str, here: Checkout, swept: Sequence[str], own: Sequence[str], options: CommitOptions
+    agent: str, here: Checkout, earlier_paths: Sequence[str], other_paths: Sequence[str], options: CommitOptions
 ) -> Explanation:
-    named, root = texts.few([*map(repo_paths.show, swept)], _MAX_NAMED_FILES), texts.shell(here.root)
+    """Explain the refusal. ``earlier_paths`` have changes from before the agent started, and ``other_paths`` do not."""
+    named, root = texts.few([*map(repo_paths.show, earlier_paths)], _MAX_NAMED_FILES), texts.shell(here.root)
     reason = f"this commit has changes that were uncommitted before {texts.safe(agent)} was started: {named}"
-    ways = []
-    if own:
+    remedies = []
+    if other_paths:
         commit = git_changes.git_commit(f"git -C {root} --literal-pathspecs", options)
-        ways.append(f"Commit only the rest:  {commit} -- {git_changes.as_arguments(own)}")
-    claim = f"synapse-git -C {root} claim -t earlier-work -- {git_changes.as_arguments(swept)}"
-    ways.append(f"If they are yours, or you were asked to commit them, claim them first:  {claim}")
-    return Explanation(reason, tuple(ways))
+        remedies.append(f"Commit only the rest:  {commit} -- {git_changes.as_arguments(other_paths)}")
+    claim = f"synapse-git -C {root} claim -t earlier-work -- {git_changes.as_arguments(earlier_paths)}"
+    remedies.append(f"If they are yours, or you were asked to commit them, claim them first:  {claim}")
+    return Explanation(reason, tuple(remedies))

@@ -1,4 +1,7 @@
-"""Answer Git's hooks: may this commit, merge, push or move of a branch go on? A check says no by raising `Denied`."""
+"""Answer Git's hooks, which ask whether a commit, merge, push or branch move may go ahead.
+
+Start at `GitHooks.answer`. A check refuses by raising `Denied`.
+"""
 
 from __future__ import annotations
 
@@ -16,9 +19,10 @@ from synapse_hub.guard.transport.hook_call import HookCall
 
 
 class Checks(NamedTuple):
-    """What the hooks run. Each check returns its remarks for the author. Several run in their order.
+    """The checks for each kind of hook. They run in order, and each returns its remarks for the change's author.
 
-    `guard.hooks` chooses them. The one that checks a commit against the claims is `StagedCheck`.
+    The module `guard.hooks` chooses the checks. `StagedCheck` is the check that compares a commit with the claims on
+    files.
     """
 
     commit: Sequence[Callable[[HookCall, Author, Checkout], list[str]]]
@@ -27,9 +31,10 @@ class Checks(NamedTuple):
 
 
 class GitHooks:
-    """Answers are text: ``ok`` or ``no`` on the first line, then the message for whoever runs Git.
+    """The hub's handler for requests from Git's hooks.
 
-    An empty answer tells the hook to ask another hub, which owns the repository.
+    An answer is plain text. Its first line is ``ok`` or ``no``, and the rest is a message for whoever runs Git. An
+    empty answer tells the hook to ask another hub, which is responsible for the repository.
     """
 
     def __init__(
@@ -39,17 +44,22 @@ class GitHooks:
         on_hook: Callable[[str], None],
         state_env: Mapping[str, str],
     ) -> None:
-        """``on_hook`` is called first, with the hook's directory. ``state_env`` leads to the hub's state directory."""
+        """Store the checks and the callbacks.
+
+        Args:
+            on_hook: called with the hook's directory, before any check runs.
+            state_env: the environment variables that locate the hub's state directory.
+        """
         self._checks = checks
         self._checkout_of = checkout_of
         self._on_hook = on_hook
         self._state_env = state_env
-        # Each with the PID of its Git.
+        # The latest refusal and the latest remarks, each paired with the PID of the Git process that got them.
         self.last_refusal = (0, "")
         self._last_remarks = (0, list[str]())
 
     def answer(self, call: HookCall) -> str:
-        """Run the checks for a hook, and word their outcome."""
+        """Run the checks for a hook, and return the text of the answer."""
         try:
             with asking_call.using_finder(asking_call.by_process(call.pid)):
                 remarks = self._run_checks(call)
@@ -64,13 +74,14 @@ class GitHooks:
             return ""
         except SynapseError as error:
             return f"no\nsynapse-git: {error}" + (f" ({error.reason})" if error.reason else "")
-        if self._last_remarks == (call.pid, remarks):  # by another hook of the same command
+        # Another hook of the same Git command has already printed these remarks.
+        if self._last_remarks == (call.pid, remarks):
             return "ok"
         self._last_remarks = call.pid, remarks
         return "\n".join(["ok", *(f"synapse-git: {line}" for line in remarks)])
 
     def _run_checks(self, call: HookCall) -> list[str]:
-        """Check what Git is about to do, and return what its author is told. Raises: Denied, SynapseError."""
+        """Check what Git is about to do, and return the remarks for the author. Raises: Denied, SynapseError."""
         self._on_hook(call.directory)
         if call.name == "pre-push":
             return [remark for check_push in self._checks.push for remark in check_push(call)]

@@ -1,4 +1,4 @@
-"""What the checks of a change by Git are given, and what they find."""
+"""Define the input and the result of checking a commit, merge, push or branch move (see `change_checks`)."""
 
 from __future__ import annotations
 
@@ -14,12 +14,16 @@ from synapse_hub.shell.model.effects import CommitOptions
 
 
 class Staged(NamedTuple):
-    """More about a change that is a commit. ``index_file``, ``root``, ``exempt_paths``: as in `ChangeContext`.
+    """The extra information that the checks need if the change is a commit.
 
-    ``work``: whose work is in it, if an agent with tool hooks commits.
-    ``options``: those of a foreseen commit; None if Git runs already.
-    ``reverted``: what an agent's commit takes out, after a reset has brought it in.
-    ``kept_out``: the files of ``work`` that the author may not simply take.
+    Attributes:
+        index_file: the index from which the commit is made.
+        root: the directory in which suggested Git commands must run, or '' for the current directory.
+        work: whose changes the commit includes. Set only if the author is an agent whose hooks report its tool calls.
+        exempt_paths: files on which claims are ignored, because the rules check who wrote their lines instead.
+        options: the commit's options if it is checked before Git starts, or None if Git is already running.
+        reverted: changes that a reset has just brought in, and that this agent's commit would revert.
+        kept_out: the files of ``work`` with others' changes that the author is not free to commit.
     """
 
     index_file: str = ""
@@ -38,9 +42,13 @@ Objector = Callable[[HookCall, ProposedChange, Staged], Finding | None]
 
 
 class Inspection(NamedTuple):
-    """What stands against ``change``, and the ``remarks`` for its author if it goes in.
+    """The result of checking ``change``.
 
-    ``kept_out``: the files with others' work that it may not simply take. ``claims``: what the claims say about it.
+    Attributes:
+        findings: the objections to the change.
+        remarks: messages for the author if the change is allowed.
+        kept_out: the files with others' changes that the author is not free to commit.
+        claims: the result of comparing the change with the claims on files.
     """
 
     change: ProposedChange
@@ -51,10 +59,13 @@ class Inspection(NamedTuple):
 
     @property
     def findings_for_rules(self) -> Sequence[Finding]:
-        """The findings that the rules judge. One about a claim only gives `refuse_if_blocked` its words."""
+        """The findings that the rules must judge.
+
+        There are none if a claim blocks the change. The finding then only supplies the message for `refuse_if_blocked`.
+        """
         return () if self.claims.problem else self.findings
 
     @property
     def is_logged(self) -> bool:
-        """Has the check of the claims logged a refusal?"""
+        """True if the check against the claims has already logged a refusal."""
         return any(isinstance(finding.fact, GitChange) and finding.fact.problem for finding in self.findings)

@@ -1,4 +1,9 @@
-"""Find whose lines an agent with tool hooks has staged, and object if it may not commit them."""
+"""Find out whose uncommitted lines an agent has staged, and object if the agent may not commit them.
+
+This applies only to agents whose hooks report their tool calls. `StagedLines` collects the owners of the lines, and
+`kept_out` and `objection` judge them. "Work" means uncommitted changes. The author's "partners" are the other agents on
+whose behalf it makes a joint commit.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +31,7 @@ _MAX_NAMED_FILES = 3
 
 
 class StagedLines:
-    """The owners of the lines in one commit. ``env`` leads Git to its index."""
+    """The owners of the lines in one commit. ``env`` points Git to the commit's index."""
 
     def __init__(self, ctx: CheckContext, change: ProposedChange, env: Mapping[str, str]) -> None:
         self._change = change
@@ -36,10 +41,11 @@ class StagedLines:
         self._work = commit_lookups.committed(self._ctx, change.here, change.changed.paths, env)
 
     def with_holds(self) -> tuple[Commit, set[str]]:
-        """Return the work to judge, and the files on which the claims of others' edits do not count.
+        """Return the staged changes to judge, and the files on which other agents' automatic claims are ignored.
 
-        Such a claim says no more than that its holder has work in the file. Unless the table makes that final, it is
-        judged as that work, so that an approval can lift it.
+        An agent gets an automatic claim by editing a file, so the claim only means that the agent has changes there. A
+        claim would block the commit outright. Instead, its holder is added to the file's owners, so that the user can
+        approve the commit. The claim still counts if the table in `rights` rules out any approval.
         """
         ctx, here, claims = self._ctx, self._change.here, self._ctx.claims
         exempt_paths = self._shared_with_holders()
@@ -57,31 +63,36 @@ class StagedLines:
         return replace(self._work, files=tuple(files.values())), exempt_paths
 
     def _shared_with_holders(self) -> set[str]:
-        """Return the held files in which the author or its partners have lines to commit, as claims spell them."""
+        """Return the claimed files in which the author or its partners also have lines to commit.
+
+        The paths are in the form that claims use.
+        """
         ctx, here = self._ctx, self._change.here
         claims, recorder = ctx.claims, ctx.work.checkout(here).recorder
-        own, members = [], (ctx.agent, *ctx.partners)
+        own_paths, members = [], (ctx.agent, *ctx.partners)
         for path in self._change.changed.paths:
             state = recorder.store.file(recorder.id, path)
             if state and any(any(map(writer.may_be, members)) for writer in state.ownership.owners):
-                own.append(path)
-        exempt_paths = claims.lines.exempt_paths(ctx.agent, here, recorder, own, is_commit=True)
-        for path in own if ctx.partners else ():
+                own_paths.append(path)
+        exempt_paths = claims.lines.exempt_paths(ctx.agent, here, recorder, own_paths, is_commit=True)
+        # In a joint commit, also exempt a file if all of its claims belong to the agents that take part, or to agents
+        # related to them.
+        for path in own_paths if ctx.partners else ():
             owners = [claim.owner for claim in claims.lines.claims_on(here, path)]
             if owners and all(any(agent_names.related(owner, member) for member in members) for owner in owners):
                 exempt_paths.add(here.spell(path))
         return exempt_paths
 
     def expect_commit(self) -> None:
-        """Note whose work the commit has, for when it appears in the log."""
+        """Remember whose changes the commit includes, so that this can be recorded once the commit exists."""
         ctx, here = self._ctx, self._change.here
         commit_lookups.note_rebase_step(ctx, here, self._change.changed.paths)
         corrections = committed_corrections.describe(ctx, here, self._work, self._env)
-        is_mixed = bool(ctx.partners) or _is_not_only_own(self._work, self._change.author)
+        is_mixed = bool(ctx.partners) or _includes_others_work(self._work, self._change.author)
         ctx.authorship.expect_commit(here, has_persons_work=is_mixed, corrections=corrections, partners=ctx.partners)
 
     def remarks(self) -> list[str]:
-        """Say whose work goes along with the agent's."""
+        """Return remarks that tell the agent whose changes its commit includes besides its own."""
         files = self._work.files
         remarks = []
         if doubtful := [file.path for file in files if file.doubtful]:
@@ -89,38 +100,43 @@ class StagedLines:
         named = [file.path for file in files if file.named and PERSON in file.owners and not file.shared]
         if named and not self._change.author.picks_writers:
             remarks.append(f"This commit includes the user's edits in {phrases.paths(named)}.")
-        return [*remarks, *_on_left_overs(self._work)]
+        return [*remarks, *_remarks_on_earlier_sessions(self._work)]
 
 
 def objection(hook: HookCall, change: ProposedChange, staged: Staged) -> Finding | None:
-    """Object to a commit that has others' work."""
+    """Object to a commit that includes others' changes which the author is not free to commit."""
     return Finding("", refusal_context.describe(hook, change, staged, {})) if staged.kept_out else None
 
 
 def kept_out(work: Commit) -> list[str]:
-    """List the files with others' work that the author may not simply take."""
+    """List the files with others' changes that the author is not free to commit."""
     harms = objections.of_commit(work)
     return list(dict.fromkeys(harm.item for harm in harms if not rights.allows(harm.holder.relation, harm.verb)))
 
 
 def _partners(sessions: Sessions, author: Author, here: Checkout) -> list[str]:
-    """Name the agents of a joint commit whose requests still stand, now that the project's hook has run."""
+    """Return the other agents of a joint commit whose requests to commit are still valid.
+
+    A request may have been called off while the project's own Git hook was running.
+    """
     requests = sessions.waiters.commits.partners(here.root, author.name) if author.picks_writers else []
     return [request.agent for request in requests if not request.is_called_off(sessions.env)]
 
 
-def _is_not_only_own(work: Commit, author: Author) -> bool:
-    """Would dropping this commit later lose more than the agent's own work?"""
+def _includes_others_work(work: Commit, author: Author) -> bool:
+    """Return true if dropping this commit later would lose more than the agent's own changes."""
     owners = {owner for file in work.files for owner in file.owners}
     if any(file.doubtful for file in work.files) or any(owner.is_live or owner == PERSON for owner in owners):
         return True
     return not author.picks_writers and any(owner.relation in rights.INHERITED for owner in owners)
 
 
-def _on_left_overs(work: Commit) -> list[str]:
-    """Say whose files a sweep takes."""
-    swept = [file for file in work.files if not file.named and not file.shared]
-    owners = {file.path: owner.name for file in swept for owner in file.owners if owner.relation in rights.INHERITED}
+def _remarks_on_earlier_sessions(work: Commit) -> list[str]:
+    """Return a remark if the commit includes files from an earlier session that the agent neither named nor edited."""
+    unnamed_files = [file for file in work.files if not file.named and not file.shared]
+    owners = {
+        file.path: owner.name for file in unnamed_files for owner in file.owners if owner.relation in rights.INHERITED
+    }
     if not owners:
         return []
     files = texts.few([*map(repo_paths.show, owners)], _MAX_NAMED_FILES)

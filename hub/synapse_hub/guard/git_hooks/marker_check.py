@@ -1,6 +1,10 @@
-"""Keep an agent from committing a badly resolved conflict: with its markers, or without one side's merged work.
+"""Keep an agent from committing a badly resolved conflict.
 
-Git runs ``prepare-commit-msg`` also for ``--no-verify`` and ``rebase --continue``, so those get here too.
+A resolution is bad if the file still has conflict markers, or if the agent took one side's version and so dropped the
+other side's changes (a `TakenSide`).
+
+Git runs the ``prepare-commit-msg`` hook even for ``--no-verify`` and ``rebase --continue``, so those commits are
+checked too.
 """
 
 from __future__ import annotations
@@ -28,11 +32,14 @@ _MAX_NAMED_FILES = 10
 class MarkerCheck:
     def __init__(self, guard_log: GuardLog) -> None:
         self._log = guard_log
-        # Several hooks of one Git process ask. Its override is logged once.
+        # One Git process runs several hooks. Remember its PID, so that its override is logged only once.
         self._overridden_pid = 0
 
     def check(self, hook: HookCall, author: Author, here: Checkout) -> list[str]:
-        """Refuse an agent's commit that has such a file. There are no remarks. Raises: Denied, SynapseError."""
+        """Refuse an agent's commit if it has a badly resolved conflict. The returned remarks are always empty.
+
+        Raises: Denied, SynapseError.
+        """
         if author.person:
             return []
         if not left_markers.conflicts(here.root):
@@ -43,9 +50,10 @@ class MarkerCheck:
         if not (reason := overrides.reason(hook.env)):
             with self._log.refusals(author.name, here, Action.COMMIT):
                 if markers:
-                    raise Denied(_for_markers(markers, _again(hook, author, here)))
+                    raise Denied(_explain_markers(markers, _retry_command(hook, author, here)))
+                # Taking one side may be intended, so it is refused only the first time.
                 if taken_sides.first_refusal(here, taken):
-                    raise Denied(_for_taken_sides(here, taken, _again(hook, author, here)))
+                    raise Denied(_explain_taken_sides(here, taken, _retry_command(hook, author, here)))
         elif paths and self._overridden_pid != hook.pid:
             change = ProposedChange(
                 author, here, guard_settings.of(here), Action.COMMIT, ChangedPaths(paths, paths), True
@@ -55,19 +63,19 @@ class MarkerCheck:
         return []
 
 
-def _again(hook: HookCall, author: Author, here: Checkout) -> str:
-    """The command that tries the commit again."""
+def _retry_command(hook: HookCall, author: Author, here: Checkout) -> str:
+    """Return the command that retries the commit."""
     if author.picks_writers:
         return "synapse-git commit …"
     return git_operation.under_way(here.git_dir, hook.name, hook.pid).again
 
 
-def _for_taken_sides(here: Checkout, taken: Sequence[TakenSide], again: str) -> Explanation:
+def _explain_taken_sides(here: Checkout, taken: Sequence[TakenSide], again: str) -> Explanation:
     ways = (taken_sides.way_back(here, taken), f"After that, or if you do mean to drop those changes:  {again}")
     return Explanation(taken_sides.problem(taken), ways)
 
 
-def _for_markers(markers: Sequence[LeftMarker], again: str) -> Explanation:
+def _explain_markers(markers: Sequence[LeftMarker], again: str) -> Explanation:
     places = [f"{repo_paths.show(marker.path)}:{marker.line}" for marker in markers]
     ways = (
         f"Resolve each conflict and stage the file. Then:  {again}",

@@ -1,4 +1,8 @@
-"""Check a push for half of a rebase, for commits that it would drop, and for files that others have claimed."""
+"""Check a push before Git sends it. Start at `PushCheck.check`.
+
+The check looks for a push of a half-finished rebase, for a forced push that would drop commits from the remote, and for
+changes to files that other agents have claimed.
+"""
 
 from __future__ import annotations
 
@@ -30,12 +34,13 @@ from synapse_hub.guard.transport.hook_call import HookCall
 from synapse_hub.shell.model.effects import ForcePushes
 
 _UPLOADS_LFS_SINCE = "0.5.0"
-# Among an agent's notice keys, from Git's hook until the end of the call.
+# A flag that the pre-push hook stores with an agent's notices. `failed_pushes` reads and clears it when the agent's
+# tool call ends.
 PUSH_HAS_RUN = "push has run"
 
 
 class PushCheck:
-    """Answers the hook ``pre-push``."""
+    """The handler for Git's ``pre-push`` hook."""
 
     def __init__(
         self, guard: Guard, claims: CommitCheck, checks: ChangeChecks, after_commit: AfterCommit, guard_log: GuardLog
@@ -47,24 +52,27 @@ class PushCheck:
         self._log = guard_log
 
     def check(self, call: HookCall) -> list[str]:
-        """Check a push for dropped commits, and for claimed files as ``synapse.guard.prePush`` says."""
+        """Check a push, and return the remarks for its author.
+
+        The setting ``synapse.guard.prePush`` decides whether claimed files cause a refusal, a warning or nothing.
+        """
         here = self._guard.checkouts.of_git_hook(call)
         _check_lfs_upload(call, here)
         policy = guard_settings.of(here)
-        leaving, known = _pushed(call.lines)
+        pushed_tips, remote_tips = _parse_tips(call.lines)
         if not overrides.reason(call.env):
             self._check_stopped_rebase(call, here)
-            if known:
+            if remote_tips:
                 self._check_forced(call, here)
         self._note_pusher(call, here)
-        if policy.pre_push == "off" or not leaving or not (here.tree() or here.namespace()):
+        if policy.pre_push == "off" or not pushed_tips or not (here.tree() or here.namespace()):
             return []
         remote = call.arguments[0] if call.arguments else ""
-        paths = changed_paths.pushed(call.git_env(), leaving, known, remote)
+        paths = changed_paths.pushed(call.git_env(), pushed_tips, remote_tips, remote)
         if not paths:
             return []
         author = authors.of_git_hook(call, here, self._guard.sessions.env)
-        paths = self._without_uncommitted_holds(author, here, paths, [*leaving, "--not", "--remotes", *known])
+        paths = self._without_uncommitted_holds(author, here, paths, [*pushed_tips, "--not", "--remotes", *remote_tips])
         change = ProposedChange(author, here, policy, Action.PUSH, ChangedPaths(paths, paths))
         if policy.pre_push != "refuse":
             return self._warnings(change)
@@ -84,6 +92,7 @@ class PushCheck:
         return [f"warning: this pushes what others are working on: {brief}", *verdict.remarks]
 
     def _note_pusher(self, call: HookCall, here: Checkout) -> None:
+        """Record that an agent's push has reached the hook, and which commit it pushes to each branch."""
         author = authors.of_git_hook(call, here, self._guard.sessions.env)
         if not self._guard.sessions.has_tool_hooks(author):
             return
@@ -94,23 +103,25 @@ class PushCheck:
                 pushed_amends.note_push(ctx, here, new, ref.removeprefix("refs/heads/"))
 
     def _without_uncommitted_holds(
-        self, author: Author, here: Checkout, paths: list[str], span: Sequence[str]
+        self, author: Author, here: Checkout, paths: list[str], revisions: Sequence[str]
     ) -> list[str]:
-        """Leave out the files that others hold only for their uncommitted lines, which a push does not take along.
+        """Return ``paths`` without the files that others have claimed only by editing them.
 
-        A file stays if a holder has also changed it in the pushed commits, which ``span`` selects.
-        Such a commit may be half of its work.
+        A push does not include their uncommitted edits, so it does them no harm. But a file stays in the list if its
+        holder also changed it in one of the pushed commits, because that commit may be only half of the holder's work.
+        ``revisions`` are the ``git rev-list`` arguments that select the pushed commits.
         """
         if not self._guard.sessions.has_tool_hooks(author):
             return paths
-        self._after_commit.check_head(here)  # the same command line may have made the commits
+        # In `git commit && git push`, the new commits may not have been recorded yet.
+        self._after_commit.check_head(here)
         ctx, harmless = self._guard.context(author, here), set()
         for path in paths:
             if holders := self._guard.claims.holders_by_edits(author.name, here, path):
                 pathspecs = [f":(literal){path}"]
-                commits = commit_lists.ids(here.root, *span, merges="none", pathspecs=pathspecs, missing="skip")
-                makers = {session_of(ctx.maker(here, "commit", commit).name) for commit in commits}
-                if makers.isdisjoint(map(session_of, holders)):
+                commits = commit_lists.ids(here.root, *revisions, merges="none", pathspecs=pathspecs, missing="skip")
+                committers = {session_of(ctx.maker(here, "commit", commit).name) for commit in commits}
+                if committers.isdisjoint(map(session_of, holders)):
                     harmless.add(path)
         return [path for path in paths if path not in harmless]
 
@@ -133,15 +144,20 @@ class PushCheck:
             raise Denied(Explanation(reason, ways))
 
     def _check_forced(self, call: HookCall, here: Checkout) -> None:
-        """Judge an agent's push by the remote's real branches, however it was typed. Raises: Denied."""
+        """Refuse an agent's push if the rules forbid what it would overwrite on the remote. Raises: Denied.
+
+        The check uses the remote's actual branch tips, so it does not depend on how the command was written.
+        """
         author = authors.of_git_hook(call, here, self._guard.sessions.env)
         if not self._guard.sessions.has_tool_hooks(author):
             return
-        self._after_commit.check_head(here)  # the same command line may have made the commits
+        # In `git commit && git push`, the new commits may not have been recorded yet.
+        self._after_commit.check_head(here)
         ctx = self._guard.context(author, here)
         remote = call.arguments[0]
         facts: list[Fact] = []
         for _, new, ref, old in (line.rsplit(" ", 3) for line in call.lines.splitlines()):
+            # An id of all zeros means that the branch does not exist on the remote yet.
             if not ref.startswith("refs/heads/") or not old.strip("0"):
                 continue
             branch = ref.removeprefix("refs/heads/")
@@ -149,14 +165,18 @@ class PushCheck:
             if git.commit_id(here.root, old):
                 facts += forced_pushes.overwritten(ctx, here, remote, branch, old, new if new.strip("0") else "")
             elif any(isinstance(effect, ForcePushes) for effect in running_command.step(call).effects):
-                # These commits were never fetched. Git itself rejects a push over them that is not forced.
+                # The remote has commits that were never fetched. Only a forced push can drop them, because Git itself
+                # rejects any other push.
                 facts.append(DroppedCommits(branch, frozenset({PERSON}), remote, tip=old))
         with self._log.refusals(author.name, here, Action.PUSH):
             enforcement.enforce(self._guard, author.name, [Finding("git push", fact) for fact in facts])
 
 
 def _check_lfs_upload(call: HookCall, here: Checkout) -> None:
-    """Stop a push through a hook that an upgrade has not replaced yet, if it would send pointers without content."""
+    """Refuse a push that would send Git LFS pointers without their content.
+
+    That can happen while the hook script of an earlier release is still installed after an upgrade.
+    """
     if not hub_process.is_older(call.release, than=_UPLOADS_LFS_SINCE) or not lfs.has_content(here.common_dir):
         return
     if not lfs.uploads(f"{here.common_dir}/hooks.kept-by-synapse-git/pre-push"):
@@ -165,7 +185,13 @@ def _check_lfs_upload(call: HookCall, here: Checkout) -> None:
         raise Denied(Explanation(reason, (way,)))
 
 
-def _pushed(lines: str) -> tuple[Sequence[str], Sequence[str]]:
-    """Of ``LOCAL_REF LOCAL REMOTE_REF REMOTE`` lines: the commits that are sent, and those that are there already."""
+def _parse_tips(lines: str) -> tuple[Sequence[str], Sequence[str]]:
+    """Return the tips that are being pushed, and the tips that the remote's refs have now.
+
+    ``lines`` is the hook's input, with one ``LOCAL_REF LOCAL_ID REMOTE_REF REMOTE_ID`` line for each ref. Ids of all
+    zeros are left out.
+    """
     fields = [line.rsplit(" ", 3) for line in lines.splitlines()]
-    return [local for _, local, _, _ in fields if local.strip("0")], [had for *_, had in fields if had.strip("0")]
+    pushed_tips = [local_id for _, local_id, _, _ in fields if local_id.strip("0")]
+    remote_tips = [remote_id for *_, remote_id in fields if remote_id.strip("0")]
+    return pushed_tips, remote_tips

@@ -25,7 +25,7 @@ from synapse_hub.shell.model.effects import MovesBranch, MovesHead, Step
 
 
 class RefCheck:
-    """Answers the hooks ``reference-transaction`` and ``update``."""
+    """The handler for Git's ``reference-transaction`` and ``update`` hooks."""
 
     def __init__(self, guard: Guard, checks: ChangeChecks, after_commit: AfterCommit, guard_log: GuardLog) -> None:
         self._guard = guard
@@ -34,41 +34,54 @@ class RefCheck:
         self._log = guard_log
 
     def check(self, call: HookCall) -> list[str]:
-        """Check a ref update, and return the remarks. Plumbing commands reach no other hook. Raises: Denied."""
+        """Check a ref update, and return the remarks for its author. Raises: Denied.
+
+        This is the only check for Git's plumbing commands, because they run no other hook.
+        """
         here = self._guard.checkouts.of_git_hook(call)
         lines = call.lines
         if call.name == "update":
             ref, old, new = call.arguments
             lines = f"{old} {new} {ref}"
         elif _renames_or_copies(running_command.step(call)):
-            return []  # Git has deleted the source or moved its reflog by now, and a refusal does not undo that
+            # When `git branch` renames or copies a branch, it has already deleted the source or moved its reflog by
+            # now. A refusal would not undo that.
+            return []
         elif not overrides.reason(call.env):
             self._check_branches(call, here)
-        told: list[str] = []
+        remarks: list[str] = []
+        # For each checkout whose branch moves, check the files that the move would change there.
         for update in changed_paths.moved_checkouts(here, lines):
-            there = here
+            moved_checkout = here
             if not os.path.samefile(update.git_dir, here.git_dir):
-                there = self._guard.checkouts.opened(checkout.beside(here, update.git_dir, call.git_env()))
+                moved_checkout = self._guard.checkouts.opened(checkout.beside(here, update.git_dir, call.git_env()))
             author = authors.of_git_hook(call, here, self._guard.sessions.env)
-            if not there.tree() and not there.namespace():
+            if not moved_checkout.tree() and not moved_checkout.namespace():
                 continue
             changed = changed_paths.brought_in(call.git_env(), here, update.ref, update.old, update.new)
             if changed.paths:
-                policy, overriding = guard_settings.of(there), bool(overrides.reason(call.env))
-                as_picked = changed_paths.as_picked(call.git_env(), there.git_dir, update.new)
-                change = ProposedChange(author, there, policy, Action.REF, changed, overriding, as_picked=as_picked)
-                with self._log.refusals(author.name, there, Action.REF):
-                    told += self._checks.enforce(call, self._checks.inspect_move(call, change, update.new))
-        return told
+                policy, overriding = guard_settings.of(moved_checkout), bool(overrides.reason(call.env))
+                as_picked = changed_paths.as_picked(call.git_env(), moved_checkout.git_dir, update.new)
+                change = ProposedChange(
+                    author, moved_checkout, policy, Action.REF, changed, overriding, as_picked=as_picked
+                )
+                with self._log.refusals(author.name, moved_checkout, Action.REF):
+                    remarks += self._checks.enforce(call, self._checks.inspect_move(call, change, update.new))
+        return remarks
 
     def _check_branches(self, call: HookCall, here: Checkout) -> None:
-        """Judge an agent's deletion or forced move of a branch, however it was typed. Raises: Denied.
+        """Apply the rules to an agent's deletion or forced move of a branch, however the command was started.
 
-        The update alone does not tell: packing refs and renaming a branch look like deletions too.
+        This reads the command line of the running Git process. The ref update alone is ambiguous, because packing refs
+        and renaming a branch look like deletions too.
+
+        Raises: Denied.
         """
         step = running_command.step(call)
         if any(isinstance(effect, MovesHead) for effect in step.effects):
-            return  # `checkout -B` has written the files already. What it drops is reported after the call.
+            # It is too late to refuse `git checkout -B`, which has already written the files. Any commits that it drops
+            # are reported after the agent's tool call.
+            return
         forced = [effect for effect in step.effects if isinstance(effect, MovesBranch)]
         author = authors.of_git_hook(call, here, self._guard.sessions.env) if forced else None
         if not author or not self._guard.sessions.has_tool_hooks(author):
@@ -77,8 +90,8 @@ class RefCheck:
         ctx = self._guard.context(author, here)
         ctx.current = step
         updated = {line.split(" ", 2)[-1] for line in call.lines.splitlines()}
-        moves = (one for one in forced if f"refs/heads/{one.branch}" in updated)
-        facts = [fact for one in moves for fact in ref_lookups.branch_moved(ctx, here, one)]
+        moves = (move for move in forced if f"refs/heads/{move.branch}" in updated)
+        facts = [fact for move in moves for fact in ref_lookups.branch_moved(ctx, here, move)]
         with self._log.refusals(author.name, here, Action.REF):
             enforcement.enforce(self._guard, author.name, [Finding(step.name, fact) for fact in facts])
 

@@ -1,4 +1,7 @@
-"""Gather what the refusal of a change needs, to name a command that works. Only a refused change pays for that."""
+"""Gather the Git state that a refusal message needs in order to suggest a command that will work.
+
+This takes several Git commands, so it is done only for a change that is being refused.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +20,7 @@ from synapse_hub.guard.transport.hook_call import HookCall
 
 
 def describe(hook: HookCall, change: ProposedChange, staged: Staged, problem: Problem) -> GitChange:
-    """Describe a change that meets the claims in ``problem``, or others' lines, or both."""
+    """Describe a change that conflicts with the claims in ``problem``, includes others' lines, or both."""
     here, env, paths = change.here, hook.git_env(), change.changed.paths
     root, options = staged.root, staged.options
     if options is None:

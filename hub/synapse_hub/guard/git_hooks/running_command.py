@@ -18,6 +18,6 @@ def step(call: HookCall) -> Step:
 
 
 def is_run_by_rebase(call: HookCall) -> bool:
-    """Has a rebase that is still running started the hook's Git process, as ``git rebase --exec`` does?"""
+    """Return true if a running rebase started the hook's Git process, as ``git rebase --exec`` does."""
     lines, _ = running_calls.command_lines(call.pid, agent_pid=0)
     return any(git_verb(ShellCommand([*line], call.directory)) == "rebase" for line in lines)

@@ -1,4 +1,7 @@
-"""Read how the commit that runs a hook was typed, so that a refusal's advice can repeat it."""
+"""Read the command line of the ``git commit`` that is running a hook.
+
+If the commit is refused, the message suggests a command with the same options.
+"""
 
 from __future__ import annotations
 
@@ -15,31 +18,33 @@ from synapse_hub.shell.git.git_words import GitCommand, GitWords
 from synapse_hub.shell.model.effects import CommitOptions
 from synapse_hub.shell.model.options import all_values, arguments
 
-# `synapse-git commit` passes these to Git on its own account.
+# `synapse-git commit` adds these options itself when it runs Git. They do not come from its caller.
 _INTERNAL_FLAGS = ("--edit", "--no-status", "--no-verbose", "--cleanup=")
 
 
 def options(hook: HookCall) -> CommitOptions:
-    """Empty for any other command than ``git commit``."""
+    """Return the options of the running commit. They are empty if the Git command is not ``git commit``."""
     words = _commit_words(hook)
     if words is None:
         return CommitOptions()
-    found = commit_options.read(words)
-    if not _is_by_writer(hook):
-        return found
-    flags = tuple(flag for flag in found.flags if not flag.startswith(_INTERNAL_FLAGS))
-    return found._replace(flags=flags, selection=_selection(hook.pid))
+    parsed = commit_options.read(words)
+    if not _is_synapse_commit(hook):
+        return parsed
+    flags = tuple(flag for flag in parsed.flags if not flag.startswith(_INTERNAL_FLAGS))
+    return parsed._replace(flags=flags, selection=_selection(hook.pid))
 
 
 def staged_by_hook(hook: HookCall, staged: Collection[str]) -> set[str]:
-    """Those of ``staged`` that a ``git commit PATH…`` has not named, so that a pre-commit hook must have added them.
+    """Return the ``staged`` files that a pre-commit hook must have added, because ``git commit PATH…`` did not name
+    them.
 
-    Empty for any other commit, where that cannot be told.
+    For any other form of commit there is no way to know, and the result is empty.
     """
     env, words = hook.git_env(), _commit_words(hook)
     if not words or not any(words.operands) or "/next-index-" not in env.get("GIT_INDEX_FILE", ""):
         return set()
-    named = filter(None, words.pathspecs())  # the kernel's command line ends with an empty word
+    # The command line that the kernel reports ends with an empty word.
+    named = filter(None, words.pathspecs())
     diff = ["diff", "--cached", "--name-only", "--no-renames", "--no-relative", "-z", "--", *named]
     status, listed, _ = git.ask(["-C", words.directory, *diff], {**env, "GIT_WORK_TREE": hook.directory})
     if status:
@@ -48,43 +53,44 @@ def staged_by_hook(hook: HookCall, staged: Collection[str]) -> set[str]:
 
 
 def _commit_words(hook: HookCall) -> GitWords | None:
-    leading, command = _split(hook.pid)
+    """Parse the command line of the hook's Git process. Return None unless it is ``git commit``."""
+    global_options, command = _split_command_line(hook.pid)
     if command[:1] != ["commit"]:
         return None
     settings: dict[str, str | None] = {}
-    for word in leading:
+    for word in global_options:
         key, equals, value = word.partition("=")
         if equals:
             settings[key.lower()] = value
     directory = os.path.join(hook.directory, hook.env.get("GIT_PREFIX", ""))
-    return GitWords(GitCommand(directory, [*leading], "commit", [*command[1:]], settings, elsewhere=False), ())
+    return GitWords(GitCommand(directory, [*global_options], "commit", [*command[1:]], settings, elsewhere=False), ())
 
 
 def may_be_typed_elsewhere(hook: HookCall) -> bool:
-    """May the caller's shell be in another directory than the checkout's root, where hooks run?"""
-    leading, _ = _split(hook.pid)
-    return "-C" in leading or bool(hook.env.get("GIT_PREFIX")) or _is_by_writer(hook)
+    """Return true if the caller's shell may be in a directory other than the checkout's root, where hooks run."""
+    leading, _ = _split_command_line(hook.pid)
+    return "-C" in leading or bool(hook.env.get("GIT_PREFIX")) or _is_synapse_commit(hook)
 
 
-def _split(pid: int) -> tuple[list[str], list[str]]:
-    """Git's own options, and its command with the arguments."""
+def _split_command_line(pid: int) -> tuple[list[str], list[str]]:
+    """Split a Git process's arguments into the global options, and the subcommand with its arguments."""
     words = processes.command_line(pid)[1:]
     start = len(words) - len(arguments(words, GIT_OPTIONS, leading=True).operands)
     return words[:start], words[start:]
 
 
-def _is_by_writer(hook: HookCall) -> bool:
+def _is_synapse_commit(hook: HookCall) -> bool:
     return os.path.basename(hook.env.get("GIT_INDEX_FILE", "")).startswith(PRIVATE_INDEX)
 
 
 def _selection(git_pid: int) -> tuple[str, ...]:
-    """The options by which `synapse-git commit`, the parent of that process, chose whose changes go in."""
+    """Return the options that told `synapse-git commit` whose changes to commit. It is the Git process's parent."""
     parent, *_ = processes.look_up(git_pid) or (0,)
     words = processes.command_line(parent)
-    found = []
+    selection = []
     for name in ("of", "turn", "agent"):
         for value in filter(None, all_values(words, name)):
-            found += [f"--{name}", value]
+            selection += [f"--{name}", value]
     if "--force" in words:
-        found.append("--force")
-    return tuple(found)
+        selection.append("--force")
+    return tuple(selection)

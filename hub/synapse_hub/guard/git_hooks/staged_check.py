@@ -1,4 +1,7 @@
-"""Check what a commit has staged, unless the person commits while nobody else holds anything."""
+"""Check the staged changes of a commit against other agents' claims on files, and against the rules.
+
+Most of the check is skipped if the user commits while nobody else holds a claim.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +21,10 @@ from synapse_hub.guard.transport.hook_call import HookCall
 
 
 class StagedCheck:
-    """``on_agents_commit`` is called with the agent's name and the PID of its Git."""
+    """The main check that Git's commit hooks run.
+
+    When an agent commits, ``on_agents_commit`` is called with the agent's name and the PID of its Git process.
+    """
 
     def __init__(
         self,
@@ -52,6 +58,6 @@ class StagedCheck:
         action = Action.MERGE if operations.merged_heads(here.git_dir) else Action.COMMIT
         with self._log.refusals(author.name, here, action):
             inspection = self._checks.inspect_commit(call, author, here, root, reverted=reverted)
-            told = self._checks.enforce(call, inspection)
+            remarks = self._checks.enforce(call, inspection)
         self._after_commit.expect(here, author, inspection.change.changed.shared)
-        return told + warnings
+        return remarks + warnings

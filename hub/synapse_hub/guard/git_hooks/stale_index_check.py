@@ -1,4 +1,8 @@
-"""Refuse anybody's commit that reverts another only because the index is stale."""
+"""Refuse a commit that would revert an earlier commit only because the index is stale.
+
+A commit that is made from a separate index file moves HEAD, but leaves the checkout's index as it was. The next
+ordinary commit would then undo it. This check applies to the user as well as to agents.
+"""
 
 from __future__ import annotations
 
@@ -17,12 +21,15 @@ from synapse_hub.guard.transport.hook_call import HookCall
 
 
 def check(sources: WorkSources, hook: HookCall, author: Author, here: Checkout) -> list[str]:
-    """Compare the index with the commits that were made without it. There are no remarks. Raises: Denied."""
+    """Compare the index with the commits that bypassed it. The returned remarks are always empty. Raises: Denied."""
     env = proposed_change.index_env(hook, here)
     folder, name = os.path.split(env["GIT_INDEX_FILE"])
-    if name.startswith("next-index-"):  # `git commit FILE` starts from HEAD, and leaves the index as stale as it is
+    # `git commit FILE` builds a temporary index from HEAD, so it reverts nothing. But a stale index stays stale, and
+    # that must be remembered for a later commit.
+    if name.startswith("next-index-"):
         stale_index.remember(here.git_dir)
         return []
+    # This commit uses a separate index file, so it may leave the checkout's index stale.
     if name not in ("index", "index.lock") or os.path.realpath(folder) != os.path.realpath(here.git_dir):
         stale_index.note_private_commit(here.git_dir)
         return []

@@ -1,4 +1,4 @@
-"""Keep an agent from committing links and worktrees by accident."""
+"""Keep an agent from accidentally committing a linked worktree, or a symlink that stands in for ignored files."""
 
 from __future__ import annotations
 
@@ -12,11 +12,12 @@ from synapse_hub.guard.transport.hook_call import HookCall
 
 
 def find(hook: HookCall, change: ProposedChange, env: Mapping[str, str]) -> StrayEntries | None:
-    """Find the links and worktrees that an agent's commit adds by accident."""
+    """Return the symlinks and worktrees that an agent's commit adds by accident, or None."""
     if change.author.person or change.overriding:
         return None
     here = change.here
     strays = stray_entries.staged(here, Place(here.root, is_current=False), change.changed.shared, env)
     if strays and change.action is Action.COMMIT and git_operation.under_way(here.git_dir, hook.name, hook.pid).way_out:
-        return None  # a rebase or a pick repeats what is committed already
+        # A rebase or cherry-pick only repeats what has already been committed.
+        return None
     return strays

@@ -1,4 +1,7 @@
-"""After lines have got another writer, the automatic claims on their files follow."""
+"""Update the claims on files after their uncommitted lines have been reassigned, as by ``synapse-git adopt``.
+
+An agent automatically claims each file that it edits. When its lines go to somebody else, that claim should move too.
+"""
 
 from __future__ import annotations
 
@@ -25,15 +28,22 @@ class AfterAdoption:
         self._claim_ends = claim_ends
 
     def follow(self, here: Checkout, request: AdoptRequest, paths: Sequence[str]) -> None:
-        """``paths``: the files in which lines were adopted. Raises: SynapseError."""
+        """Move the claims on ``paths``, the files in which lines were adopted. Raises: SynapseError.
+
+        If the user gave the lines to a running agent, notify that agent.
+        """
         receiver = request.receiver
         self.move_claims(here, receiver, paths)
-        if not request.actor and self._is_present(receiver):
+        # An empty actor stands for the user.
+        if not request.actor and self._is_live_with_hooks(receiver):
             self._sessions.notices.post(receiver, Adopted(here.root, receiver, tuple(paths)))
             self._reverse_takeover(receiver, request.writer)
 
     def _reverse_takeover(self, receiver: str, giver: str) -> None:
-        """If the person gives a successor's lines back, the predecessor is no longer told to stop."""
+        """Cancel a takeover if the user has given the lines back to the agent whose task was taken over.
+
+        That agent, ``receiver``, then no longer gets the order to stop.
+        """
         env = self._sessions.env
         task = agent_tasks.of(env, receiver)
         if task and task.taken_by == giver:
@@ -42,16 +52,20 @@ class AfterAdoption:
             agent_tasks.put(env, receiver, task._replace(taken_by=""))
 
     def move_claims(self, here: Checkout, receiver: str, paths: Sequence[str]) -> None:
-        """Have ``receiver`` hold the files in which it has got lines, unless others need them. Raises: SynapseError."""
+        """Claim for ``receiver`` the files in which it got lines, unless others still need them.
+
+        Raises: SynapseError.
+        """
         self._claim_ends.end_without_lines(here, paths, time.time())
-        if not self._is_present(receiver):
+        if not self._is_live_with_hooks(receiver):
             return
         rules, lines = sharing.read(here), self._claims.lines
         with lines.claiming(here):
             claimable = [path for path in paths if rules.of(here, path) is not Shared.FILE]
-            free = [here.spell(path) for path in claimable if not lines.claims_on(here, path)]
-            if not self._claims.judge_edit(receiver, here, free, claims=True, tells_holder=False):
-                self._presence.wrote(receiver, here, free)  # or the claim would wait for an edit that never comes
+            unclaimed = [here.spell(path) for path in claimable if not lines.claims_on(here, path)]
+            if not self._claims.judge_edit(receiver, here, unclaimed, claims=True, tells_holder=False):
+                # Count this as an edit. Otherwise the new claim would wait for an edit that never comes.
+                self._presence.wrote(receiver, here, unclaimed)
 
-    def _is_present(self, agent: str) -> bool:
+    def _is_live_with_hooks(self, agent: str) -> bool:
         return self._sessions.has_hooks(agent) and self._sessions.is_live(agent)

@@ -1,4 +1,11 @@
-"""Pass an agent's uncommitted lines along with its task."""
+"""Transfer an agent's uncommitted lines when it hands its task over to another agent.
+
+The edit history records who wrote each uncommitted line. If Ana (the "giver") hands her task to Ben (the "successor" or
+"recipient"), Ben must be able to commit her lines. To "pass" the lines is to mark them as Ben's in the history. No file
+changes. Start at `Handoffs.follow`.
+
+A task is a claim on files. An "automatic" claim is one that an agent got by editing a file.
+"""
 
 from __future__ import annotations
 
@@ -27,18 +34,21 @@ from synapse_hub.service.teams.claim_records import paths_of
 from synapse_hub.watch.histories import Histories
 from synapse_hub.watch.watched_checkout import WatchedCheckout
 
-# A fact in the history: the lines of this handoff have their mark.
+# The kind of the history record which says that a handoff's lines have already been passed.
 _MARKED = "marked handoff"
 _MAX_LISTED_FILES = 50
 
 Scope = Callable[[str], bool]
-"""Selects paths, as claims spell them."""
+"""A filter for paths, which are given in the form that claims use."""
 
 log = logging.getLogger("synapse_hub")
 
 
 class Handoffs:
-    """Passes lines, and has the automatic claims on their files follow. Not for the event loop."""
+    """The service that passes lines to a successor, and moves the automatic claims on their files.
+
+    Do not call its methods on the event loop.
+    """
 
     def __init__(
         self,
@@ -67,14 +77,18 @@ class Handoffs:
         return passed
 
     def pass_to_parent(self, session: Actor, parent: str, *, joins_turn: bool, claims_files: bool) -> None:
-        """Pass all lines of an ended delegate or worker. Raises: SynapseError.
+        """Pass all lines of an ended session to the agent or run that started it. Raises: SynapseError.
 
-        The lines of the person's run stay its worker's, since nobody acts under a made-up name once the run is over.
+        Args:
+            joins_turn: also count the session's changes as part of the parent's work on its current prompt.
+            claims_files: also move the automatic claims on the files to the parent.
         """
         checkouts = filter(None, map(CheckoutLookup(self._checkouts).around, (*session.places, *session.made)))
         for outer in {here.outer.root: here.outer for here in checkouts}.values():
             for here, watched in self._with_submodules(outer):
                 paths = set()
+                # If the user started the run, its name is made up, and nobody acts under that name once the run is
+                # over. So the lines stay with the session that wrote them.
                 if parent != session.run_name:
                     paths.update(self._mark(here, watched, session.name, parent, lambda _: True))
                 if joins_turn:
@@ -93,10 +107,11 @@ class Handoffs:
         return passing.mark(self._sessions, watched, giver, successor, partial(_is_in_scope, scope, here), holders)
 
     def follow(self, task: Claim, recipient: str) -> None:
-        """Pass the lines of a task that was just handed over. ``task``: as its giver held it."""
+        """Pass the lines of a task that was just handed over. ``task`` is the claim as the giver held it."""
         scope: Scope = partial(_covers, [task])
         if task.kind is ClaimKind.AUTOMATIC:
-            # Edits claim no manifests, so all lines pass, except in the tasks that the giver keeps.
+            # Editing a shared file such as a package manifest creates no claim, so an automatic claim may not list all
+            # edited files. Pass all of the giver's lines, except in files of the explicit claims that the giver keeps.
             held = self._services.claims.around(task.namespace, task.worktree)
             kept = [claim for claim in held if claim.owner == task.owner and claim.kind is not ClaimKind.AUTOMATIC]
             scope = partial(_is_outside, kept)
@@ -105,17 +120,24 @@ class Handoffs:
                 self._list_files(task, recipient, self.pass_lines(here, task.owner, recipient, scope))
                 self._histories.of(here).store.put_fact(_MARKED, _key(here, task, recipient), b"1")
         except (SynapseError, OSError) as error:  # the claim has moved, so the request must not fail
+            # The claim has already moved, so the handoff request must not fail.
             self._report_failure(task, error, [task.owner, recipient])
 
     def _list_files(self, task: Claim, recipient: str, paths: Sequence[str]) -> None:
-        """Tell the recipient what it has got. The task's paths may be directories, and lack manifests."""
+        """Tell the recipient in which files it got lines.
+
+        The task's paths are not enough, because they may be directories and may omit package manifests.
+        """
         if paths:
             files = texts.few([repo_paths.show(path) for path in sorted(paths)], _MAX_LISTED_FILES)
             text = f"The uncommitted changes of {texts.safe(task.owner)} in these files are yours now: {files}"
             self._sessions.notices.add(recipient, f"synapse-git: {text}")
 
     def catch_up(self) -> None:
-        """At the hub's start, mark the lines of tasks that release 0.10.0 or a killed hub has handed over."""
+        """Pass the lines of earlier handoffs that moved only the claim. Call this when the hub starts.
+
+        Such handoffs were made by release 0.10.0, or by a hub that was killed midway.
+        """
         now = self._services.hub.now()
         for claim in self._services.claims.state().claims.values():
             if claim.givers and claim.live(now):
@@ -125,55 +147,65 @@ class Handoffs:
                     self._report_failure(claim, error, [claim.owner])
 
     def _report_failure(self, task: Claim, error: Exception, agents: Sequence[str]) -> None:
-        """Tell the agents, or the recipient would commit half of the task without knowing it."""
+        """Warn the agents that the lines may not have been passed.
+
+        Otherwise the recipient could commit only half of the task without knowing it.
+        """
         text = f"Task {texts.safe(task.task_id)} was handed over, but its uncommitted lines may not have been: {error}"
         log.warning("%s", text)
         for agent in agents:
             self._sessions.notices.add(agent, f"synapse-git: {text}")
 
     def _mark_once(self, claim: Claim) -> None:
-        """A second marking would take what the givers have written since."""
-        given = [replace(claim, owner=giver.owner, paths=giver.paths) for giver in claim.givers]
-        for here in self._common_checkouts(given[-1], claim.owner):
+        """Pass the lines of all previous holders of the claim to its current holder, unless that was done before.
+
+        Doing it twice would also pass the lines that the previous holders have written since the handoff.
+        """
+        earlier_claims = [replace(claim, owner=giver.owner, paths=giver.paths) for giver in claim.givers]
+        for here in self._common_checkouts(earlier_claims[-1], claim.owner):
             store, key = self._histories.of(here).store, _key(here, claim, claim.owner)
             if not store.fact(_MARKED, key):
-                for task in given:
+                for task in earlier_claims:
                     self.pass_lines(here, task.owner, claim.owner, partial(_covers, [task]))
             store.put_fact(_MARKED, key, b"1")
 
     def _common_checkouts(self, task: Claim, recipient: str) -> list[Checkout]:
-        """The guarded checkouts of ``task`` in which the recipient works, or may work once it has begun."""
+        """Return the guarded checkouts of ``task`` in which the recipient works, or may work once it starts."""
         team, session = self._services.team, self._sessions.get(session_of(recipient))
         is_remote = team.names.host(recipient) != team.id or ("/" in recipient and not session)
         if is_remote or agent_names.related(task.owner, recipient):
             return []
-        reachable = self._places(recipient)
-        roots = reachable | self._places(task.owner) | self._roots_of(task)
-        found = {}
+        recipient_roots = self._session_roots(recipient)
+        roots = recipient_roots | self._session_roots(task.owner) | self._roots_of(task)
+        by_root = {}
         for here in filter(None, map(CheckoutLookup(self._checkouts).around, roots)):
-            if not _counts_in(here, task):
+            if not _applies_to(here, task):
                 continue
-            if not reachable or here.root in reachable or self._presence.has_worked_in(recipient, here):
-                found[here.outer.root] = here.outer
-        return list(found.values())
+            # If no checkouts are known for the recipient, as before it has started, it may work in any of them.
+            if not recipient_roots or here.root in recipient_roots or self._presence.has_worked_in(recipient, here):
+                by_root[here.outer.root] = here.outer
+        return list(by_root.values())
 
     def _roots_of(self, task: Claim) -> set[str]:
-        """The roots of the worktrees in which the task was claimed."""
+        """Return the roots of the worktrees in which the task was claimed."""
         trees, known = {task.worktree}, self._services.hub.state.worktrees
         for path in paths_of(task):
             trees.update(self._services.claims.origins(task, path))
         return {repo_paths.from_wire(known[tree].root) for tree in trees if tree in known}
 
-    def _places(self, agent: str) -> set[str]:
-        """The roots of the checkouts in which an agent with hooks was started, or that it has made."""
+    def _session_roots(self, agent: str) -> set[str]:
+        """Return the roots of the checkouts in which the agent was started, or which it created.
+
+        These are known only for an agent with hooks.
+        """
         roots = set[str]()
         for session in filter(None, map(self._sessions.get, (agent, session_of(agent)))):
             roots.update(session.places, session.made)
         return roots
 
 
-def _counts_in(here: Checkout, claim: Claim) -> bool:
-    """Is it a claim on files of this checkout?"""
+def _applies_to(here: Checkout, claim: Claim) -> bool:
+    """Return true if the claim applies to files of this checkout."""
     if claim.worktree:
         return claim.worktree == here.tree()
     return claim.namespace == here.namespace()

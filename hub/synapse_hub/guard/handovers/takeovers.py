@@ -1,4 +1,8 @@
-"""`adopt NAME --take-over`: an agent gets the lines, the claims and the requests of a session that has stopped."""
+"""Implement ``synapse-git adopt NAME --take-over``, by which an agent continues the task of a stopped session.
+
+The agent (the "successor") gets the stopped session's uncommitted lines, its claims on files, and the user's requests
+that it had not finished. Throughout this file, ``name`` is the stopped session, or "predecessor".
+"""
 
 from __future__ import annotations
 
@@ -31,7 +35,7 @@ from synapse_hub.watch.histories import Histories
 
 
 class Takeovers:
-    """Carries out takeovers. Not for the event loop."""
+    """The service that carries out takeovers. Do not call its methods on the event loop."""
 
     def __init__(
         self,
@@ -54,7 +58,8 @@ class Takeovers:
         """Give the session of ``actor`` the task of the session ``name``. Raises: Rejected, SynapseError."""
         self._consent.check_takeover(actor, name)
         successor, env = session_of(actor), self._sessions.env
-        task = agent_tasks.of(env, name)  # once its claims are gone, an ended session may be forgotten
+        # Read the task first, because an ended session may be forgotten as soon as its claims are gone.
+        task = agent_tasks.of(env, name)
         giver_key = self._sessions.actors.key_of(name)
         held = self._held(here, name)
         moved, freed = self._move_claims(here, name, successor)
@@ -63,19 +68,26 @@ class Takeovers:
         if not held and not files:
             self._check_place(here, store, name, successor)
         makers.pass_on(store, name, giver_key, self._sessions.actors.key_of(successor))
-        turn_ends.resume(store, name)  # its error no longer needs the person
+        # If the predecessor stopped with an error, that error no longer needs the user's attention.
+        turn_ends.resume(store, name)
         if files:
             activity.record(store, activity.ActivityKind.ADOPTION, actor, files, writer=name, to=successor)
         self._stop(name, successor)
         shows_requests = guard_settings.read(here).policy.show_task
         requests = self._open_requests(here, name, task.requests) if task and shows_requests else ()
-        if requests and (own := agent_tasks.of(env, successor)):
-            # The successor may stop too, and "take over and finish it" would tell the next one nothing.
-            agent_tasks.put(env, successor, own.with_requests([*requests, *own.requests[-1:]]))
+        if requests and (successors_task := agent_tasks.of(env, successor)):
+            # Store the requests as the successor's. It may be taken over in turn, and its own prompt, such as "take
+            # over and finish it", would not tell the next agent what to do.
+            agent_tasks.put(env, successor, successors_task.with_requests([*requests, *successors_task.requests[-1:]]))
         return TakenOver(files, requests, moved, freed, self._expired(name), self._stashed(here, name))
 
     def _check_place(self, here: Checkout, store: Store, name: str, successor: str) -> None:
-        """Refuse if the task of a session that has nothing in ``here`` is somewhere else. Raises: Rejected."""
+        """Refuse the takeover if another agent already has the task, or if the task is in another checkout.
+
+        This is called when the predecessor has neither claims nor lines in ``here``.
+
+        Raises: Rejected.
+        """
         task = agent_tasks.of(self._sessions.env, name)
         if task and task.taken_by != successor and self._sessions.get(task.taken_by):
             detail = f"{texts.safe(task.taken_by)} has already taken over the task of {texts.safe(name)}"
@@ -93,7 +105,7 @@ class Takeovers:
             return open_requests.still_open(Work.of(watched.recorder), name, requests)
 
     def _stashed(self, here: Checkout, name: str) -> list[str]:
-        """The files in which the predecessor's work is in the stash."""
+        """Return the files for which the stash has changes of the predecessor."""
         recorder, paths = self._histories.of(here).checkout(here).recorder, set()
         for stored in recorder.store.stashed_removals(recorder.id):
             if any(map(written_by(name), stored.entry.owners)):
@@ -101,42 +113,50 @@ class Takeovers:
         return sorted(paths)
 
     def _held(self, here: Checkout, name: str) -> list[Claim]:
-        """The claims of a session and its subagents here. Those of a running command stay with that command."""
-        names = [claim for claim in self._claims.names() if claim.namespace == here.namespace()]
+        """Return the claims that a session and its subagents hold in this checkout.
+
+        Claims that belong to a running command are left out, because they stay with that command.
+        """
+        name_claims = [claim for claim in self._claims.names() if claim.namespace == here.namespace()]
         held = []
-        for claim in (*self._claims.around(here.namespace(), here.tree()), *names):
-            is_commands = claim.process or claim.kind in (ClaimKind.COMMAND, ClaimKind.LANDING)
-            if is_called(claim.owner, name) and not is_commands:
+        for claim in (*self._claims.around(here.namespace(), here.tree()), *name_claims):
+            belongs_to_command = claim.process or claim.kind in (ClaimKind.COMMAND, ClaimKind.LANDING)
+            if is_called(claim.owner, name) and not belongs_to_command:
                 held.append(claim)
         return held
 
     def _move_claims(
         self, here: Checkout, name: str, successor: str
     ) -> tuple[list[dict[str, Any]], list[dict[str, Any]]]:
-        """Hand the explicit claims over, and end the others.
+        """Hand the predecessor's explicit claims to the successor, and end the claims that it got by editing files.
 
-        Returns the explicit ones that moved, and those that ended.
-        A handoff is refused while its giver keeps an overlapping claim. Such a task ends, and keeps its checkpoint.
+        Returns:
+            The explicit claims that moved, and the explicit claims that ended instead, both as JSON data.
         """
-        typed = {}
+        explicit = {}
         for claim in self._held(here, name):
             if claim.kind is ClaimKind.AUTOMATIC:
                 self._loop.wait(self._claims.end_all([claim]))
             else:
-                typed[claim.key] = self._claims.state().claims.get(claim.key, claim)
+                explicit[claim.key] = self._claims.state().claims.get(claim.key, claim)
         moved, freed = [], []
-        for claim in typed.values():
+        for claim in explicit.values():
             self._loop.wait(self._claims.hand_over(claim, successor))
             now_held = {held.key: held for held in self._claims.owned(successor)}
             if claim.key in now_held:
                 moved.append(self._claims.document(now_held[claim.key]))
             else:
+                # The handoff was refused, which happens while the predecessor still holds an overlapping claim. End the
+                # claim instead. Its checkpoint is kept.
                 self._loop.wait(self._claims.end_all([claim]))
                 freed.append(self._claims.document(claim))
         return moved, freed
 
     def _expired(self, name: str) -> list[str]:
-        """The tasks whose leases ran out while the predecessor stood still. It is not told to claim them again."""
+        """Return the tasks whose leases expired while the predecessor was stopped.
+
+        Also withdraw the notices that tell the predecessor to claim those tasks again.
+        """
         expired = []
         for message in self._services.hub.state.mail.box(name):
             if message.notice and (tasks := notices.expired_tasks(message.sent)):
@@ -145,7 +165,7 @@ class Takeovers:
         return expired
 
     def _stop(self, name: str, successor: str) -> None:
-        """Keep the predecessor from going on, as when its usage limit is reset."""
+        """Keep the predecessor from continuing the task if it wakes up, as when its usage limit is reset."""
         env = self._sessions.env
         if task := agent_tasks.of(env, name):
             agent_tasks.put(env, name, task._replace(taken_by=successor))
