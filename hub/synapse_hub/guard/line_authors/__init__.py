@@ -1,1 +1,1 @@
-"""Whose uncommitted lines, commits and stash entries are where."""
+"""Track who wrote each checkout's uncommitted lines, and who made its commits and stash entries."""

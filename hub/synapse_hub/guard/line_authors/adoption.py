@@ -1,4 +1,9 @@
-"""`adopt`: correct the writer of uncommitted lines. No file changes."""
+"""Implement ``synapse-git adopt``, which reassigns uncommitted lines to another writer.
+
+The edit history records a `Writer` (an agent or the user) for each uncommitted line. Adopting changes only that record,
+and no file. The user may reassign any lines. An agent needs the user's approval, except in the cases that `_successor`
+allows.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +21,8 @@ from synapse_git.history.storage.store import FileSet
 from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.watch.watched_checkout import WatchedCheckout
 
-# In `Writer.inherited`. It is no session's id, so a resumed session does not take the lines back.
+# The value of `Writer.inherited` for adopted lines. That field otherwise holds the id of the session that wrote the
+# lines, which gets them back if it is resumed. This value matches no session, so an adoption is permanent.
 _ADOPTED = "adopted"
 
 
@@ -26,33 +32,41 @@ def adopt(
     request: AdoptRequest,
     check: Callable[[dict[str, list[Writer]]], None],
 ) -> AdoptResult:
-    """Give the lines to their new writer. Raises: CheckoutError, and what ``check`` raises.
+    """Reassign the requested lines, and return the files in which lines were adopted or had to be left.
 
-    ``check``: gets the writers by file, if an agent may take none of them by itself. If it returns, the person has
-    approved, and the lines change hands as if the person had run the command.
+    Args:
+        check: called with the writers by file, if an agent may take none of the lines without approval. It raises an
+            exception to refuse. If it returns, the user has approved, and the lines are reassigned as if the user had
+            run
+            the command.
+
+    Raises:
+        CheckoutError, and whatever ``check`` raises.
     """
-    is_writers, recorder = written_by(request.writer), watched.recorder
-    handed = Viewpoint(sessions.actors, named=[request.writer])
+    is_named_writer, recorder = written_by(request.writer), watched.recorder
+    viewpoint = Viewpoint(sessions.actors, named=[request.writer])
 
     def chosen(owner: Writer) -> bool:
-        """What was passed to the writer is meant too, as `diff` shows it."""
-        return is_writers(owner) or is_writers(handed.writer(owner))
+        """Return true if the named writer wrote these lines or was handed them. `diff` shows both as that writer's."""
+        return is_named_writer(owner) or is_named_writer(viewpoint.writer(owner))
 
     with watched.lock:
         watched.sync(thorough=True)
-        # Ignored files are seldom meant, so they have to be named.
+        # Ignored files are rarely meant, so include them only if the request names paths.
         states = recorder.store.files(recorder.id, FileSet.ALL if request.pathspecs else FileSet.NOT_IGNORED)
         owners = {
             path: [owner for owner in state.ownership.owners if chosen(owner)]
             for path, state in sorted(states.items())
             if matches(path, request.pathspecs)
         }
-        successors = {owner: _successor(sessions, owner, request) for some in owners.values() for owner in some}
-        adopted = [path for path, some in owners.items() if any(successors[owner] for owner in some)]
-        left = [path for path, some in owners.items() if not all(successors[owner] for owner in some)]
+        successors = {
+            owner: _successor(sessions, owner, request) for file_owners in owners.values() for owner in file_owners
+        }
+        adopted = [path for path, file_owners in owners.items() if any(successors[owner] for owner in file_owners)]
+        left = [path for path, file_owners in owners.items() if not all(successors[owner] for owner in file_owners)]
         if left and not adopted:
             check({path: owners[path] for path in left})
-            successors = dict.fromkeys(successors, _as_the_person_says(request))
+            successors = dict.fromkeys(successors, _requested_writer(request))
             adopted, left = left, []
         relabel.files(recorder.store, recorder.id, adopted, lambda owner: successors.get(owner) or owner)
         watched.version += 1
@@ -64,37 +78,42 @@ def adopt(
 
 
 def _successor(sessions: Sessions, owner: Writer, request: AdoptRequest) -> Writer | None:
-    """The writer that takes the place of ``owner``; None if the actor may not take those lines.
+    """Return the writer that replaces ``owner``, or None if the requesting agent may not take those lines.
 
-    What an agent adopts stays marked, so that discarding it gets the verdict that it got before.
+    Lines that an agent adopts are marked as inherited, so that discarding them is judged as it was before the adoption.
     """
+    # An empty actor stands for the user.
     if not request.actor:
-        return _as_the_person_says(request)
+        return _requested_writer(request)
     if request.receiver != request.actor:
         return None
     successor = sessions.viewpoint(request.actor).successor(owner)
+    # If the lines were handed to a third agent, treat that agent as their writer.
     if successor not in ("", request.actor, session_of(request.actor)):
         owner = Writer((successor,))
     if owner.how == "git" or not owner.agents:
         return None
-    if owner.is_doubtful:  # only the person can tell that it is not theirs
+    # The user may have written these lines, and only the user can rule that out.
+    if owner.is_doubtful:
         return None
+    # The lines are from sessions that had all ended before this agent's session began.
     if sessions.is_left_over(owner.agents, request.actor):
         return Writer((request.actor,), inherited=_ADOPTED)
+    # The history is unsure who wrote the lines, so the agent may be correcting a wrong guess.
     if owner.is_uncertain or (owner.is_guess and all(map(sessions.lets_others_build_on, owner.agents))):
         return Writer((request.actor,), inherited=_ADOPTED, adopted_from=owner.agents)
     return None
 
 
-def _as_the_person_says(request: AdoptRequest) -> Writer:
+def _requested_writer(request: AdoptRequest) -> Writer:
     return PERSON if request.receiver == YOU else Writer((request.receiver,))
 
 
 def users_command(root: str, request: AdoptRequest) -> str:
-    """The command by which the user does what an agent has asked for, in any directory."""
+    """Return the command with which the user can carry out an agent's request, from any directory."""
     receiver = request.to or session_of(request.actor)
-    typed = f"synapse-git adopt {texts.shell_operand(request.writer)} --to {texts.shell(receiver)}"
-    typed += f" -C {texts.shell(root)}"
+    command = f"synapse-git adopt {texts.shell_operand(request.writer)} --to {texts.shell(receiver)}"
+    command += f" -C {texts.shell(root)}"
     if request.pathspecs:
-        typed += " -- " + " ".join(texts.shell(f":/{path}") for path in request.pathspecs)
-    return typed
+        command += " -- " + " ".join(texts.shell(f":/{path}") for path in request.pathspecs)
+    return command

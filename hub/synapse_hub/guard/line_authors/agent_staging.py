@@ -1,4 +1,9 @@
-"""What agents have staged in a checkout, to tell an index that the person has put together alone."""
+"""Track what agents have staged in a checkout, in order to recognise an index that the user alone has prepared.
+
+If the user stages some files and asks an agent to commit them, the commit includes the user's changes on purpose. If
+the agent staged them with ``git add -A``, it probably does not. `AgentStaging.is_the_persons` tells these cases apart.
+In names, "person" means the user.
+"""
 
 from __future__ import annotations
 
@@ -14,30 +19,44 @@ from synapse_hub.watch.histories import Histories
 
 
 class _File(msgspec.Struct, array_like=True):
-    """``since``: as in `FileState`, so that it counts only until the file is committed or reset."""
+    """A file with the user's changes that an agent has staged.
+
+    ``since`` is the file's `FileState.since`: the time when it began to differ from HEAD. That time changes after the
+    file is committed or reset, and this record then no longer applies.
+    """
 
     since: float
     blob: str
 
 
 class _Staged(msgspec.Struct):
-    """An agent last staged something while HEAD was ``head``. ``persons``: the person's files that agents staged."""
+    """What agents have staged in one checkout.
+
+    Attributes:
+        head: the HEAD commit at the time when an agent last staged something.
+        persons: the files with the user's changes that agents have staged, by path.
+    """
 
     head: str | None = None
     persons: dict[bytes, _File] = {}
 
 
 class AgentStaging:
-    """Stored in the edit history, so that it outlasts the hub. Methods may raise `CheckoutError`."""
+    """The records of what agents have staged. They are in the edit history, so they survive a restart of the hub.
+
+    Methods may raise `CheckoutError`.
+    """
 
     def __init__(self, histories: Histories) -> None:
         self._histories = histories
         self._committing: dict[str, str] = {}
 
     def note(self, here: Checkout, persons: Mapping[str, FileState], *, commits: bool) -> None:
-        """An agent is about to stage something, and these files of the person's with it. It may yet be declined.
+        """Record that an agent is about to stage something. Its tool call may still be declined.
 
-        ``commits``: the same command line commits, so it leaves nothing of the agent's own in the index.
+        Args:
+            persons: the files with the user's changes that the call would stage too.
+            commits: true if the same command line also commits, and so leaves none of the agent's changes in the index.
         """
         recorder = self._histories.of(here).checkout(here).recorder
         before = self._read(here)
@@ -49,26 +68,31 @@ class AgentStaging:
             recorder.store.put_fact(STAGED, str(recorder.id), msgspec.msgpack.encode(staged))
 
     def forget(self, here: Checkout) -> None:
-        """Everything is unstaged."""
+        """Delete the checkout's record, because everything has been unstaged."""
         recorder = self._histories.of(here).checkout(here).recorder
         recorder.store.put_fact(STAGED, str(recorder.id), None)
 
     def expect_commit(self, here: Checkout, agent: str) -> None:
-        """``agent`` is about to commit the index as it is; '' if the next commit stages something itself."""
+        """Note that ``agent`` is about to commit the index as it is. Pass '' if the commit stages something itself."""
         self._committing[here.git_dir] = agent
 
     def blobs(self, here: Checkout) -> dict[str, str]:
-        """What agents have staged of the person's files, by path."""
+        """Return the blob ids of the user's files that agents have staged, by path."""
         return {repo_paths.from_bytes(path): file.blob for path, file in self._read(here).persons.items()}
 
     def is_the_persons(self, here: Checkout, agent: str, paths: Collection[str]) -> bool:
-        """Has no agent had a hand in the index, in which ``paths`` are staged and which ``agent`` commits?"""
+        """Return true if ``agent`` is committing an index in which no agent has staged anything.
+
+        ``paths`` are the staged files.
+        """
         staged = self._read(here)
         if self._committing.get(here.git_dir) != agent or staged.head == refs.head(here.git_dir):
             return False
-        swept = staged.persons.keys() & map(repo_paths.to_bytes, paths)
+        # A file of the user's that an agent staged before HEAD last moved may still be in the index.
+        staged_by_agents = staged.persons.keys() & map(repo_paths.to_bytes, paths)
         return not any(
-            (state := self._state(here, path)) and state.since == staged.persons[path].since for path in swept
+            (state := self._state(here, path)) and state.since == staged.persons[path].since
+            for path in staged_by_agents
         )
 
     def _state(self, here: Checkout, path: bytes) -> FileState | None:

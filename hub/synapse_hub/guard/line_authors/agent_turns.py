@@ -1,4 +1,9 @@
-"""Follow each session's turns: its task, whether it is working, and when and how each turn began and ended."""
+"""Keep each session's state up to date: its task, whether it is working, and how each turn began and ended.
+
+A "turn" is all that an agent does for one prompt. A "tick" is a turn that a timer started with a scheduled prompt. The
+agent's hooks lead to calls of `AgentTurns.prompted`, `calls_tool` and `answered`. Not every agent program reports
+prompts, so the start of a turn sometimes has to be inferred.
+"""
 
 from __future__ import annotations
 
@@ -17,11 +22,16 @@ from synapse_hub.guard.line_authors import parked_work, triggers
 from synapse_hub.guard.line_authors.turn_records import TurnPrompt, TurnRecords
 from synapse_hub.watch.histories import Histories
 
+# If a prompt has no id, a tool call within this time after a stop is taken to continue the same turn.
 _LONGEST_STOP_HOOK_S = 600.0
 
 
 class AgentTurns:
-    """``env``: leads to the hub's state directory. ``agent`` is never a subagent."""
+    """The tracker of all sessions' turns. ``env`` locates the hub's state directory.
+
+    In all methods, ``agent`` is a session's name and never a subagent's. ``home`` is the guarded checkout in which the
+    session works, or None if it is outside of any.
+    """
 
     def __init__(self, env: Mapping[str, str], histories: Histories, session_id_of: Callable[[str], str]) -> None:
         self._env = env
@@ -29,40 +39,50 @@ class AgentTurns:
         self._records = TurnRecords(env, histories, session_id_of)
 
     def prompted(self, agent: str, event: AgentEvent, home: Checkout | None) -> None:
-        """A turn begins, unless the prompt is the agent program's own, such as the result of a background task."""
+        """Begin a new turn for a prompt.
+
+        If the agent program sent the prompt itself, such as the result of a background task, ``event.prompt`` is empty.
+        The previous turn then continues.
+        """
         if event.prompt:
             self._begin(agent, event, home)
         else:
-            self._go_on(agent, event, home)
+            self._continue_turn(agent, event, home)
 
     def withdraw_prompt(self, agent: str, turn_start: float) -> None:
-        """Forget the turn that began then, and its prompt, which a hook has kept from the model."""
+        """Forget the turn that began at ``turn_start``, because a hook kept its prompt from reaching the model."""
         task = agent_tasks.of(self._env, agent)
-        if task and task.turn_start == turn_start:  # a schedule's tick is forgotten already
+        # If the prompt was a tick, its turn has already been forgotten, and the times differ.
+        if task and task.turn_start == turn_start:
             agent_tasks.put(self._env, agent, task.without_last_prompt())
             self._records.withdraw(agent)
 
     def calls_tool(self, agent: str, event: AgentEvent, home: Checkout | None) -> None:
-        """Where no hook reports prompts, the first tool call after a stop begins the turn."""
-        known = agent_tasks.of(self._env, agent)
-        if known and not known.working and _was_sent_back(known, event):
-            self._go_on(agent, event, home)
-        elif not known or not known.working:
+        """Note that the agent is calling a tool.
+
+        If no hook reports prompts, the first tool call after a stop is what begins a new turn.
+        """
+        stored_task = agent_tasks.of(self._env, agent)
+        if stored_task and not stored_task.working and _continues_last_prompt(stored_task, event):
+            self._continue_turn(agent, event, home)
+        elif not stored_task or not stored_task.working:
             logged = DIALECTS[event.harness].with_logged_turn(event)
             if logged.prompt.startswith(background_waits.NOT_THE_USER):
-                self._go_on(agent, event, home)
+                self._continue_turn(agent, event, home)
             else:
                 self._begin(agent, logged, home)
-        is_first_call = event.moment is not Moment.TURN_END and (known is None or known.only_talked)
+        is_first_call = event.moment is not Moment.TURN_END and (stored_task is None or stored_task.only_talked)
         if is_first_call and (task := agent_tasks.of(self._env, agent)):
             agent_tasks.put(self._env, agent, task._replace(only_talked=False))
 
     def ran_tool(self, agent: str) -> None:
-        """A call of the agent or a subagent has ended, and may have written in another repository."""
+        """Note the end of a tool call by the agent or a subagent. The call may have written in another repository."""
         self._records.follow_writes(agent)
 
     def answered(self, agent: str, event: AgentEvent, home: Checkout | None) -> None:
-        """The turn ends. Without a hook for prompts, one that has called no tool becomes known only now."""
+        """End the turn, because the agent has given its final answer."""
+        # If the prompt hook did not run and the agent called no tool, this is the first sign of the turn. Begin the
+        # turn before ending it.
         if DIALECTS[event.harness].may_skip_prompt_hook:
             self.calls_tool(agent, event, home)
         self.stopped(agent, home, answer=event.answer if _may_keep_prompts(home) else "", error=event.error)
@@ -76,35 +96,41 @@ class AgentTurns:
         answer: str | None = None,
         error: str = "",
     ) -> None:
-        """The agent is idle now. ``answer``: None if it was interrupted before it could give one."""
-        known, now = agent_tasks.of(self._env, agent), time.time()
-        if not known or known.since > if_begun_before or not (known.working or error):
+        """Mark the agent as idle, and record how its turn ended.
+
+        ``answer`` is None if the agent was interrupted before it could answer.
+        """
+        task, now = agent_tasks.of(self._env, agent), time.time()
+        if not task or task.since > if_begun_before or not (task.working or error):
             return
-        shown = agent_tasks.summary(answer or "", agent_tasks.MAX_ANSWER_CHARACTERS)
+        answer_summary = agent_tasks.summary(answer or "", agent_tasks.MAX_ANSWER_CHARACTERS)
         self._records.finish(
-            agent, now, home, answer=shown, error=agent_tasks.summary(error), interrupted=answer is None
+            agent, now, home, answer=answer_summary, error=agent_tasks.summary(error), interrupted=answer is None
         )
-        known = agent_tasks.of(self._env, agent) or known  # it may list more histories now
+        # Read the task again, because `finish` may have added repositories to its `histories`.
+        task = agent_tasks.of(self._env, agent) or task
         parked_work.check(self._histories, agent)
-        agent_tasks.put(self._env, agent, known._replace(working=False, since=now, question=None, failed=bool(error)))
+        agent_tasks.put(self._env, agent, task._replace(working=False, since=now, question=None, failed=bool(error)))
 
     def _begin(self, agent: str, event: AgentEvent, home: Checkout | None) -> None:
-        """The agent starts to work. Whether that is a new turn depends on who has made it start."""
+        """Mark the agent as working. Whether a new turn begins depends on who sent the prompt."""
         known = self._task(agent, home)
         match event.trigger.origin:
-            case Origin.SCHEDULE if known.working:  # its subagents or its workflow are still in a turn
-                self._go_on(agent, event, home)
+            case Origin.SCHEDULE if known.working:
+                # The agent's subagents or its workflow are still busy with the current turn.
+                self._continue_turn(agent, event, home)
             case Origin.SCHEDULE:
                 self._begin_tick(agent, event, home)
             case Origin.GOAL if _is_next_round(known, event):
-                self._go_on(agent, event, home)
+                self._continue_turn(agent, event, home)
             case _:
                 self._begin_turn(agent, event, home)
 
     def _begin_turn(self, agent: str, event: AgentEvent, home: Checkout | None) -> None:
         self._records.answer(agent, event.session)
         task, now = self._task(agent, home)._replace(is_new=False), time.time()
-        # Outside of a guarded repository the setting is unknown, so the prompt becomes no task.
+        # Store the prompt as the task only in a guarded repository. Elsewhere it is unknown whether the settings allow
+        # storing prompts.
         if home and _may_keep_prompts(home):
             task = task.with_prompt(event.prompt)
         task = task.with_new_turn(now)._replace(reported_prompt="")
@@ -114,21 +140,26 @@ class AgentTurns:
             task = task._replace(goal=triggers.digest(event.prompt))
         self._set_working(agent, task, event, now)
         self._forget_named_files(agent)
-        parked_work.check(self._histories, agent)  # no hook may have reported the end of the last turn
+        # Check for lost work here too, in case no hook reported the end of the previous turn.
+        parked_work.check(self._histories, agent)
         self._records.begin(agent, event.session, now, _turn_prompt(event, home), home)
 
     def _begin_tick(self, agent: str, event: AgentEvent, home: Checkout | None) -> None:
-        """A schedule's prompt replaces no task, and is recorded as a turn only if it changes something."""
+        """Begin work on a scheduled prompt.
+
+        The prompt does not replace the agent's task. It is recorded as a turn only if the agent changes something.
+        """
         now = time.time()
         self._forget_named_files(agent)
         self._records.begin_tick(agent, now, _turn_prompt(event, home))
         task = self._task(agent, home)
-        if not task.task and home and _may_keep_prompts(home):  # the schedule has opened this session
+        # The session has no task, so the schedule itself started it.
+        if not task.task and home and _may_keep_prompts(home):
             task = task.with_prompt(event.prompt)
         self._set_working(agent, task, event, now)
 
-    def _go_on(self, agent: str, event: AgentEvent, home: Checkout | None) -> None:
-        """The agent works again, and what it writes belongs to its last turn."""
+    def _continue_turn(self, agent: str, event: AgentEvent, home: Checkout | None) -> None:
+        """Mark the agent as working again, without a new turn. What it writes belongs to its previous turn."""
         self._set_working(agent, self._task(agent, home), event, time.time())
         self._records.resume(agent)
 
@@ -145,7 +176,10 @@ class AgentTurns:
         agent_tasks.put(self._env, agent, task._replace(working=True, since=now, question=None))
 
     def _forget_named_files(self, agent: str) -> None:
-        """Naming one of the person's files lets it into the agent's commits of that turn only."""
+        """Forget which files the agent has explicitly named for a commit.
+
+        By naming a file with the user's changes, an agent may include it in commits, but only during the same turn.
+        """
         for history in self._histories.running():
             for checkout in history.checkouts():
                 for path, namer in [*checkout.named.items()]:
@@ -153,10 +187,11 @@ class AgentTurns:
                         checkout.named.pop(path, None)
 
 
-def _was_sent_back(task: AgentTask, event: AgentEvent) -> bool:
-    """Does an idle agent go on with its last prompt, as when a stop hook asks for more?
+def _continues_last_prompt(task: AgentTask, event: AgentEvent) -> bool:
+    """Return true if an idle agent is continuing its last prompt, as when a stop hook tells it to keep working.
 
-    The hook of a new prompt may have been missed. The prompt's id shows that, or else the length of the pause.
+    The alternative is a new prompt whose hook we missed. A different prompt id reveals that, or a long pause if there
+    are no ids.
     """
     if event.prompt or task.failed or task.reported_prompt != _prompt_key(event):
         return False
@@ -168,7 +203,8 @@ def _prompt_key(event: AgentEvent) -> str:
 
 
 def _is_next_round(task: AgentTask, event: AgentEvent) -> bool:
-    """Was the agent's last turn for the same goal? A long transcript may no longer show the goal's text."""
+    """Return true if the agent's previous turn worked towards the same goal as this event."""
+    # In a long transcript, the goal's text may no longer be found. Assume that the goal is unchanged.
     if not event.prompt:
         return bool(task.goal)
     return task.goal == triggers.digest(event.prompt)

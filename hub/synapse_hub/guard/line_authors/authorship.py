@@ -1,4 +1,8 @@
-"""Who made a commit or a stash entry. It is stored in the edit history, so it outlasts the hub."""
+"""Record and look up which agent made each commit and stash entry.
+
+Git's author field does not say, because agents commit under the user's identity. The records are in the edit history,
+so they survive a restart of the hub. In names, "person" means the user.
+"""
 
 from __future__ import annotations
 
@@ -24,10 +28,15 @@ _MAX_EXPECTED_COMMITS = 1000
 
 
 class MadeBy(NamedTuple):
-    """``agent``: who has it now, '' for the person. ``by_session``: a session made it, before the Unix time ``at``.
+    """Who made a commit or a stash entry, and who owns it now.
 
-    ``name``: what its maker went by. A subagent's name stays when its session takes over.
-    ``has_persons_work``: as in `Maker`. ``successor``: the open session to which it has passed, if there is one.
+    Attributes:
+        agent: the current owner, or '' for the user.
+        by_session: true if an agent session made it.
+        at: a Unix time by which it had been made.
+        name: the name that its maker used. A subagent's name stays here after its session has become the owner.
+        has_persons_work: true if an agent's commit includes changes by the user, or changes that an ended session left.
+        successor: the open session that has taken over the maker's task, or ''.
     """
 
     agent: str = ""
@@ -39,7 +48,10 @@ class MadeBy(NamedTuple):
 
 
 class Authorship:
-    """Records and looks up who made commits and stashes. An empty name is the person's.
+    """The records of who made commits and stash entries. An empty agent name stands for the user.
+
+    Git's hooks do not know the id of the commit that they check. So `expect_commit` keeps what the hook found under the
+    current HEAD, and `record_commit` looks that up when the new commit appears.
 
     Methods may raise `CheckoutError`.
     """
@@ -48,17 +60,20 @@ class Authorship:
         self._histories = histories
         self._sessions = sessions
         self.copies = CommitCopies()
-        # By git dir: HEAD when an agent began to commit the person's work. Hooks do not learn the commit's id.
+        # By git dir: the HEAD on which an agent began a commit that includes the user's changes.
         self._mixed_on: dict[str, str] = {}
-        # By git dir and HEAD: the person's lines in the expected commit.
+        # By git dir and HEAD: a description of the user's lines in the expected commit.
         self._corrections: dict[tuple[str, str], str] = {}
-        # Likewise, the other agents for which it is made.
+        # By git dir and HEAD: the other agents on whose behalf the expected commit is made.
         self._partners: dict[tuple[str, str], tuple[str, ...]] = {}
 
     def expect_commit(
         self, here: Checkout, *, has_persons_work: bool, corrections: str, partners: Sequence[str] = ()
     ) -> None:
-        """An agent's commit has passed its check. ``corrections``: from `committed_corrections.describe`."""
+        """Remember the details of an agent's commit that has passed its check, until `record_commit` is called.
+
+        ``corrections`` is the text from `committed_corrections.describe`.
+        """
         self._corrections[here.git_dir, refs.head(here.git_dir)] = corrections
         trim(self._corrections, _MAX_EXPECTED_COMMITS)
         self._partners[here.git_dir, refs.head(here.git_dir)] = tuple(partners)
@@ -69,15 +84,19 @@ class Authorship:
             self._mixed_on.pop(here.git_dir, None)
 
     def record_commit(self, here: Checkout, commit: str, agent: str, *, old_head: str, name: str) -> None:
-        """``name``: what its maker went by, for `log`. A person may have chosen one."""
+        """Record who made a new commit, and tell the user if it includes their corrections.
+
+        ``name`` is the name that the maker used, which `log` shows. A user may have chosen a name too.
+        """
         has_persons_work = self._mixed_on.get(here.git_dir) == old_head
         maker = Maker(agent, self._sessions.id_of(agent), time.time(), name, has_persons_work)
-        parent = old_head if old_head.strip("0") else ""  # the reflog has zeros before the first commit
+        # Before the first commit, the reflog gives an id of all zeros.
+        parent = old_head if old_head.strip("0") else ""
         partners = self._partners.pop((here.git_dir, parent), ())
         keys = tuple(self._sessions.actors.key_of(session_of(partner)) for partner in partners) if agent else ()
         maker = maker._replace(is_tentative=temporary_worktrees.is_at(here.root), partners=keys)
         store = self._histories.of(here).store
-        # A pick or an amend within the same second can give the very same commit again.
+        # A cherry-pick or an amend within the same second can produce the same commit id again. Keep the first record.
         if makers.of(store, "commit", commit) is None:
             makers.record(store, "commit", commit, maker)
         corrections = self._corrections.pop((here.git_dir, parent), "")
@@ -85,7 +104,7 @@ class Authorship:
             self._sessions.notices.add_for_person(session_of(agent), f"Commit {commit[:8]} includes {corrections}.")
 
     def record_copy(self, here: Checkout, commit: str, sources: Iterable[str]) -> None:
-        """Add to a recorded commit which commits it was made from."""
+        """Add to the record of ``commit`` the commits from which it was copied."""
         store = self._histories.of(here).store
         originals = tuple(self.originals(here, sources))
         if originals != (commit,) and (maker := makers.of(store, "commit", commit)):
@@ -101,7 +120,7 @@ class Authorship:
         return list(dict.fromkeys(found))
 
     def record_checkout(self, here: Checkout, agent: str) -> None:
-        """A command of the agent has had Git write the files of another commit."""
+        """Note that the agent ran a command that made Git check out the files of another commit."""
         turns.note_checkout(self._histories.of(here).store, agent)
 
     def record(self, here: Checkout, kind: Kind, keys: Iterable[str], agent: str) -> None:
@@ -110,12 +129,15 @@ class Authorship:
             makers.record(self._histories.of(here).store, kind, key, maker)
 
     def record_first(self, here: Checkout, kind: Kind, keys: Iterable[str], agent: str) -> None:
-        """As `record`, but what has a maker keeps it."""
+        """Record ``agent`` as the maker, but only for the keys that have no maker yet."""
         unrecorded = [key for key in keys if makers.of(self._histories.of(here).store, kind, key) is None]
         self.record(here, kind, unrecorded, agent)
 
     def author(self, here: Checkout, kind: Kind, key: str) -> MadeBy:
-        """What a session made is the person's once its name has gone to another."""
+        """Return who made the commit, stash entry or other object with this key.
+
+        Session names are reused. Once a session's name has gone to another session, what it made belongs to the user.
+        """
         maker = makers.of(self._histories.of(here).store, kind, key)
         if maker is None:
             return MadeBy()
@@ -127,11 +149,14 @@ class Authorship:
         return made
 
     def first_made_at(self, here: Checkout, agent: str) -> float:
-        """When ``agent`` made its first commit, stash entry or rebase, in Unix seconds; infinity if it has none."""
+        """Return the Unix time of the agent's first commit, stash entry or rebase, or infinity if it has made none."""
         facts = self._histories.of(here).store.facts_of_author(agent)
         return min((json.loads(raw).get("at", 0.0) for _, _, raw in facts), default=math.inf)
 
 
 def rebase_step_key(git_dir: str, parent: str) -> str:
-    """The key of the commit that is made in the current rebase while HEAD is ``parent``. Hooks do not learn its id."""
+    """Return a key for the commit that the current rebase makes on top of ``parent``.
+
+    Git's hooks need such a key because they do not know the commit's id.
+    """
     return f"{rebase_key(git_dir)} {parent}"

@@ -1,4 +1,4 @@
-"""The tips of a repository's branches, and how they got there. All functions may raise `CheckoutError`."""
+"""Read the tips of a repository's branches, and their reflogs. All functions may raise `CheckoutError`."""
 
 from __future__ import annotations
 
@@ -16,48 +16,54 @@ _MAX_ENTRIES = 200
 
 
 class BranchLogEntry(NamedTuple):
-    """``action`` has moved a branch to ``commit``."""
+    """One entry of a branch's reflog: ``action`` moved the branch to ``commit``."""
 
     commit: Commit
     action: ReflogMessage
 
 
 def tips(common_dir: str) -> Mapping[str, str]:
-    """The commit of each branch. Starts Git only if a branch may have changed since the last time."""
+    """Return each branch's commit id. This runs Git only if a branch may have changed since the last call."""
     folders = tuple((folder, written_at(folder), *names) for folder, _, names in os.walk(f"{common_dir}/refs/heads"))
-    return _listed(common_dir, (refs.branches_stamp(common_dir), folders))
+    return _cached_tips(common_dir, (refs.branches_stamp(common_dir), folders))
 
 
 def reflog(root: str, branch: str) -> list[BranchLogEntry]:
-    """The latest entries, newest first. Empty for a branch that is deleted or has no reflog."""
+    """Return the branch's latest reflog entries, newest first. A deleted branch, or one without a reflog, has none."""
     entries = reflogs.described(root, f"refs/heads/{branch}", limit=_MAX_ENTRIES)
     return [BranchLogEntry(commit, ReflogMessage.parse(message)) for commit, message in entries]
 
 
 def committed_since(root: str, branch: str, at: float) -> list[str]:
-    """The commits that were made on ``branch`` since that Unix time, newest first, even if it has dropped them."""
+    """Return the commits made on ``branch`` since the Unix time ``at``, newest first, including any that it has
+    dropped.
+    """
     made = (commit for commit, action in reflog(root, branch) if action.verb == "commit")
     return [commit.id for commit in made if commit.committed_at >= int(at)]
 
 
 def originals(log: list[BranchLogEntry], commit: Commit) -> list[str]:
-    """The commits from which rebases and amends have made ``commit``; itself, if ``log`` does not tell.
+    """Trace ``commit`` back through rebases and amends, and return the commits from which it was made.
 
-    Their makers own its content. Whoever has only rebased it does not.
+    Whoever made those commits owns the content, and somebody who only rebased them does not. If ``log`` does not show
+    the origin, return the id of ``commit`` itself.
     """
     ids = [entry.commit.id for entry in log]
     start = ids.index(commit.id) if commit.id in ids else 0
-    found = []
-    for at, (earlier, action) in enumerate(log[start:], start):
+    original_ids = []
+    for index, (earlier, action) in enumerate(log[start:], start):
+        # A rebase keeps the author, the date and the subject, so these identify the original commit.
         if action.verb == "commit" and (earlier.authored, earlier.subject) == (commit.authored, commit.subject):
-            found.append(earlier.id)
-            if action.step != "amend" or at + 1 == len(log):
-                return found
-            commit = log[at + 1].commit
-    return [*found, commit.id]
+            original_ids.append(earlier.id)
+            if action.step != "amend" or index + 1 == len(log):
+                return original_ids
+            # Continue with the commit that was amended, which is the next older entry.
+            commit = log[index + 1].commit
+    return [*original_ids, commit.id]
 
 
 @lru_cache(maxsize=32)
-def _listed(common_dir: str, _stamp: object) -> Mapping[str, str]:
+def _cached_tips(common_dir: str, _stamp: object) -> Mapping[str, str]:
+    """List the branch tips. ``_stamp`` is only part of the cache key, and changes when a branch may have changed."""
     repository = git.Access(git.scrubbed(os.environ), ("--git-dir", common_dir))
     return {ref.removeprefix("refs/heads/"): tip for ref, tip in ref_lists.tips(repository, "refs/heads").items()}

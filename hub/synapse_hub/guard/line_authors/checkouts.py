@@ -1,4 +1,8 @@
-"""Open checkouts for hooks, and find the guarded ones that paths lie in."""
+"""Open the checkouts that hooks refer to, and find the guarded checkout that contains a path.
+
+A checkout is "guarded" if synapse-git is installed in it. If a checkout is a submodule, ``outer`` is the checkout
+around it.
+"""
 
 from __future__ import annotations
 
@@ -17,14 +21,17 @@ from synapse_hub.writer import Hub
 
 
 class Located(NamedTuple):
-    """Paths in one guarded checkout, as its claims spell them."""
+    """A guarded checkout, and paths in it in the form that claims on files use."""
 
     here: Checkout
     paths: list[str]
 
 
 class Checkouts:
-    """Checkouts come with their settings read. Methods may raise `CheckoutError` and `AnotherHub`."""
+    """A factory for `Checkout` objects whose settings are already loaded.
+
+    Methods may raise `CheckoutError`, or `AnotherHub` if a different hub is responsible for the repository.
+    """
 
     def __init__(self, hub: Hub) -> None:
         self._hub = hub
@@ -39,7 +46,7 @@ class Checkouts:
         return self.opened(checkout.around_hook(root, self._git_env))
 
     def opened(self, here: Checkout) -> Checkout:
-        """``here``, if this hub is the one that grants claims there."""
+        """Load the settings of ``here``, check that this hub grants the claims there, and return it."""
         return self._with_settings(here, git_settings.of(here.outer))
 
     def _with_settings(self, here: Checkout, settings: dict[str, str]) -> Checkout:
@@ -58,41 +65,46 @@ class Checkouts:
 
 
 class CheckoutLookup:
-    """Finds guarded checkouts for one run of a hook, and opens each only once. It raises as `Checkouts` does."""
+    """A cache of guarded checkouts for one run of a hook, so that each is opened only once.
+
+    Methods may raise `CheckoutError` and `AnotherHub`.
+    """
 
     def __init__(self, checkouts: Checkouts, known: Checkout | None = None) -> None:
         self._checkouts = checkouts
         self._by_root: dict[str, Checkout | None] = {known.root: known} if known else {}
         self._by_path: dict[str, tuple[Checkout, str] | None] = {}
-        # Those in which the hook's call would change core.hooksPath.
+        # The checkouts in which the agent's tool call would change core.hooksPath.
         self.with_new_hooks_path: list[Checkout] = []
 
     def around(self, directory: str) -> Checkout | None:
         return next((here for here, _ in self.locate([f"{directory}/."])), None)
 
     def locate(self, paths: Sequence[str], *, follows: bool = True) -> list[Located]:
-        """The absolute ``paths`` by checkout.
+        """Group the absolute ``paths`` by the guarded checkout that contains them.
 
-        What lies outside of any repository, in one without the guard, or in a git dir, is left out. A link counts for
-        itself, and if the tool ``follows`` it, also for the file that it leads to.
+        Paths outside any repository, in an unguarded repository, or in a git dir are left out. A symlink is listed
+        under its own path. If ``follows`` is true, because the tool follows symlinks, the link's target is listed too.
         """
         claimable: dict[Checkout, dict[str, None]] = {}
         linked = [os.path.realpath(path) for path in paths if follows and os.path.islink(path)]
         for path in [*paths, *linked]:
             if path not in self._by_path:
                 self._by_path[path] = self._find(path)
-            if place := self._by_path[path]:
-                claimable.setdefault(place[0], {})[place[1]] = None
+            if location := self._by_path[path]:
+                checkout_of_path, claim_path = location
+                claimable.setdefault(checkout_of_path, {})[claim_path] = None
         return [Located(here, [*spelled]) for here, spelled in claimable.items()]
 
     def visited(self) -> list[Checkout]:
-        """The guarded checkouts that have been looked up so far."""
+        """Return the guarded checkouts that have been looked up so far."""
         return [here for here in self._by_root.values() if here]
 
     def worktrees(self, here: Checkout, *, on_branch: str | None = None) -> Iterator[Checkout]:
-        """All worktrees of the repository that can be opened, ``here`` included.
+        """Yield all worktrees of the repository that can be opened, including ``here``.
 
-        Opening one may start Git, and there can be hundreds. So pass ``on_branch`` if only that one matters.
+        Opening a worktree may run Git, and there can be hundreds. So pass ``on_branch`` if only the worktree on that
+        branch matters.
         """
         for git_dir in checkout.all_git_dirs(here.common_dir):
             with suppress(SynapseError):
@@ -114,6 +126,7 @@ class CheckoutLookup:
         if root not in self._by_root:
             here = self._checkouts.at(root)
             here.cache_ids()
-            # A tool that displaces Git's hooks does not mean to switch off those of the agents.
+            # Check whether synapse-git is installed, and not whether its Git hooks are active. Another tool may have
+            # replaced the Git hooks, and that should not turn off the checks in the agents' hooks.
             self._by_root[root] = here if here.installed() or here.outer.installed() else None
         return self._by_root[root]

@@ -1,4 +1,8 @@
-"""The Git command that a hook interrupts: what it is called, and how whoever typed it gets out of it."""
+"""Identify the Git operation during which a hook runs, and the commands that abort or retry it.
+
+If a hook refuses a commit in the middle of a rebase, the message must suggest ``git rebase --abort`` or ``git rebase
+--continue``. Start at `under_way`.
+"""
 
 from __future__ import annotations
 
@@ -14,13 +18,20 @@ from synapse_hub.shell.model.options import arguments
 # Options of Git itself that take their value from the next word.
 GIT_OPTIONS = "C c git-dir work-tree namespace exec-path config-env super-prefix"
 
-# Of the moves that Git makes in the checkout before it asks for the reference, those that leave files where they are.
-_STAYING = {"--soft": "", "--mixed": "git reset -q", "": "git reset -q"}
-_RESETS = ("--soft", "--mixed", "--hard", "--merge", "--keep")
+# `git reset` updates the index and the files before it asks the hook about the ref. These modes leave the files alone.
+# Each maps to the command that undoes its effect on the index, or to '' if it has none.
+_UNDO_BY_RESET_MODE = {"--soft": "", "--mixed": "git reset -q", "": "git reset -q"}
+_RESET_MODES = ("--soft", "--mixed", "--hard", "--merge", "--keep")
 
 
 class Operation(NamedTuple):
-    """``name``: the Git command; ``way_out``: what gives it up, '' where nothing was begun; ``again``: tries anew."""
+    """A Git operation that a hook may stop.
+
+    Attributes:
+        name: the Git subcommand, such as ``rebase``.
+        way_out: the command line that aborts it, or '' if there is nothing to abort.
+        again: the command line that retries or continues it.
+    """
 
     name: str
     way_out: str
@@ -28,60 +39,72 @@ class Operation(NamedTuple):
 
 
 def under_way(git_dir: str, hook: str, pid: int) -> Operation:
-    """What is going on in ``git_dir`` while ``hook`` runs for the process ``pid``."""
+    """Return the operation that is in progress in ``git_dir`` while ``hook`` runs for the Git process ``pid``."""
     words = processes.command_line(pid)
-    typed = subcommand(words) or "commit"
-    if typed == "receive-pack":
+    running = subcommand(words) or "commit"
+    if running == "receive-pack":
         return Operation("push", "", "git push …")
     operation = operations.unfinished(git_dir)
     if operation and operation.is_applying:
-        return Operation(operation.command, f"git {operation.abort}", _retry(git_dir, operation.command, typed, pid))
-    if typed != "revert":
-        way_out = _back(typed, words) if hook == "reference-transaction" else ""
-        return Operation(typed, way_out, f"git {typed} …")
+        return Operation(operation.command, f"git {operation.abort}", _retry(git_dir, operation.command, running, pid))
+    if running != "revert":
+        way_out = _undo_command(running, words) if hook == "reference-transaction" else ""
+        return Operation(running, way_out, f"git {running} …")
     if operations.is_in_series(git_dir):
-        return Operation(typed, "git revert --abort", "git commit && git revert --continue")
-    # Of a single one that met no conflict Git keeps no trace, so there is nothing to abort or to continue.
-    return Operation(typed, "git reset --merge", "git commit")
+        return Operation(running, "git revert --abort", "git commit && git revert --continue")
+    # Git keeps no state for the revert of a single commit without conflicts, so `--abort` and `--continue` would fail.
+    return Operation(running, "git reset --merge", "git commit")
 
 
-def _retry(git_dir: str, command: str, typed: str, pid: int) -> str:
-    """The line that goes on with the unfinished ``command``, after a hook has stopped ``typed``."""
+def _retry(git_dir: str, command: str, running: str, pid: int) -> str:
+    """Return the command line that continues the unfinished ``command``, after a hook has stopped ``running``."""
     resume = f"git {command} --continue"
-    if typed == "commit":
+    if running == "commit":
         parent, *_ = processes.look_up(pid) or (0,)
-        is_its_step = subcommand(processes.command_line(parent)) == command
-        return resume if is_its_step else "git commit …"
+        is_step_of_command = subcommand(processes.command_line(parent)) == command
+        return resume if is_step_of_command else "git commit …"
     if operations.is_squashing(git_dir):
         return f"git commit --amend --no-edit && {resume}"
-    if operations.last_step_at(git_dir):  # newer Git does not commit by itself a step that a hook has stopped
+    # Newer versions of Git do not commit a step on `--continue` if a hook has stopped that step's commit.
+    if operations.last_step_at(git_dir):
         return f"git commit && {resume}"
     return resume
 
 
 def rebase_key(git_dir: str) -> str:
-    """What tells the rebase or bisection that is in progress from any other; '' if there is none."""
+    """Return a key that identifies the rebase or bisection in progress, or '' if there is none."""
     began = operations.detached_at(git_dir)
     return operations.key(git_dir, began) if began else ""
 
 
 def open_merges(git_dir: str) -> dict[str, str]:
-    """The merge, pick or revert that waits for its commit: its name, by a key like `rebase_key`."""
+    """Return the merge, cherry-pick or revert that is waiting for its commit, as ``{key: command name}``.
+
+    The keys have the same form as those of `rebase_key`.
+    """
     return {operations.key(git_dir, began): command for command, began in operations.open_merges(git_dir).items()}
 
 
 def operation_keys(git_dir: str) -> set[str]:
-    """The keys of all operations in progress."""
+    """Return the keys of all operations in progress."""
     return {rebase_key(git_dir), *open_merges(git_dir)} - {""}
 
 
 def index_lags(git_dir: str) -> bool:
-    """Has a commit moved ``HEAD``, and not put its index in place yet? Until then its files look unfinished."""
+    """Return true if a commit has moved ``HEAD``, but has not put its new index in place yet.
+
+    Until it has, the committed files still appear to have uncommitted changes.
+    """
     return 0 < written_at(git_dir + "/index.lock") < refs.head_moved_at(git_dir)
 
 
 def taken_over(git_dir: str) -> tuple[list[str], float]:
-    """Of an operation that waits for its author: the commits whose changes it takes over, and since when it waits."""
+    """Describe an operation that has stopped and waits for its author, such as a merge with conflicts.
+
+    Returns:
+        The ``git rev-list`` arguments for the commits whose changes it brings in, and the time at which it stopped.
+        ``([], 0.0)`` if there is no such operation.
+    """
     for ref, since in operations.stop_times(git_dir).items():
         merged = operations.merged_heads(git_dir)
         return [*merged, "^HEAD"] if merged else [f"{ref}^!"], since
@@ -89,7 +112,11 @@ def taken_over(git_dir: str) -> tuple[list[str], float]:
 
 
 def subcommand(line: Sequence[str]) -> str:
-    """The Git command in ``line``, the first of which is Git itself; '' if there is none."""
+    """Return the Git subcommand in a command line that starts with the Git program, or '' if there is none.
+
+    >>> subcommand(["git", "-C", "repo", "commit", "-a"])
+    'commit'
+    """
     program = os.path.basename(line[0])
     if program.startswith("git-"):
         return program.removeprefix("git-")
@@ -97,10 +124,14 @@ def subcommand(line: Sequence[str]) -> str:
     return next(filter(None, operands), "")
 
 
-def _back(typed: str, words: Sequence[str]) -> str:
-    """What undoes a move of the checkout whose reference then stayed where it was; '' if nothing has moved."""
-    if typed in ("merge", "checkout", "switch"):
+def _undo_command(running: str, words: Sequence[str]) -> str:
+    """Return the command that restores the index and the files after a hook has refused the ref update of ``running``.
+
+    Commands such as ``git merge`` have already changed them by then. The result is '' if nothing has changed.
+    """
+    if running in ("merge", "checkout", "switch"):
         return "git reset --merge"
-    if typed != "reset":
+    if running != "reset":
         return ""
-    return _STAYING.get(next((word for word in words if word in _RESETS), ""), "git reset --merge")
+    mode = next((word for word in words if word in _RESET_MODES), "")
+    return _UNDO_BY_RESET_MODE.get(mode, "git reset --merge")

@@ -1,7 +1,9 @@
-"""Decide whose environment tells the hub where Git's configuration is.
+"""Read synapse-git's settings from Git's configuration, without letting an agent weaken them.
 
-The person's does, and so does that of an agent's program, which the person has started. An agent chooses the
-environment of its commands, so that can only make the guard stricter.
+Variables such as ``GIT_CONFIG_GLOBAL`` change where Git's configuration files are. This file calls such a set of
+locations `Places`. The hub trusts the user's environment, and the environment of an agent program that the user
+started. But an agent can set any variable for the commands that it runs. So settings from a command's environment count
+only if they make the guard stricter.
 """
 
 from __future__ import annotations
@@ -17,23 +19,27 @@ from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.config_places import Places
 from synapse_hub.guard.transport.hook_call import HookCall
 
+# For each scope of Git's configuration, the variable that moves its file.
 _MOVED_BY = {"global": "GIT_CONFIG_GLOBAL", "system": "GIT_CONFIG_SYSTEM"}
 _MAX_CACHED = 1000
 
-# By an agent's directory and variables: the stamp of a record that has them. Every hook asks, so this must be cheap.
+# A cache, because `follow_agent` runs for every hook and must be cheap. It maps an agent's directory and variables to
+# the stamp that the record file had when it was last found to be up to date for them.
 _up_to_date: dict[tuple[str, str], files.Stamp] = {}
 
 log = logging.getLogger("synapse_hub")
 
 
 def follow_agent(hook: HookCall, directory: str, *, also_unguarded: bool = False) -> None:
-    """Remember where the program that sent this hook has Git's configuration, for the repository of ``directory``.
+    """Record where Git's configuration is for the agent program that sent this hook.
+
+    The record applies to the repository that contains ``directory``.
 
     Raises: SynapseError.
     """
-    question = directory, repr(config_places.of(hook.env))
+    cache_key = directory, repr(config_places.of(hook.env))
     stamp = files.stamp(config_places.record_file(os.environ))
-    if _up_to_date.get(question) == stamp:
+    if _up_to_date.get(cache_key) == stamp:
         return
     root = layout.root_around(directory)
     if not root:
@@ -42,18 +48,19 @@ def follow_agent(hook: HookCall, directory: str, *, also_unguarded: bool = False
     if config_places.is_remembered(os.environ, root, places):
         if len(_up_to_date) > _MAX_CACHED:
             _up_to_date.clear()
-        _up_to_date[question] = stamp
+        _up_to_date[cache_key] = stamp
         return
     if not (also_unguarded or layout.guarded_root(root)) or _was_started_by_an_agent(hook):
         return
     try:
         config_places.remember_agents(os.environ, root, places)
     except (CheckoutError, OSError) as error:  # a full disk must not keep the call from being checked
+        # Only log the error. A full disk must not prevent the check of the agent's tool call.
         log.warning("the place of Git's configuration for %s was not stored: %s", root, error)
 
 
 def of(here: Checkout) -> dict[str, str]:
-    """The user's `Checkout.settings` for ``here``. Raises: CheckoutError."""
+    """Return the user's `Checkout.settings` for ``here``. Raises: CheckoutError."""
     values = git_config.cached(here.git_dir).settings
     if not any(settings.refuses_commits(key, value) for key, value in values.items()):
         return dict(values)
@@ -61,15 +68,17 @@ def of(here: Checkout) -> dict[str, str]:
 
 
 def for_git_hook(call: HookCall, here: Checkout) -> dict[str, str]:
-    """The `Checkout.settings` by which a Git command in ``here`` is checked. Raises: SynapseError."""
-    users = config_places.recall(os.environ, here.git_dir)
-    own = config_places.of(call.env, here.root)
-    if own == users or _is_persons(call, here):
-        return _read(here, own)
-    values, wanted = _read(here, users), _read(here, own)
+    """Return the `Checkout.settings` with which to check a Git command in ``here``. Raises: SynapseError."""
+    user_places = config_places.recall(os.environ, here.git_dir)
+    command_places = config_places.of(call.env, here.root)
+    if command_places == user_places or _is_persons(call, here):
+        return _read(here, command_places)
+    # An agent's command has a different configuration than the user. Start from the user's settings, and accept each of
+    # the command's policies only if it is at least as strict.
+    values, command_values = _read(here, user_places), _read(here, command_places)
     for setting in settings.POLICIES:
         key = setting.key.lower()
-        word = setting.parse(wanted[key]) if key in wanted else None
+        word = setting.parse(command_values[key]) if key in command_values else None
         is_valid = key not in values or not settings.is_wrong(key, values[key])
         if word and is_valid and not setting.is_looser(word, than=setting.get(values)):
             values[key] = word
@@ -77,11 +86,13 @@ def for_git_hook(call: HookCall, here: Checkout) -> dict[str, str]:
 
 
 def _read(here: Checkout, places: Places) -> dict[str, str]:
-    """Skip the mistakes in moved files. Hubs before 0.6.0 did not read those, and so let commits pass."""
+    """Read the settings from the configuration files at ``places``."""
     config = git_config.cached(here.git_dir, places)
     moved = [scope for scope, variable in _MOVED_BY.items() if variable in places]
     if not moved:
         return dict(config.settings)
+    # Some invalid settings make every commit fail. Skip those in files that a variable has moved. Hubs before 0.6.0 did
+    # not read such files, so commits that they allowed would now be refused.
     entries = []
     for entry in config.entries:
         if entry.scope not in moved or not settings.refuses_commits(entry.key, entry.value):
@@ -90,6 +101,7 @@ def _read(here: Checkout, places: Places) -> dict[str, str]:
 
 
 def _is_persons(call: HookCall, here: Checkout) -> bool:
+    """Return true if the user, and not an agent, ran the hook's Git command."""
     if call.env.get("SYNAPSE_AGENT") or agent_names.default_agent(here.git_dir):
         return False
     return not agent_names.within_agent({**os.environ, **call.env}, call.pid)

@@ -12,20 +12,26 @@ from synapse_hub.watch.repository_history import RepositoryHistory
 
 
 def resolved(paths: Sequence[str]) -> list[str]:
-    """Each path with the links above it resolved; and where it is a link itself, also the file that it leads to."""
+    """Return each path with the symlinks in its directories resolved.
+
+    If a path is itself a symlink, add its target too.
+    """
     itself = (os.path.join(real_directories.of(os.path.dirname(path)), os.path.basename(path)) for path in paths)
     return [*dict.fromkeys([*itself, *(os.path.realpath(path) for path in paths if os.path.islink(path))])]
 
 
 def files_in(history: RepositoryHistory, here: Checkout, paths: Sequence[str]) -> list[str]:
-    """Those of the absolute ``paths`` that lie in ``here``, as Git calls them there."""
+    """Return the absolute ``paths`` that are inside ``here``, converted to the relative names that Git uses there."""
     watched = history.checkout(here)
     files = relative(watched.root, resolved(paths))
     return [watched.recorder.tree.spelled(path) for path in files] if here.folds() else files
 
 
 def relative(root: str, paths: Iterable[str]) -> list[str]:
-    """Those of the `resolved` ``paths`` that lie below ``root`` and outside of a git dir, relative to it."""
+    """Make ``paths`` relative to ``root``, leaving out those outside of it or inside a git dir.
+
+    The paths must already have gone through `resolved`.
+    """
     inside = (
         repo_paths.from_bytes(os.fsencode(path[len(root) + 1 :])) for path in paths if path.startswith(root + "/")
     )
@@ -33,5 +39,8 @@ def relative(root: str, paths: Iterable[str]) -> list[str]:
 
 
 def is_same(here: Checkout, typed: str, full: str) -> bool:
-    """Does the absolute path ``typed`` lead to the file ``full`` of ``here``, whose links are resolved?"""
+    """Return true if the absolute path ``typed``, as a tool call wrote it, leads to the file ``full`` in ``here``.
+
+    ``full`` must have its symlinks resolved.
+    """
     return here.fold(full) in map(here.fold, resolved([os.path.normpath(typed)]))

@@ -1,4 +1,8 @@
-"""When a turn is over, report the person's lines that it parked in a commit and then lost."""
+"""Report the user's uncommitted lines that an agent put into a commit and then lost.
+
+An agent may "park" the user's lines in Git for a while, as in a temporary commit. If it then drops or rewrites that
+commit, the lines can vanish. This is checked when the agent's turn (its work on one prompt) is over.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +25,10 @@ log = logging.getLogger("synapse_hub")
 
 
 def check(histories: Histories, session: str) -> None:
-    """What cannot be checked now stays on record, and is checked after the next turn."""
+    """Record a loss for any lines that the session parked and that no longer exist.
+
+    Lines that cannot be checked now stay on record, and are checked after the next turn.
+    """
     for history in histories.running():
         try:
             _check_repository(history, session)
@@ -38,11 +45,13 @@ def _check_repository(history: RepositoryHistory, session: str) -> None:
     history.sync({})
     checkouts = {watched.recorder.id: watched for watched in history.checkouts()}
     known_tips = lost_commits.tips(history.store)
-    # The newest copy comes first. Its report covers the same lines in older ones.
+    # Check the newest copy first. Its report also covers the same lines in older copies.
     for parked in sorted(records, key=lambda parked: -parked.copy.at):
         watched = checkouts.get(parked.worktree)
         if watched and watched.recorder.tree.exists():
-            if parking.is_under_way(watched.recorder.tree):  # the next turn may yet resolve them away
+            # A Git operation is unfinished. The next turn may still drop the lines when it resolves a conflict, so
+            # check them later.
+            if parking.is_under_way(watched.recorder.tree):
                 continue
             with watched.locked():
                 _record_if_lost(watched.recorder, parked, known_tips)

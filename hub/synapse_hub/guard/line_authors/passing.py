@@ -1,4 +1,8 @@
-"""Mark an agent's uncommitted lines as passed to a successor. No file changes."""
+"""Mark an agent's uncommitted lines as "passed", that is, handed over to another agent.
+
+If Ana (the "giver") hands her task to Ben (the "successor"), Ben may treat her lines as his. `mark` records that in
+`Writer.passed_to`, which the edit history stores with each line. No file changes.
+"""
 
 from __future__ import annotations
 
@@ -26,15 +30,20 @@ def mark(
     in_scope: Callable[[str], bool],
     holders: Collection[str],
 ) -> list[str]:
-    """Pass the giver's lines in the files that are ``in_scope``, and return those files. Raises: CheckoutError.
+    """Pass the giver's lines in the files that are ``in_scope``, and return those files.
 
-    Lines that were passed to the giver go along. The person's never do, nor those that may be the person's.
-    ``holders``: the agents that have claims here. They keep what was passed to them earlier.
+    Lines that were earlier passed to the giver are passed on too. Lines that the user wrote, or may have written, are
+    never passed.
+
+    Args:
+        holders: the agents that have claims on files here. They keep the lines that were passed to them earlier.
+
+    Raises: CheckoutError.
     """
-    handed, new_mark = sessions.viewpoint(giver), sessions.actors.key_of(successor)
+    viewpoint, successor_key = sessions.viewpoint(giver), sessions.actors.key_of(successor)
 
     def passes(writer: Writer) -> bool:
-        if holder := handed.successor(writer):
+        if holder := viewpoint.successor(writer):
             return is_called(holder, giver)
         if writer.passed_to in holders or sessions.has_hooks(writer.passed_to):
             return False
@@ -43,17 +52,18 @@ def mark(
     def marked(writer: Writer) -> Writer:
         if not passes(writer):
             return writer
+        # If the lines return to the agent that wrote them, just remove the mark.
         comes_back = all(is_called(agent, successor) for agent in writer.agents)
-        return replace(writer, passed_to="" if comes_back else new_mark)
+        return replace(writer, passed_to="" if comes_back else successor_key)
 
     recorder = watched.recorder
     with watched.lock:
         watched.sync(thorough=True)
         states = recorder.store.files(recorder.id, FileSet.ALL)
-        written = {path for path, state in states.items() if any(map(passes, state.ownership.owners))}
-        paths = set(filter(in_scope, written))
-        if paths and paths != written:
-            paths |= written & _other_names(Work.of(recorder), paths)
+        givers_paths = {path for path, state in states.items() if any(map(passes, state.ownership.owners))}
+        paths = set(filter(in_scope, givers_paths))
+        if paths and paths != givers_paths:
+            paths |= givers_paths & _other_names(Work.of(recorder), paths)
         relabel.files(recorder.store, recorder.id, paths, marked)
         recent = recorder.store.entries_naming(giver, _began(sessions, giver), math.inf)
         replaced = [stored for stored in recent if stored.worktree == recorder.id and stored.entry.writer.agents]
@@ -64,14 +74,19 @@ def mark(
 
 
 def join_turn(watched: WatchedCheckout, ended: Actor, parent: str) -> list[str]:
-    """Count the changes of a session in the turn of the parent that has waited for it. Raises: CheckoutError.
+    """Count an ended session's changes as part of the turn of the parent that waited for it.
 
-    Returns the files in which such changes are uncommitted.
+    A turn is all that an agent does for one prompt.
+
+    Returns:
+        The files in which those changes are still uncommitted.
+
+    Raises: CheckoutError.
     """
 
     def joined(writer: Writer) -> Writer:
-        is_its = ended.name in writer.awaited_by or _is_givers(writer, ended.name, parent)
-        if not is_its or parent in writer.awaited_by:
+        is_by_ended_session = ended.name in writer.awaited_by or _is_givers(writer, ended.name, parent)
+        if not is_by_ended_session or parent in writer.awaited_by:
             return writer
         return replace(writer, awaited_by=(*writer.awaited_by, parent))
 
@@ -94,7 +109,7 @@ def join_turn(watched: WatchedCheckout, ended: Actor, parent: str) -> list[str]:
 
 
 def _copy_turns(store: Store, worker: Actor, run_name: str) -> None:
-    """Give a run the turns of its worker, since scripts name them under the run's name."""
+    """Record the worker's turns under the name of its run too, because scripts refer to them by that name."""
     for turn in turns.of(store, worker.name):
         if turn.start >= worker.began:
             turns.record_alias(store, turn, run_name)
@@ -106,7 +121,11 @@ def _began(sessions: Sessions, agent: str) -> float:
 
 
 def _is_givers(writer: Writer, giver: str, successor: str) -> bool:
-    """A change that either of the two has made counts too. A delegate's commands overlap with its starter's call."""
+    """Return true if the change is the giver's, or was made by either the giver or the successor.
+
+    The second case arises when one agent starts another. The commands of the started agent run during the starter's
+    tool call, so the history cannot tell which of the two made a change.
+    """
     if writer.is_doubtful or writer.how == "git":
         return False
     if writer.subagent == giver:
@@ -116,7 +135,10 @@ def _is_givers(writer: Writer, giver: str, successor: str) -> bool:
 
 
 def _other_names(work: Work, paths: Collection[str]) -> set[str]:
-    """Both names of each renamed file that has one of them among ``paths``. Half a rename cannot be committed."""
+    """Return the old and the new name of each renamed file that has either name in ``paths``.
+
+    Both must be passed together, because half of a rename cannot be committed.
+    """
     files = work.files()
     deleted = {file.base.id: file.path for file in files if file.base and not file.mode}
     names = set()

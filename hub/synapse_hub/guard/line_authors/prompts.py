@@ -1,6 +1,6 @@
-"""Remember the checkout as it was at the person's prompt, to tell what has changed since.
+"""Remember the state of a checkout when the user sends a prompt, in order to find out later what has changed since.
 
-Functions may raise `CheckoutError`.
+A "turn" is the agent's work on one prompt. Functions may raise `CheckoutError`.
 """
 
 from __future__ import annotations
@@ -20,9 +20,13 @@ _KIND = "prompt-1"
 
 
 class Prompt(msgspec.Struct, frozen=True):
-    """``at``: the start of its turn, in Unix seconds. ``last_entry``: the history's newest id then.
+    """The state of a checkout at the time of a prompt.
 
-    ``branch``: what the history's ``worktree`` had checked out, empty for a detached HEAD.
+    Attributes:
+        at: the start of the prompt's turn, in Unix seconds.
+        last_entry: the id of the newest entry in the edit history at that time.
+        worktree: the checkout's id in the edit history.
+        branch: the branch that was checked out, or empty for a detached HEAD.
     """
 
     at: float
@@ -32,7 +36,10 @@ class Prompt(msgspec.Struct, frozen=True):
 
 
 def record(recorder: Recorder, here: Checkout, session: str) -> None:
-    """Note that a prompt began the session's newest turn. Call it after a sync point."""
+    """Record the checkout's state for the prompt that began the session's newest turn.
+
+    Call this only after the edit history has recorded all pending changes.
+    """
     store = recorder.store
     if turn := turns.newest(store, session):
         branch = os.fsencode(refs.branch(here.git_dir))
@@ -41,7 +48,7 @@ def record(recorder: Recorder, here: Checkout, session: str) -> None:
 
 
 def of_turn(store: Store, agent: str) -> Prompt | None:
-    """The prompt of the agent's newest turn; None if no hook reported one in this repository."""
+    """Return the prompt of the agent's newest turn, or None if no hook reported it in this repository."""
     turn = turns.newest(store, agent)
     if turn is None:
         return None
@@ -53,8 +60,9 @@ def of_turn(store: Store, agent: str) -> Prompt | None:
 
 
 def edited_since(recorder: Recorder, here: Checkout, prompt: Prompt) -> set[str]:
-    """The tracked files that the person has changed, or may have, after ``prompt``."""
+    """Return the tracked files that the user has changed, or may have changed, after ``prompt``."""
     store = recorder.store
+    # For each edited file, whether HEAD has it.
     in_head: dict[str, bool] = {}
     copied_late = set()
     count = store.newest_entry_id() - prompt.last_entry
@@ -64,16 +72,18 @@ def edited_since(recorder: Recorder, here: Checkout, prompt: Prompt) -> set[str]
             copied_late.add(stored.path)
         elif not entry.ignored and _may_be_the_person(entry.writer):
             in_head[stored.path] = bool(entry.at_head)
-    # A file that is very large, or saved very often, does not get an entry for each save.
+    # A file that is very large, or saved very often, does not get an entry for each save. For such a file, use the time
+    # of its last change instead.
     for path, state in store.files(recorder.id, FileSet.NOT_IGNORED).items():
         is_newer = state.stamp.changed_ns / 1e9 > prompt.at
         is_sampled = bool(state.pending) or path in copied_late
         if is_sampled and is_newer and any(map(_may_be_the_person, state.ownership.owners)):
             in_head[path] = bool(state.base)
-    new = {path for path in in_head if not in_head[path]}
-    if new:
-        new -= set(git.output(here.root, "ls-files", "-z", "--", *uncommitted.specs(new)).split("\0"))
-    return in_head.keys() - new
+    # A file that HEAD does not have counts as tracked only if it is in the index.
+    untracked = {path for path in in_head if not in_head[path]}
+    if untracked:
+        untracked -= set(git.output(here.root, "ls-files", "-z", "--", *uncommitted.specs(untracked)).split("\0"))
+    return in_head.keys() - untracked
 
 
 def _may_be_the_person(writer: Writer) -> bool:

@@ -1,4 +1,7 @@
-"""Resolve the links in a directory's path, once for each run of a hook. An edit asks for the same one many times."""
+"""Cache `os.path.realpath` for directories during one run of a hook.
+
+The check of a single edit resolves the same directory many times.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +23,7 @@ def cached() -> Iterator[None]:
 
 
 def of(directory: str) -> str:
-    """As `os.path.realpath`."""
+    """Return ``os.path.realpath(directory)``. Inside a `cached` block, the result is reused."""
     known = _cache.get({})
     if directory not in known:
         known[directory] = os.path.realpath(directory)

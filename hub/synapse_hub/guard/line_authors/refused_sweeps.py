@@ -1,4 +1,9 @@
-"""Unstage the person's files that an agent has staged for a refused commit, once it goes on without that commit."""
+"""Unstage the user's files after an agent has given up a refused commit.
+
+Say an agent runs ``git add -A && git commit``, which also stages files that the user is editing. This file calls that a
+"sweep". The commit is refused unless the user approves it, but the files stay staged. So `RefusedSweeps` remembers
+their earlier index entries, and restores those when the agent moves on without the commit.
+"""
 
 from __future__ import annotations
 
@@ -22,21 +27,21 @@ from synapse_hub.checkouts.index_entries import UNMERGED, FileEntries
 from synapse_hub.guard.line_authors.work_owners import WorkOwners
 from synapse_hub.guard.sessions.registry import Sessions
 
-# A change of the record's form needs another kind.
+# The key under which the edit history stores a `_Sweep`. Use a new key whenever the record's format changes.
 _KIND = "swept-entries-1"
 
 log = logging.getLogger("synapse_hub")
 
 
 class _SweptFile(msgspec.Struct):
-    """``before``: its index entry before an agent staged it."""
+    """A file that an agent has staged: its index entry ``before`` that, and its entries ``after``."""
 
     before: str
     after: FileEntries
 
 
 class _Refusal(msgspec.Struct):
-    """``paths`` have stopped a commit of ``agent``. ``question`` is only for releases before 0.12.0."""
+    """A commit by ``agent`` that was refused because of ``paths``. Only releases before 0.12.0 use ``question``."""
 
     agent: str
     question: str
@@ -44,6 +49,8 @@ class _Refusal(msgspec.Struct):
 
 
 class _Sweep(msgspec.Struct):
+    """The record for one checkout: the user's files that agents have staged, and the latest refused commit."""
+
     files: dict[bytes, _SweptFile] = {}
     refusal: _Refusal | None = None
 
@@ -52,19 +59,23 @@ _DECODER = msgspec.msgpack.Decoder(_Sweep)
 
 
 class RefusedSweeps:
-    """The edit history has one record for each checkout. Thread-safe. Paths are as Git calls them."""
+    """The tracker of sweeps. It keeps one record for each checkout in the edit history.
+
+    Thread-safe. Paths are relative to the checkout, as Git prints them.
+    """
 
     def __init__(self, work: WorkOwners, sessions: Sessions) -> None:
         self._work = work
         self._sessions = sessions
         self._locks = defaultdict[str, threading.Lock](threading.Lock)
-        # By agent and call: the entries that it is about to replace.
+        # By agent and tool call id: the index entries that the call is about to replace.
         self._expected: dict[tuple[str, str], dict[Checkout, dict[str, FileEntries]]] = {}
-        # By session: where its last commit was refused, which need not be where it works.
+        # By session: the checkout in which its last commit was refused. The session may normally work in another
+        # checkout.
         self._refused_in: dict[str, Checkout] = {}
 
     def expect(self, agent: str, call_id: str, here: Checkout, paths: Collection[str]) -> None:
-        """The call will stage these files of the person's, if it runs. Raises: CheckoutError."""
+        """Save the index entries of the user's files that a tool call will stage if it runs. Raises: CheckoutError."""
         if paths:
             by_checkout = self._expected.setdefault((agent, call_id), {})
             by_checkout.setdefault(here, {}).update(index_entries.of_changed_files(here.root, paths))
@@ -79,29 +90,36 @@ class RefusedSweeps:
                 sweep.files = _swept_files(here, sweep.files, before)
 
     def note_refusal(self, agent: str, here: Checkout, paths: Collection[str]) -> None:
-        """``paths`` stop a commit of ``agent``, unless the person says yes."""
+        """Record that a commit by ``agent`` was refused because of ``paths``. The user may still approve it."""
         self._refused_in[session_of(agent)] = here
         with _failure_logged(here), self._changing(here) as sweep:
             sweep.refusal = _Refusal(agent, "", [*map(repo_paths.to_bytes, paths)])
 
     def note_approval(self, call: RunningCall) -> None:
-        """After a yes the files stay staged, also if the commit has failed."""
+        """Forget the refusal if the user has approved the commit. The files stay staged even if it fails."""
         if here := self._refused_in.get(session_of(call.agent)):
             with _failure_logged(here), self._changing(here) as sweep:
-                if sweep.refusal and _is_among(sweep.refusal, call.stakes):
+                if sweep.refusal and _concerns_refusal(sweep.refusal, call.stakes):
                     sweep.refusal = None
 
     def before_staging(self, agent: str, here: Checkout, command: str, named: Collection[str]) -> None:
-        """``command`` chooses files anew, so ``agent`` has given up its refused commit. ``named`` files stay staged."""
+        """Restore the index before ``agent`` runs a ``command`` that chooses files for a commit again.
+
+        Such a command shows that the agent has given up its refused commit. The ``named`` files stay staged.
+        """
         with _failure_logged(here), self._changing(here) as sweep:
             refusal = sweep.refusal
             if not refusal or refusal.agent != agent:
                 return
+            # Keep the index if the user has approved the commit, or if the agent is repeating the refused command.
             if not any(call.allowed or call.command == command for call in self._pending(refusal)):
                 self._restore(here, sweep, refusal, named)
 
     def restore_if_given_up(self, agent: str, home: Checkout | None) -> None:
-        """A call or a turn of ``agent`` has ended. Restore the index, unless the question is still open."""
+        """Restore the index, unless the refused commit has been approved or is still waiting for the user's answer.
+
+        Call this when a tool call of ``agent`` ends, or its work on a prompt.
+        """
         for here in filter(None, {home, self._refused_in.get(session_of(agent))}):
             with _failure_logged(here), self._changing(here) as sweep:
                 refusal = sweep.refusal
@@ -113,15 +131,18 @@ class RefusedSweeps:
                     self._restore(here, sweep, refusal)
 
     def _pending(self, refusal: _Refusal) -> list[pending_calls.PendingCall]:
+        """Return the refused tool calls that ask, or asked, for the user's approval to commit the refusal's files."""
         calls = pending_calls.stored(self._sessions.env)
-        return [call for call in calls if call.agent == refusal.agent and _is_among(refusal, call.stakes)]
+        return [call for call in calls if call.agent == refusal.agent and _concerns_refusal(refusal, call.stakes)]
 
     def _restore(self, here: Checkout, sweep: _Sweep, refusal: _Refusal, kept: Collection[str] = ()) -> None:
+        """Restore the index entries of the files that caused the refusal, except ``kept``, and tell the agent."""
         entries = {}
         swept = {*map(repo_paths.from_bytes, sweep.files.keys() & refusal.paths)}.difference(kept)
-        for path, now in index_entries.of_changed_files(here.root, swept).items():
+        for path, current_entries in index_entries.of_changed_files(here.root, swept).items():
             file = sweep.files[repo_paths.to_bytes(path)]
-            if now == file.after:
+            # Leave the file alone if its entries have changed since the agent staged it.
+            if current_entries == file.after:
                 entries[path] = file.before
         index_entries.restore(here.root, entries)
         for path in swept:
@@ -148,7 +169,10 @@ class RefusedSweeps:
 def _swept_files(
     here: Checkout, known: dict[bytes, _SweptFile], before: dict[str, FileEntries]
 ) -> dict[bytes, _SweptFile]:
-    """Add the entries that differ from ``before`` to the ``known`` ones, and drop those that are out of date."""
+    """Return an updated version of ``known``, the files that agents have staged.
+
+    Files whose entries now differ from ``before`` are added, and outdated records are dropped.
+    """
     files = {}
     paths = {*before, *map(repo_paths.from_bytes, known)}
     for path, after in index_entries.of_changed_files(here.root, paths).items():
@@ -162,8 +186,8 @@ def _swept_files(
     return files
 
 
-def _is_among(refusal: _Refusal, items: Iterable[ApprovalItem]) -> bool:
-    """Is the person asked about committing the files that have stopped the commit?"""
+def _concerns_refusal(refusal: _Refusal, items: Iterable[ApprovalItem]) -> bool:
+    """Return true if one of the approval ``items`` is about committing the user's files that caused the refusal."""
     paths = set(map(repo_paths.from_bytes, refusal.paths))
     for item in items:
         if item.holder == PERSON and item.degree is Degree.KEEP and not paths.isdisjoint(item.paths):
@@ -173,7 +197,10 @@ def _is_among(refusal: _Refusal, items: Iterable[ApprovalItem]) -> bool:
 
 @contextmanager
 def _failure_logged(here: Checkout) -> Iterator[None]:
-    """A locked index or a broken history must not fail the hook. The next call retries."""
+    """Log and suppress a `CheckoutError`.
+
+    A locked index or a broken history must not make the hook fail. The next tool call tries again.
+    """
     try:
         yield
     except CheckoutError as error:

@@ -1,4 +1,8 @@
-"""Read a holder's uncommitted changes in the form in which a question stores them."""
+"""Summarise somebody's uncommitted changes as `ShownFile`s, for a request for the user's approval.
+
+If an agent wants to discard or change another's work, the user is asked. The request stores what that work was, so that
+the approval does not cover changes made later. The "holder" is the agent or user whose work it is.
+"""
 
 from __future__ import annotations
 
@@ -13,14 +17,15 @@ from synapse_git.history.storage.file_owners import Owned
 from synapse_git.history.storage.records import Copy
 from synapse_git.history.storage.store import FileSet, Store, Stored
 
-# In further files any change voids the approval, whoever has made it.
+# The lines of at most this many files are read. For further files only the version is stored, so any change to them
+# voids the approval, whoever makes it.
 _MAX_READ_FILES = 200
 
 IsHolder = Callable[[Writer], bool]
 
 
 def of_files(recorder: Recorder, is_holder: IsHolder, paths: Collection[str], *, with_rest: bool) -> list[ShownFile]:
-    """The holder's changes in ``paths``. ``with_rest``: also those in all other files. Raises: CheckoutError."""
+    """Return the holder's changes in ``paths``, and in all other files too if ``with_rest``. Raises: CheckoutError."""
     states = recorder.store.files(recorder.id, FileSet.NOT_IGNORED)
     wanted = [path for path in sorted(paths) if path in states]
     if with_rest:
@@ -38,7 +43,7 @@ def of_files(recorder: Recorder, is_holder: IsHolder, paths: Collection[str], *,
 
 
 def before_loss(store: Store, stored: Stored, is_holder: IsHolder) -> ShownFile | None:
-    """The holder's changes in a file just before the entry ``stored``; None if the history has not kept that."""
+    """Return the holder's changes in a file just before the history entry ``stored``, or None if they were not kept."""
     copy, ownership = stored.entry.before, stored.entry.ownership
     if copy is None or ownership is None or copy.outdated:
         return None
@@ -61,5 +66,8 @@ def _shown(path: str, copy: Copy, owned: Owned, is_holder: IsHolder) -> ShownFil
 
 
 def _version(copy: Copy) -> str:
-    """A file that is too large to read has a fingerprint instead of a blob, and a deleted one has neither."""
+    """Return a string that identifies the file's content.
+
+    A file that is too large to read has a fingerprint instead of a blob id. A deleted file has neither.
+    """
     return copy.blob or copy.fingerprint.hex() or str(copy.size)

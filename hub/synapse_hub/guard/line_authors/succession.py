@@ -1,4 +1,9 @@
-"""Work outlives a session: who has it after ``/clear``, a fork, ``--resume``, or the end of a subagent."""
+"""Decide who owns a session's uncommitted work after ``/clear``, a fork, ``--resume``, or the end of a subagent.
+
+Lines and claims on files belong to an agent's name, such as ``claude-1``. After ``/clear``, the agent program reports a
+new session id, although the user is still talking to the same agent. So the new id takes over the old name. The work of
+a finished subagent goes to its session.
+"""
 
 from __future__ import annotations
 
@@ -29,27 +34,36 @@ log = logging.getLogger("synapse_hub")
 
 
 class Succession:
-    """Callers hold `Sessions.turn`, except for `finish_subagents`. Methods may raise `CheckoutError`."""
+    """The handler for sessions that are replaced or resumed, and for subagents that finish.
+
+    Callers must hold the lock `Sessions.turn`, except for `finish_subagents`. Methods may raise `CheckoutError`.
+    """
 
     def __init__(self, sessions: Sessions, ends: SessionEnds, histories: Histories) -> None:
         self._sessions = sessions
         self._ends = ends
         self._histories = histories
-        # By process: the session that has reported its end because that process goes on with another.
+        # By PID: the session that has reported its end because its process is switching to another session.
         self._replaced: dict[int, str] = {}
 
     # ---- the same agent under a new id ----
 
     def expect_successor(self, agent: str) -> None:
+        """Note that the agent's session has ended, but that its process continues with another session."""
         pending_calls.end_session(self._sessions.env, agent)
         if pid := self._sessions.pid_of(agent):
             self._replaced[pid] = agent
 
     def carry_on(self, event: AgentEvent, pid: int, home: Checkout | None) -> None:
-        """After ``/clear`` or a fork, the new session id takes over the name, and with it the work and the claims."""
+        """Handle the start of a session that may replace an earlier one.
+
+        After ``/clear`` or a fork, the new session id takes over the earlier session's name, and with it the work and
+        the claims.
+        """
         process, start = agent_names.process_of(pid)
         replaced = self._sessions.get(self._replaced.pop(process, ""))
         is_known = self._sessions.with_id(event.harness, event.session)
+        # The user has resumed a chat under the id that it had before a `/clear`. Give it the same name again.
         if not is_known and (cleared := self._cleared_from(event, replaced)):
             if replaced and replaced.name != cleared.name:
                 self._ends.end(replaced.name)
@@ -61,66 +75,88 @@ class Succession:
             return
         earlier = replaced or self._sessions.latest_in(process)
         if earlier and session_processes.leave(self._sessions, earlier.name, process):
-            return  # it goes on in another terminal, and keeps its work
+            # The earlier session is still running in another terminal, so it keeps its work.
+            return
         if not earlier and event.source == "fork" and home:
             earlier = self._forked_from(event, process, home)
         if earlier and earlier.id and event.session and earlier.name.startswith(f"{event.harness}-"):
             first_id = earlier.first_id or earlier.id
             self._sessions.put(earlier._replace(id=event.session, first_id=first_id, pid=process, start=start))
             if event.source == "clear":
-                # It has no task now, and is idle for whoever waits for its files.
+                # After `/clear` the session has no task. Agents that wait for its files should see it as idle.
                 agent_tasks.put(self._sessions.env, earlier.name, agent_tasks.AgentTask(since=time.time()))
 
     def _cleared_from(self, event: AgentEvent, replaced: Actor | None) -> Actor | None:
-        """The session that had this id before a ``/clear``. None if it still runs elsewhere."""
-        same = (one for one in self._sessions.known() if one.first_id == event.session)
-        found = next((one for one in same if one.name.startswith(f"{event.harness}-")), None)
-        if found is None:
+        """Return the session that had the event's id before a ``/clear``, or None.
+
+        The result is also None if that session is still running elsewhere.
+        """
+        same_id = (session for session in self._sessions.known() if session.first_id == event.session)
+        cleared = next((session for session in same_id if session.name.startswith(f"{event.harness}-")), None)
+        if cleared is None:
             return None
-        runs_elsewhere = found != replaced and not found.is_over()
-        return None if runs_elsewhere else found
+        runs_elsewhere = cleared != replaced and not cleared.is_over()
+        return None if runs_elsewhere else cleared
 
     def leave_other_chats(self, event: AgentEvent, pid: int) -> None:
-        """The person has switched to another chat in the same terminal, so the idle ones there count as ended.
+        """End the idle sessions of a terminal in which the user has switched to another chat.
 
-        Otherwise the new chat would be locked out of the files. One that goes on later still has its work.
+        Some agent programs do not report that the old chat has ended, and its claims would lock the new chat out of the
+        files. If an old chat is continued later, it still owns its work.
         """
         if not DIALECTS[event.harness].silent_at_new_chat:
             return
         process, _ = agent_names.process_of(pid)
-        others = [one for one in self._sessions.known() if one.id and process in dict(one.processes)]
-        idle = [one for one in others if one.id != event.session and self._sessions.actors.is_idle(one.name)]
+        in_process = [
+            session for session in self._sessions.known() if session.id and process in dict(session.processes)
+        ]
+        idle = [
+            session
+            for session in in_process
+            if session.id != event.session and self._sessions.actors.is_idle(session.name)
+        ]
         if idle and terminals.shows_chat(process, DIALECTS[event.harness]):
-            for one in idle:
-                if not session_processes.leave(self._sessions, one.name, process):
-                    self._ends.end(one.name)
+            for session in idle:
+                if not session_processes.leave(self._sessions, session.name, process):
+                    self._ends.end(session.name)
 
     def _forked_from(self, event: AgentEvent, process: int, home: Checkout) -> Actor | None:
-        """The session on the command line, else the latest here. None if that still runs: it keeps its work."""
+        """Return the session that was forked: the one whose id is on the command line, or else the latest in ``home``.
+
+        Return None if that session is still running, because it then keeps its work.
+        """
         words = [word.rpartition("=")[2] for word in processes.command_line(process)]
-        own = [one for one in agent_names.sessions(self._sessions.env) if one.name.startswith(f"{event.harness}-")]
-        named = [one for one in own if one.id in words]
-        found = next(iter(named or [one for one in own if home.root in one.places]), None)
-        return found if found and found.is_over() else None
+        same_program = [
+            session
+            for session in agent_names.sessions(self._sessions.env)
+            if session.name.startswith(f"{event.harness}-")
+        ]
+        named = [session for session in same_program if session.id in words]
+        original = next(iter(named or [session for session in same_program if home.root in session.places]), None)
+        return original if original and original.is_over() else None
 
     def begin(self, agent: str, event: AgentEvent, home: Checkout) -> None:
-        """A session starts or is resumed. It gets back the lines of its commits that another one has reset."""
+        """Handle a session that starts or is resumed.
+
+        If another session has reset this session's commits in the meantime, this session gets those lines back.
+        """
         history, session_id = self._histories.of(home), self._sessions.id_of(agent)
 
-        def back(owner: Writer) -> Writer:
+        def reclaim(owner: Writer) -> Writer:
             if owner.passed_to == agent and session_id:
-                # They were handed to its name before it began. That counts only while the task is still its own.
+                # These lines were handed to the agent's name before its session began. That holds only while the agent
+                # still has the task, so check that it has claims.
                 owner = replace(owner, passed_to=session_id if self._ends.has_claims(agent) else "")
             is_own = bool(owner.inherited) and owner.inherited == event.session
             return replace(owner, agents=(agent,), inherited="") if is_own else owner
 
-        _relabel(history.store, list(history.with_submodules(history.checkout(home.outer))), back)
+        _relabel(history.store, list(history.with_submodules(history.checkout(home.outer))), reclaim)
         self.finish_subagents(agent, _subagents_with_work(history.store, agent), home)
 
     # ---- subagents ----
 
     def finish_subagents(self, session: str, finished: Collection[str], home: Checkout | None) -> None:
-        """The lines, commits, stash entries and claims of these subagents are their session's from now on."""
+        """Transfer the lines, commits, stash entries and claims of the ``finished`` subagents to their session."""
         for name in finished:
             self._ends.end_subagent(name, heir=session)
 
@@ -132,22 +168,27 @@ class Succession:
             agents = tuple(sorted({session if name in finished else name for name in owner.agents}))
             return replace(owner, agents=agents, subagent=owner.agents[0] if len(owner.agents) == 1 else "")
 
-        histories = {*self._histories.running(), *([self._histories.of(home)] if home else [])} if finished else ()
+        if not finished:
+            return
+        histories = {*self._histories.running(), *([self._histories.of(home)] if home else [])}
         for history in histories:
             try:
                 _relabel(history.store, history.discover(), change)
                 handover.rename_author(history.store, ("commit", "stash", "rebase"), finished, session)
             except CheckoutError as error:  # one broken repository must not keep the work in the others
+                # One broken repository must not prevent the transfer in the others.
                 log.warning("subagents' work in %s was not handed over: %s", history.common_dir, error)
 
 
 def _subagents_with_work(store: Store, session: str) -> set[str]:
-    owners = (name for one in store.worktrees_with_files() for name in handover.agents_with_work(store, one.id))
+    owners = (
+        name for worktree in store.worktrees_with_files() for name in handover.agents_with_work(store, worktree.id)
+    )
     return {name for name in owners if agent_names.acts_for(session, name)}
 
 
 def _relabel(store: Store, checkouts: Collection[WatchedCheckout], change: Relabel) -> None:
-    for one in checkouts:
-        with one.lock:
-            handover.files(store, one.recorder.id, change)
-            handover.stashed_lines(store, store.stashed_removals(one.recorder.id), change)
+    for watched in checkouts:
+        with watched.lock:
+            handover.files(store, watched.recorder.id, change)
+            handover.stashed_lines(store, store.stashed_removals(watched.recorder.id), change)

@@ -1,4 +1,8 @@
-"""The sync point before a tool call: the history records all that has changed so far, so none of it is the call's."""
+"""Bring the edit history up to date before an agent's tool call. This is called a "sync point".
+
+The history attributes a change to the tool call that was running when the change happened. So all earlier changes must
+be recorded first, or they would be taken for the call's.
+"""
 
 from __future__ import annotations
 
@@ -12,12 +16,12 @@ from synapse_hub.guard.line_authors.named_paths import files_in
 from synapse_hub.watch.histories import Histories
 from synapse_hub.watch.repository_history import RepositoryHistory
 
-# Maximum time that a discarding call waits for copies of large or many files.
+# The longest time that a call which discards files waits for the history to copy large or numerous files.
 _COPYING_S = 2.0
 
 
 def sync_files(histories: Histories, places: Collection[Checkout], named: Sequence[str]) -> None:
-    """Before a call that changes only the ``named`` absolute paths. Raises: CheckoutError."""
+    """Record pending changes before a call that changes only the ``named`` absolute paths. Raises: CheckoutError."""
     for history, checkouts in by_repository(histories, places).items():
         for here in checkouts:
             history.checkout(here).sync_files(files_in(history, here, named))
@@ -31,7 +35,7 @@ def sync_repositories(
     discards: bool = False,
     commits: bool = False,
 ) -> None:
-    """Before a call that may change anything, in other worktrees too. Raises: CheckoutError."""
+    """Record pending changes before a call that may change any file, even in other worktrees. Raises: CheckoutError."""
     for history, checkouts in by_repository(histories, places).items():
         files = {history.checkout(here).root: files_in(history, here, named) for here in checkouts}
         history.sync(files, thorough=discards or commits)
@@ -42,7 +46,10 @@ def sync_repositories(
 
 
 def by_repository(histories: Histories, places: Collection[Checkout]) -> dict[RepositoryHistory, list[Checkout]]:
-    """Starts the histories that do not run. A checkout that the call has removed is left out."""
+    """Group checkouts by their repository's edit history, and start any history that is not running.
+
+    A checkout that the tool call has removed is left out.
+    """
     groups: dict[RepositoryHistory, list[Checkout]] = {}
     for here in places:
         if os.path.isdir(here.git_dir):

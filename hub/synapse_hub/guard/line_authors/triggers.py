@@ -1,4 +1,8 @@
-"""Recognise a schedule's tick where the agent's program does not mark it, and note origins that we do not know."""
+"""Recognise a prompt that a timer has sent, if the agent program does not mark it as scheduled.
+
+The program lists its scheduled prompts when the agent stops. A later prompt with the same text is taken to come from
+the schedule. This module also records names for a prompt's origin that we do not know.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +19,7 @@ _MAX_SCHEDULES = 100
 
 
 def note_schedules(env: Mapping[str, str], agent: str, prompts: Sequence[str] | None) -> None:
-    """Store which prompts the agent's timers will send. ``prompts``: None if the hook does not say."""
+    """Store digests of the prompts that the agent's timers will send. ``prompts`` is None if the hook does not say."""
     task = agent_tasks.of(env, agent)
     if task is None or prompts is None:
         return
@@ -25,7 +29,10 @@ def note_schedules(env: Mapping[str, str], agent: str, prompts: Sequence[str] | 
 
 
 def of_prompt(env: Mapping[str, str], agent: str, event: AgentEvent) -> Trigger:
-    """Tell who has sent a prompt. If its program does not say, the text of one of the agent's schedules is a tick."""
+    """Return who sent the event's prompt.
+
+    If the agent program does not say, a prompt that matches one of the agent's schedules counts as scheduled.
+    """
     trigger = event.trigger
     if trigger.name:
         if trigger.origin is Origin.UNKNOWN:
@@ -38,6 +45,9 @@ def of_prompt(env: Mapping[str, str], agent: str, event: AgentEvent) -> Trigger:
 
 
 def digest(prompt: str) -> str:
-    """Identify a prompt by its start. Unlike the text, this is stored even if prompts may not be kept."""
+    """Return a hash of the prompt's start.
+
+    Unlike the text, the hash is stored even if the settings forbid keeping prompts.
+    """
     start = prompt.strip()[:_COMPARED_CHARACTERS]
     return sha256(start.encode(errors="replace")).hexdigest()[:16]

@@ -1,9 +1,12 @@
-"""Record a session's turn in the history of each repository that it concerns.
+"""Record a session's turns in the edit history of each repository that they affect.
 
-The repository in which the session stands records the turn at its prompt, and any other one after
-the first write there. All records have the prompt's time, which identifies the turn across them.
-A schedule's tick is recorded only after a write, wherever that is.
-A history that fails is skipped, since it must not keep a call from being checked.
+A "turn" is all that an agent does for one prompt. The repository in which the session works (``home``) records the turn
+when the prompt arrives. Any other repository records it after the agent's first write there. All records carry the
+prompt's time, which identifies the turn across repositories.
+
+A "tick" is a turn that a timer started. It is recorded only after a write, even in ``home``.
+
+If a history fails, it is skipped, because that must not prevent the check of a tool call.
 """
 
 from __future__ import annotations
@@ -29,30 +32,39 @@ from synapse_hub.guard.line_authors import git_settings
 from synapse_hub.watch.histories import Histories
 
 _MAX_SESSIONS = 1000
-# The names have to fit into the agent's task file.
+# The most repositories that are remembered for one turn. Their names must fit into the agent's task file.
 _MAX_HISTORIES = 200
 
 
 class TurnPrompt(NamedTuple):
-    """The prompt that begins a turn. ``text``: '' if it may not be kept. ``is_undo``: as in `Turn`."""
+    """The prompt that begins a turn.
+
+    Attributes:
+        text: the prompt, or '' if the settings forbid storing it.
+        is_undo: true if the prompt was just ``undo``.
+        is_tick: true if a timer sent the prompt. The user has then not seen how the earlier turns ended.
+    """
 
     text: str = ""
     is_undo: bool = False
-    # A schedule has sent it, so the person has not seen how the earlier turns ended.
     is_tick: bool = False
 
 
 class TurnRecords:
-    """``agent`` is never a subagent. ``session_id_of``: gives the id of an agent's session."""
+    """The writer of turn records. In all methods, ``agent`` is a session's name and never a subagent's.
+
+    ``session_id_of`` returns the id of an agent's session.
+    """
 
     def __init__(self, env: Mapping[str, str], histories: Histories, session_id_of: Callable[[str], str]) -> None:
         self._env = env
         self._histories = histories
         self._session_id_of = session_id_of
         self._lock = threading.Lock()
-        # By agent. A prompt goes to disk only where a repository's setting allows that.
+        # Each agent's latest prompt. It is written to disk only in repositories whose settings allow that.
         self._prompts: dict[str, TurnPrompt] = {}
-        # By agent, during a tick: the turn that is the last one again if the tick changes nothing.
+        # For each agent that is in a tick: the previous turn, which becomes the latest again if the tick changes
+        # nothing.
         self._before_tick: dict[str, tuple[AgentTask, TurnPrompt]] = {}
 
     def begin(self, agent: str, session: str, start: float, prompt: TurnPrompt, home: Checkout | None) -> None:
@@ -65,7 +77,7 @@ class TurnRecords:
                 self._record(self._histories.of(home).store, agent, session, start, home)
 
     def begin_tick(self, agent: str, start: float, prompt: TurnPrompt) -> None:
-        """Start a turn that no repository records before it has written there."""
+        """Begin a turn that a repository records only once the agent has written there."""
         self.follow_writes(agent, with_commits=True)  # a background job may have written since the last turn
         task = self._task(agent)
         before = task, self._prompts.get(agent, TurnPrompt())
@@ -75,7 +87,9 @@ class TurnRecords:
         trim(self._before_tick, _MAX_SESSIONS)
 
     def follow_writes(self, agent: str, *, with_commits: bool = False) -> None:
-        """Record the agent's last turn in each further repository in which it has written."""
+        """Record the agent's latest turn in each repository in which it has written, if the turn is not recorded there
+        yet.
+        """
         task = self._task(agent)
         start = task.turn_start
         if not start:
@@ -96,12 +110,16 @@ class TurnRecords:
     def finish(
         self, agent: str, at: float, home: Checkout | None, *, answer: str, error: str, interrupted: bool
     ) -> None:
-        """End the turn wherever it is recorded. Outside of ``home``, the answer goes where the prompt went."""
+        """End the turn in every history that has recorded it.
+
+        Outside of ``home``, the answer is stored only in histories that have stored the prompt.
+        """
         self.follow_writes(agent, with_commits=True)
         before_tick = self._before_tick.pop(agent, None)
         if before_tick and error and home:
             self._record_failed_tick(agent, home)
         task = self._task(agent)
+        # No repository has recorded the tick, so it changed nothing. Go back to the previous turn.
         if before_tick and not task.histories:
             earlier, self._prompts[agent] = before_tick
             task = task._replace(turn_start=earlier.turn_start, histories=earlier.histories, goal=earlier.goal)
@@ -112,7 +130,8 @@ class TurnRecords:
             with suppress(CheckoutError):
                 store = self._histories.of(home).store
                 last = turns.newest(store, agent)
-                if last and last.start >= task.turn_start:  # else it has only gone there with `cd`
+                # If `home` has no record of this turn, the agent has only entered it with `cd`.
+                if last and last.start >= task.turn_start:
                     home_name = os.path.basename(store.folder)
                     turn_ends.finish(store, agent, at, answer=answer, error=error, interrupted=interrupted)
 
@@ -123,12 +142,14 @@ class TurnRecords:
                     store, agent, at, answer=answer if turn.prompt else "", error=error, interrupted=interrupted
                 )
             else:  # it has only the turn into which the person typed the last prompt
+                # The user sent the last prompt while an earlier turn was still running, and this history has only that
+                # earlier turn.
                 turn_ends.finish(store, agent, at)
 
         self._in_each(set(task.histories) - {home_name}, finish_elsewhere)
 
     def withdraw(self, agent: str) -> None:
-        """Delete the last turn. The one before it is the last again, and has what was written since."""
+        """Delete the latest turn. The turn before it becomes the latest again, and includes anything written since."""
         start = self._task(agent).turn_start
         earlier: list[turns.Turn] = []
 
@@ -148,11 +169,11 @@ class TurnRecords:
         agent_tasks.put(self._env, agent, self._task(agent)._replace(turn_start=previous.start))
 
     def resume(self, agent: str) -> None:
-        """See `turn_ends.resume`."""
+        """Clear the error of the latest turn in each history, because the work continues without a new prompt."""
         self._in_each(self._task(agent).histories, lambda store: turn_ends.resume(store, agent))
 
     def answer(self, agent: str, session: str) -> None:
-        """The next prompt has come, so the finished turns no longer need the person."""
+        """Mark the finished turns as no longer needing the user's attention, because the next prompt has arrived."""
         self.follow_writes(agent, with_commits=True)  # a background job may have written since
         self._in_each(self._task(agent).histories, lambda store: turn_ends.answer(store, agent, session))
 
@@ -175,7 +196,10 @@ class TurnRecords:
             self._in_each(task.histories, lambda other: turns.link(other, agent, task.histories))
 
     def _record_failed_tick(self, agent: str, home: Checkout) -> None:
-        """Make it a turn, so that `status` shows its error. One such turn is enough for a loop that keeps failing."""
+        """Record a failed tick as a turn, so that `status` shows its error.
+
+        If the ticks keep failing, only the first failure is recorded.
+        """
         task = self._task(agent)
         if task.histories or task.failed:
             return
@@ -191,7 +215,7 @@ class TurnRecords:
         return task
 
     def _in_each(self, names: Iterable[str], update: Callable[[Store], None]) -> None:
-        """Update the histories with these names, also those that have stopped running."""
+        """Call ``update`` for each of the named histories, including those that are no longer running."""
         running = {history.store.folder: history.store for history in self._histories.running()}
         for name in names:
             folder = f"{location.base_folder(os.environ)}/{name}"

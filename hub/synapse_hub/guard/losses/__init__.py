@@ -1,1 +1,1 @@
-"""Report uncommitted work that was lost, unless the person has approved or rejected it."""
+"""Report uncommitted changes that were lost, unless the user approved their removal or removed them on purpose."""

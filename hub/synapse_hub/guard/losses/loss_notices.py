@@ -1,4 +1,4 @@
-"""Queue the notices of a loss for the agents that it concerns."""
+"""Queue messages about lost uncommitted changes for the agents concerned. `loss_wording` produces their text."""
 
 from __future__ import annotations
 
@@ -11,7 +11,10 @@ from synapse_hub.watch.repository_history import RepositoryHistory
 
 
 class LossNotices:
-    """For a loss in ``history``. ``listeners``: the live agents whose work it was."""
+    """The sender of notices about one loss in ``history``.
+
+    ``listeners`` are the agents whose work was lost and that are still running.
+    """
 
     def __init__(self, sessions: Sessions, history: RepositoryHistory, listeners: Sequence[str]) -> None:
         self._sessions = sessions
@@ -19,19 +22,23 @@ class LossNotices:
         self._listeners = listeners
 
     def post(self, loss: Loss, view: LossView, *, restored: bool = False) -> None:
-        """``restored``: the hub has put it all back, so this replaces the first notice. Raises: CheckoutError."""
+        """Queue a notice of the kind ``view``. Raises: CheckoutError.
+
+        The kind ``caused`` goes to the agents that caused the loss, and all other kinds go to the listeners. If
+        ``restored`` is true, the hub has put everything back, and this notice replaces the earlier one.
+        """
         notices = self._sessions.notices
         readers = loss.writer.agents if view == "caused" else self._listeners
         for reader in readers:
             agent = self._sessions.listener(reader)
-            told = _part_of(loss, reader) if view == "agreed" else loss
-            notices.post(agent, self._notice(told, view, restored=restored))
+            relevant_loss = _part_of(loss, reader) if view == "agreed" else loss
+            notices.post(agent, self._notice(relevant_loss, view, restored=restored))
             notices.mark_reported(agent, "loss", self._history.store, loss.root, loss.paths)
             if restored:
                 notices.withdraw(agent, [self._notice(loss, view, restored=False)])
 
     def _notice(self, loss: Loss, view: LossView, *, restored: bool) -> LinesLost:
-        # What an ended session has left is the person's.
+        # The work of a session that has ended counts as the user's, for whom '' stands.
         owners = dict.fromkeys(name if name in self._listeners else "" for name in loss.victims)
         return LinesLost(
             root=loss.root,
@@ -46,7 +53,7 @@ class LossNotices:
 
 
 def _part_of(loss: Loss, agent: str) -> Loss:
-    """Leave out the files in which only others have lost work."""
+    """Return ``loss`` without the files in which only writers other than ``agent`` lost work."""
     entries = []
     for stored in loss.entries:
         if any(victim.may_be(agent) or victim.passed_to for victim in stored.entry.victims):
