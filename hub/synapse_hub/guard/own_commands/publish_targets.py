@@ -1,4 +1,8 @@
-"""Tell from a call's command line whether it tests and then publishes, and to which branch."""
+"""Work out from a tool call's command line whether it runs tests and then publishes, and to which branch.
+
+Such calls wait for each other in `publish_queue`. Two forms are recognised: a `land` that updates from a branch,
+followed by a push to that branch; and tests run by `synapse-git alone`, followed by `synapse-git commit --if-tested`.
+"""
 
 from __future__ import annotations
 
@@ -19,22 +23,26 @@ from synapse_hub.shell.parser import read
 
 
 class PublishTarget(NamedTuple):
-    """A call publishes from the checkout at ``root``. ``ref``: the remote-tracking ref, '' if it only commits."""
+    """Where a call publishes to, from the checkout at ``root``.
+
+    ``ref`` is the remote-tracking ref of the branch that the call pushes to, or '' if the call only commits.
+    """
 
     root: str
     common_dir: str
     ref: str
 
     def competes_with(self, other: PublishTarget) -> bool:
-        """Would a call with the ``other`` target make this one's tests outdated?"""
+        """Return true if a call that publishes to ``other`` would make this call's test results outdated."""
         is_same_branch = bool(self.ref) and (self.common_dir, self.ref) == (other.common_dir, other.ref)
         return is_same_branch or self.root == other.root
 
 
 def find(call: RunningCall, here: Checkout, base: str) -> PublishTarget | None:
-    """Find the target of ``call``, or None if the call need not queue. Raises: CheckoutError.
+    """Return the target of ``call``, or None if the call need not queue. Raises: CheckoutError.
 
-    ``base``: the branch from which its `land` is about to update, such as ``origin/main``; '' for its `alone`.
+    ``base`` is the branch from which the call's `land` is about to update, such as ``origin/main``. It is '' if the
+    call is waiting in `alone`.
     """
     try:
         commands = list(resolve.expanded(read(call.command, call.directory, asks_git=True)))
@@ -53,7 +61,7 @@ def find(call: RunningCall, here: Checkout, base: str) -> PublishTarget | None:
 
 
 def _tracking_ref(base: str, here: Checkout) -> str:
-    """Find the ref that ``base`` names, as Git does for ``origin/HEAD`` or ``@{u}``. It need not exist yet."""
+    """Return the full name of the ref ``base``, resolving ``origin/HEAD`` or ``@{u}``. The ref need not exist yet."""
     return ref_lists.full_name(here.root, base) or f"refs/remotes/{base}"
 
 
@@ -67,7 +75,7 @@ def _is_tested_commit(command: ShellCommand, here: Checkout) -> bool:
 
 
 def _runs_in(step: Step, here: Checkout) -> bool:
-    """A directory that only the shell knows counts as ``here``."""
+    """Return true if ``step`` runs in ``here``. A directory that cannot be read from the command counts as ``here``."""
     return not step.directory or checkout.root_around(os.path.realpath(step.directory)) == os.path.realpath(here.root)
 
 

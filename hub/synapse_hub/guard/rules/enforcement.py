@@ -1,4 +1,8 @@
-"""Judge what is already under way, as in Git's hooks and our own commands, where nobody can be prompted."""
+"""Apply the guard's rules to a command that is already running, as in a Git hook or one of our own commands.
+
+The user cannot be prompted at that point. A command that needs approval is refused, and the question is stored for when
+the agent repeats the call. Start at `enforce`.
+"""
 
 from __future__ import annotations
 
@@ -19,32 +23,34 @@ from synapse_hub.guard.sessions.registry import Sessions
 
 
 def reader(sessions: Sessions, agent: str) -> RefusedAgent:
-    """Describe the agent for which a decision is worded."""
+    """Return what the wording of a decision needs to know about the agent that will read it."""
     return RefusedAgent(sessions.env, agent, sessions.actors, sessions.is_woken(agent), sessions.waiters.graph())
 
 
 def refuse_if_final(sessions: Sessions, agent: str, findings: Iterable[Finding], *, is_logged: bool = False) -> None:
-    """Where nobody is asked, as for a dry run. Raises: Denied, if no approval could let the call through."""
+    """Refuse the call only if no approval could allow it. Use this where nobody will be asked, as in a dry run.
+
+    Raises: Denied.
+    """
     decision = decide(objections.collect(findings), can_confirm=ApprovalWithinCall(sessions.env, agent).can_confirm)
     if decision.verdict is Permission.FINAL:
         raise Denied(explanations.explain(decision, reader(sessions, agent)), is_logged=is_logged)
 
 
 def explain(sessions: Sessions, agent: str, findings: Iterable[Finding]) -> Explanation:
-    """Word a refusal that is decided already, and that no approval lifts."""
+    """Return the explanation of a refusal that is already decided, and that no approval can lift."""
     decision = decide(objections.collect(findings), can_confirm=ApprovalWithinCall(sessions.env, agent).can_confirm)
     return explanations.explain(decision, reader(sessions, agent))
 
 
 def enforce(sources: WorkSources, agent: str, findings: Iterable[Finding]) -> None:
-    """Return if the running call of ``agent`` may go on. If it lacks an approval, leave the question for its repeat.
+    """Return normally if the running call of ``agent`` may continue, and raise `Denied` otherwise.
 
-    Raises:
-        Denied: it may not.
+    If the call only lacks an approval, the question is stored for when the agent repeats the call.
     """
     sessions, collected = sources.sessions, objections.collect(findings)
     if decide(collected, can_confirm=True).verdict is Permission.ALLOW:
-        return  # without reading the running call
+        return  # nothing needs approval, so the running call need not be looked up
     approval = ApprovalWithinCall(sessions.env, agent)
     decision, for_agent = decide(collected, can_confirm=approval.can_confirm), reader(sessions, agent)
     if decision.verdict is Permission.FINAL:
@@ -54,7 +60,7 @@ def enforce(sources: WorkSources, agent: str, findings: Iterable[Finding]) -> No
         return
     explanation = explanations.explain(decision, for_agent)
     if decision.verdict is Permission.CONFIRM:
-        way = approval.offer(items, explanations.who_is_idle(decision))
+        how_to_approve = approval.offer(items, explanations.who_is_idle(decision))
     else:
-        way = approval.leave_question(items)
-    raise Denied(explanation._replace(approval=way))
+        how_to_approve = approval.leave_question(items)
+    raise Denied(explanation._replace(approval=how_to_approve))

@@ -1,4 +1,9 @@
-"""Will Git refuse a command by itself? Then it changes nothing, and the person need not be asked about it."""
+"""Predict whether Git itself will refuse a command.
+
+For example, ``git rebase`` refuses to start while tracked files have uncommitted changes. Such a command changes
+nothing, so the user need not be asked about it. A "step" is one command of a command line, and an "obstacle" is a
+changed file that makes Git refuse. Start at `correction`.
+"""
 
 from __future__ import annotations
 
@@ -35,12 +40,15 @@ from synapse_hub.shell.model.effects import (
 )
 
 _OTHERS = tuple(relation for relation in Relation if relation not in (Relation.OWN, Relation.GIT))
-# These leave the files, the index and operations in progress as they are.
-_BESIDE_THE_POINT = (MovesBranch, ForcePushes, Pushes, PrunesWorktrees, Signals, Keeps, Configures, Requires)
+# These effects change neither the files, nor the index, nor an operation in progress.
+_IRRELEVANT_EFFECTS = (MovesBranch, ForcePushes, Pushes, PrunesWorktrees, Signals, Keeps, Configures, Requires)
 
 
 def correction(ctx: CheckContext, step: Step) -> Correction | None:
-    """What the step has to add so that Git runs it; None unless Git is certain to refuse. Raises: CheckoutError."""
+    """Return the option that ``step`` lacks for Git to run it. Return None unless Git is certain to refuse.
+
+    Raises: CheckoutError.
+    """
     if _fails_requirement(ctx, step):
         option = "--autostash" if Requires("clean checkout") in step.effects else "--force"
     elif move := _move_over_agents_file(ctx, step):
@@ -54,7 +62,7 @@ def correction(ctx: CheckContext, step: Step) -> Correction | None:
 
 
 def _fails_requirement(ctx: CheckContext, step: Step) -> bool:
-    """Does the state that the step `Requires` not hold, also after the earlier steps of the command line?"""
+    """Return true if the step's precondition (`Requires`) will be false, even after the earlier steps have run."""
     required = next((effect for effect in step.effects if isinstance(effect, Requires)), None)
     if not required or any(isinstance(one, Discards) and one.source == "stash" for one in step.effects):
         return False
@@ -74,7 +82,7 @@ def _fails_requirement(ctx: CheckContext, step: Step) -> bool:
 
 
 def _move_over_agents_file(ctx: CheckContext, step: Step) -> MovesHead | None:
-    """The switch, pull or merge of this step, if it would overwrite a file that another agent has changed."""
+    """Return the step's switch, pull or merge if it would overwrite a file that another agent has changed."""
     move = _head_move(step)
     if not move or not step.words or any(isinstance(effect, Discards) for effect in step.effects):
         return None
@@ -87,11 +95,11 @@ def _move_over_agents_file(ctx: CheckContext, step: Step) -> MovesHead | None:
     if not target or not refs.head(here.git_dir):
         return None
     span = f"HEAD..{target}" if is_plain_switch else f"HEAD...{target}"
-    brought = git.output(
+    incoming = git.output(
         here.root, "diff", "--name-only", "-z", "--no-renames", "--no-relative", span, "--", ok=(0, 128)
     )
     obstacles = _obstacles(here, Requires("clean checkout"))
-    in_the_way = {path for path in changed if obstacles.get(path) == " M"}.intersection(brought.split("\0"))
+    in_the_way = {path for path in changed if obstacles.get(path) == " M"}.intersection(incoming.split("\0"))
     return move if in_the_way - _cleared(ctx, here, obstacles) else None
 
 
@@ -107,7 +115,7 @@ def _head_move(step: Step) -> MovesHead | None:
 
 
 def _is_foreseeable(step: Step) -> bool:
-    """Can `_cleared` tell which files this step may make clean?"""
+    """Return true if `_cleared` can work out which changed files this step may make clean."""
     for effect in step.effects:
         match effect:
             case Writes(path):
@@ -115,46 +123,49 @@ def _is_foreseeable(step: Step) -> bool:
             case Stages(specs) | Unstages(specs) | Discards(specs):
                 known = bool(step.directory) and bool(specs) and all(specs)
             case _:
-                known = isinstance(effect, (Removes, Commits, ForgetsMerge, *_BESIDE_THE_POINT))
+                known = isinstance(effect, (Removes, Commits, ForgetsMerge, *_IRRELEVANT_EFFECTS))
         if not known:
             return False
     return True
 
 
 def _obstacles(here: Checkout, required: Requires) -> dict[str, str]:
-    """The files over which Git refuses, each with its two letters in ``git status``."""
+    """Return the files that would make Git refuse, each with its two-letter code from ``git status``."""
     untracked = [] if required.state == "clean worktree" else ["--untracked-files=no"]
     listed = listed_paths(here.root, "status", "--porcelain", "-z", "--no-renames", "--ignore-submodules", *untracked)
-    found = {line[3:]: line[:2] for line in listed}
-    if required.state == "unmodified files":  # `git rm` passes over files that are missing or in conflict
-        return {path: letters for path, letters in found.items() if letters in (" M", "M ", "MM", "A ", "AM")}
-    return found
+    statuses = {line[3:]: line[:2] for line in listed}
+    if required.state == "unmodified files":  # `git rm` does not object to files that are missing or in conflict
+        return {path: letters for path, letters in statuses.items() if letters in (" M", "M ", "MM", "A ", "AM")}
+    return statuses
 
 
 def _cleared(ctx: CheckContext, here: Checkout, obstacles: dict[str, str]) -> set[str]:
-    """Those of ``obstacles`` that earlier steps may commit, stash, remove or overwrite."""
-    found = set[str]()
+    """Return the ``obstacles`` that earlier steps may commit, stash, remove or overwrite."""
+    cleared = set[str]()
     for step, effect in ctx.earlier_effects(here):
         match effect:
             case Stages(specs) | Unstages(specs) | Discards(specs):
-                found.update(pathspecs.matching(here, step.directory, specs, obstacles))
+                cleared.update(pathspecs.matching(here, step.directory, specs, obstacles))
             case Commits(only=False):
-                found.update(path for path, letters in obstacles.items() if letters[0] not in " ?")
+                cleared.update(path for path, letters in obstacles.items() if letters[0] not in " ?")
     for effect in (effect for step in ctx.earlier for effect in step.effects):
         match effect:
             case Writes(path):
-                found.update(_touched(here, [path], obstacles))
+                cleared.update(_touched(here, [path], obstacles))
             case Removes(paths):
-                found.update(_touched(here, paths, obstacles))
-    return found
+                cleared.update(_touched(here, paths, obstacles))
+    return cleared
 
 
 def _touched(here: Checkout, changed: Sequence[str], obstacles: dict[str, str]) -> list[str]:
-    """An obstacle may be a whole untracked directory."""
-    real = [os.path.realpath(path) for path in changed]
-    full = {path: os.path.realpath(f"{here.root}/{path}") for path in obstacles}
+    """Return the ``obstacles`` that overlap one of the ``changed`` paths. An obstacle can be an untracked directory."""
+    changed_paths = [os.path.realpath(path) for path in changed]
+    real_paths = {path: os.path.realpath(f"{here.root}/{path}") for path in obstacles}
     return [
         path
-        for path, one in full.items()
-        if any(repo_paths.covers(one, other) or repo_paths.covers(other, one) for other in real)
+        for path, obstacle_path in real_paths.items()
+        if any(
+            repo_paths.covers(obstacle_path, changed_path) or repo_paths.covers(changed_path, obstacle_path)
+            for changed_path in changed_paths
+        )
     ]

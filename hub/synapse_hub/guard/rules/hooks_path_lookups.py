@@ -1,4 +1,8 @@
-"""Judge a change of ``core.hooksPath`` by its effect: the guard must still run, and so should the project's hooks."""
+"""Check a ``git config`` command that changes ``core.hooksPath``.
+
+That setting decides which Git hooks run. After the change, the guard's hooks must still run, and the project's hooks
+should. A checkout that is added to ``with_new_hooks_path`` gets the guard's hooks reinstalled by `DisplacedHooks`.
+"""
 
 from __future__ import annotations
 
@@ -19,16 +23,21 @@ _SCOPES = ("system", "global", "local", "worktree")
 
 
 def changed(ctx: CheckContext, here: Checkout, effect: Configures) -> Iterator[Fact]:
-    """Look up a `git config` that sets or unsets the key. A `Setting` is refused, and a `Question` asks."""
+    """Yield the facts about a ``git config`` that sets or unsets ``core.hooksPath``.
+
+    A `Setting` leads to a refusal. A `Question` means that the user is asked.
+    """
     values = {entry.scope: entry.value for entry in project_hooks.settings(here)}
     is_known = effect.file in _SCOPES and (effect.unsets or effect.value is not None)
     if is_known and values.get(effect.file) == effect.value:
-        # pre-commit advises this while any value is set. The guard's may have outlasted the project's.
+        # The command changes nothing in this scope. But pre-commit advises unsetting the key as long as any value is
+        # set, and the guard's value may be all that remains after the project's was removed.
         if effect.unsets and project_hooks.has_only_guards_setting(here):
             ctx.checkouts.with_new_hooks_path.append(here)
         return
     if effect.file == "local" and project_hooks.is_guards_value(here, effect.value or ""):
-        # This overwrites the project's value, which `DisplacedHooks` puts back. Until then it is as if unset.
+        # Setting the guard's value here overwrites the project's value. `DisplacedHooks` restores the project's value
+        # later. For any further step of this call, it is as if the key were unset.
         if not any(step.effects for step in ctx.later_steps()):
             ctx.checkouts.with_new_hooks_path.append(here)
             return
@@ -40,15 +49,15 @@ def changed(ctx: CheckContext, here: Checkout, effect: Configures) -> Iterator[F
     values.pop(effect.file, None)
     if effect.value is not None:
         values[effect.file] = effect.value
-    strongest = next((values[scope] for scope in reversed(_SCOPES) if scope in values), None)
-    if stopped := _stopped_hooks(here, project_hooks.directory(here, strongest)):
+    effective_value = next((values[scope] for scope in reversed(_SCOPES) if scope in values), None)
+    if stopped := _stopped_hooks(here, project_hooks.directory(here, effective_value)):
         shown = ", ".join(texts.safe(path.removeprefix(f"{here.root}/")) for path in stopped)
         question = f"git config would change core.hooksPath, so these hooks of the project would stop running: {shown}."
         yield Question(ApprovalItem(question, root=here.root, ids=tuple(f"hook {path}" for path in stopped)))
 
 
 def removes_guards_include(ctx: CheckContext, here: Checkout, effect: Configures) -> bool:
-    """Does a `git config` remove all includes, while one of them leads Git to the guard's hooks?"""
+    """Return true if a ``git config`` removes all includes, while one of them points Git to the guard's hooks."""
     if effect.key not in ("include", "include.path") or not effect.unsets or effect.file != "local":
         return False
     selects_by_value = any(str(word).startswith("--value") for word in ctx.current.words)
@@ -58,12 +67,15 @@ def removes_guards_include(ctx: CheckContext, here: Checkout, effect: Configures
 
 
 def _keeps_guard(ctx: CheckContext, here: Checkout, effect: Configures) -> bool:
-    """Does the change name a directory of hooks, in front of which `DisplacedHooks` can keep the guard?"""
-    if effect.file not in ("local", "worktree"):  # it would displace the guard in other repositories
+    """Return true if `DisplacedHooks` can keep the guard's hooks running after this change.
+
+    A new value must name something that looks like a directory of hooks.
+    """
+    if effect.file not in ("local", "worktree"):  # a wider scope would affect the guard in other repositories
         return False
     if effect.value is None:
         return True
-    # A worktree's own value overrides the guard's until the call has ended.
+    # A value set for one worktree overrides the guard's until the call has ended, so no other step may follow.
     if effect.file == "worktree" and ctx.current is not ctx.steps[-1]:
         return False
     folder = project_hooks.directory(here, effect.value)
@@ -76,10 +88,10 @@ def _keeps_guard(ctx: CheckContext, here: Checkout, effect: Configures) -> bool:
 
 
 def _stopped_hooks(here: Checkout, folder: str) -> list[str]:
-    """List the scripts that run now, and of which ``folder`` has no copy."""
-    later = project_hooks.in_directory(folder)
+    """Return the hook scripts that run now, and of which the new hooks directory ``folder`` has no copy."""
+    new_hooks = project_hooks.in_directory(folder)
     stopped = []
     for name, script in sorted(project_hooks.active(here).items()):
-        if name not in later or not filecmp.cmp(script, later[name], shallow=False):
+        if name not in new_hooks or not filecmp.cmp(script, new_hooks[name], shallow=False):
             stopped.append(script)
     return stopped

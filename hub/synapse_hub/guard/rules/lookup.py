@@ -1,4 +1,9 @@
-"""From the effects of one step to the facts that `verdicts` needs. Harmless and unknown effects start no Git."""
+"""Look up what is at stake in one step (one command) of an agent's command line.
+
+An "effect" says what the step would do, such as discard a.py. A "fact" says what that would mean in this repository,
+such as that a.py has Ben's uncommitted changes. This module passes each effect to the function that finds its facts,
+and `verdicts` then decides. Harmless and unknown effects are handled without running Git.
+"""
 
 from __future__ import annotations
 
@@ -76,22 +81,29 @@ from synapse_hub.shell.model.effects import (
 
 
 def findings(ctx: CheckContext, step: Step) -> list[Finding]:
-    """``step`` is settled by `resolve`. Raises: CheckoutError."""
+    """Return the facts for all effects of ``step``, and record in ``ctx`` that it precedes the next step.
+
+    ``step`` must come from `resolve.definite_steps`. Raises: CheckoutError.
+    """
     correction = git_refusals.correction(ctx, step)
-    futile = correction is not None
-    ctx.git_refuses |= futile
-    if futile and Requires("operation") in step.effects:
-        return []  # there is nothing to abort
+    git_will_refuse = correction is not None
+    ctx.git_refuses |= git_will_refuse
+    if git_will_refuse and Requires("operation") in step.effects:
+        return []  # no operation is in progress, so there is nothing to abort
     ctx.current = step
-    found = [Finding(step.name, fact, correction) for effect in step.effects for fact in _facts(ctx, step, effect)]
-    found += [Finding(step.name, loss, correction) for loss in replaced_ignored.losses(ctx, step, _stash_entries)]
-    if not futile:
+    step_findings = [
+        Finding(step.name, fact, correction) for effect in step.effects for fact in _facts(ctx, step, effect)
+    ]
+    step_findings += [
+        Finding(step.name, loss, correction) for loss in replaced_ignored.losses(ctx, step, _stash_entries)
+    ]
+    if not git_will_refuse:
         ctx.earlier.append(step)
-    return found
+    return step_findings
 
 
 def _stash_entries(ctx: CheckContext, here: Checkout, effect: TakesStash) -> set[stash_states.Entry]:
-    """The entries that the current step may take, however the earlier steps turn out."""
+    """Return every stash entry that the current step may take, whether the earlier steps succeed or fail."""
     entries = set[stash_states.Entry]()
     for state in stash_states.possible(ctx, here):
         entries.update(stash_states.candidates(here, ctx.current, effect, state))
@@ -99,7 +111,7 @@ def _stash_entries(ctx: CheckContext, here: Checkout, effect: TakesStash) -> set
 
 
 def _facts(ctx: CheckContext, step: Step, effect: Effect) -> Iterator[Fact]:
-    """Look up one effect. One without a case here is an error for mypy and at run time."""
+    """Yield the facts for one effect. An effect that has no case here is an error, for mypy and at run time."""
     if isinstance(effect, Unsettled):
         raise AssertionError(f"{effect} was not settled")
     if isinstance(effect, InCheckout):
@@ -109,7 +121,7 @@ def _facts(ctx: CheckContext, step: Step, effect: Effect) -> Iterator[Fact]:
             yield from landing_lookups.merged_by_hand(ctx, here, effect)
         return
     match effect:
-        # `ForeseenCommits` judges a commit. `Requires` only changes the verdict on other effects.
+        # Commits are checked by `ForeseenCommits`. `Requires` only changes the verdict on other effects.
         case Unknown() | Commits() | Requires():
             pass
         case Writes(path):
@@ -131,7 +143,10 @@ def _facts(ctx: CheckContext, step: Step, effect: Effect) -> Iterator[Fact]:
 
 
 def _with_place(ctx: CheckContext, here: Checkout, fact: Fact) -> Fact:
-    """Name the checkout for advice that has no paths, and so needs ``-C`` only from outside."""
+    """Add the checkout to a fact whose advice names no paths.
+
+    Such advice needs ``git -C`` only if the agent is outside that checkout.
+    """
     is_at_home = ctx.home is not None and ctx.home.root == here.root
     if isinstance(fact, Stash | DroppedCommits | Operation | Setting | Rewind):
         return replace(fact, place=Place(here.root, is_at_home, ctx.agent))
@@ -199,6 +214,6 @@ def _configured(ctx: CheckContext, here: Checkout, effect: Configures) -> Iterat
     elif effect.key == "core.hookspath":
         yield from hooks_path_lookups.changed(ctx, here, effect)
     elif hooks_path_lookups.removes_guards_include(ctx, here, effect):
-        yield Setting(replace(effect, key="core.hookspath"))  # that include sets it
+        yield Setting(replace(effect, key="core.hookspath"))  # the removed include is what sets that key
     elif effect.value is None or effect.value != resolve.setting(here.root, effect.key):
         yield Setting(effect, linked=not os.path.samefile(here.git_dir, here.common_dir))

@@ -1,4 +1,7 @@
-"""Whose processes a signal would hit: the caller's, another live agent's, or the hub."""
+"""Find out whose processes a command such as ``pkill node`` would hit.
+
+A process may belong to the calling agent or to another live agent, or it may be the hub itself.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +23,10 @@ from synapse_hub.shell.processes import process_search
 
 
 def signalled(ctx: CheckContext, directory: str, effect: Signals) -> Iterator[SignalledProcesses]:
-    """Sort the signal's targets by owner. A process that may be the caller's, or is no agent's, is left out."""
+    """Group the signal's targets into the caller's processes and those of others.
+
+    A process is left out if it belongs to no agent, or if it only may be the caller's.
+    """
     caller = session_of(ctx.agent)
     if not ctx.home and not ctx.sessions.places_of(caller):
         return  # the session has never worked in a guarded checkout
@@ -42,19 +48,23 @@ def signalled(ctx: CheckContext, directory: str, effect: Signals) -> Iterator[Si
 
 
 def _is_hook(process: psutil.Process) -> bool:
-    """Is it our hook, such as the one that is asking now, or a child of that?"""
+    """Return true if ``process`` is one of our hooks, such as the one making this request, or a hook's child."""
     words = [*processes.command_line(process.pid), *processes.command_line(process.ppid())]
     return any(AGENT_HOOK in word for word in words)
 
 
 def _owners(process: psutil.Process, live: Sequence[Actor], caller: str) -> set[str]:
-    """The sessions that ``process`` may belong to: those of the nearest agent at or above it."""
+    """Return the sessions to which ``process`` may belong.
+
+    These are the sessions of the nearest agent process among ``process`` and its ancestors. If there is no such
+    process, the environment of ``process`` decides.
+    """
     for ancestor in (process, *process.parents()):
         if ancestor.pid == os.getpid():
-            return set()  # the hub's own children, whoever has started the hub
+            return set()  # the hub's children belong to no agent, even if an agent started the hub
         names = {session_of(session.name) for session in live if session.pid == ancestor.pid}
         if names and caller in _started_by(ancestor, live):
-            return {caller}  # an agent that the caller has started is the caller's to stop
+            return {caller}  # the caller may stop an agent that it has started
         if names:
             # Several chats may share one process.
             return (names & _started_by(process, live)) or names
@@ -62,7 +72,10 @@ def _owners(process: psutil.Process, live: Sequence[Actor], caller: str) -> set[
 
 
 def _started_by(process: psutil.Process, live: Sequence[Actor]) -> set[str]:
-    """The sessions that the process's environment names. A server keeps that after its shell has exited."""
+    """Return the sessions that the environment variables of ``process`` name.
+
+    A server keeps those variables even after the shell that started it has exited.
+    """
     try:
         env = process.environ()
     except (psutil.Error, OSError, SystemError):  # for SystemError, see `process_table.SafeProcess`

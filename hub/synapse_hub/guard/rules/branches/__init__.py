@@ -1,1 +1,1 @@
-"""Whose work is at stake when a branch is moved, landed or pushed."""
+"""Find whose work is at stake when a branch is moved, landed or pushed."""

@@ -1,6 +1,10 @@
-"""Find the others' commits that a step drops from a local branch or a tag, and whose changes are nowhere else.
+"""Find other people's commits that a command would drop from a local branch or tag, losing their changes.
 
-All functions may raise `CheckoutError`.
+For example, Ana runs ``git reset --hard HEAD~1`` after Ben has committed on the same branch. Each ``by_…`` function
+checks one kind of command, and yields a `DroppedCommits` fact if somebody loses a commit.
+
+``line`` is the state of the refs after the earlier commands of the same command line. ``holders`` are arguments for
+``git rev-list`` that select all commits that stay reachable. All functions may raise `CheckoutError`.
 """
 
 from __future__ import annotations
@@ -25,7 +29,7 @@ from synapse_hub.shell.model.effects import CutsOut, Keeps, Rewrites
 
 
 def by_reset(ctx: CheckContext, here: Checkout, line: LineRefs, target: Tip) -> Iterator[Fact]:
-    """Judge a hard reset. ``target`` is unknown if the line has yet to fetch it."""
+    """Check a hard reset. ``target`` is an unknown commit if the command line has yet to fetch it."""
     if not line.current:
         if not operations.is_rebasing(here.git_dir):
             yield from unbranched_commits.left_behind(ctx, here, target.commit)
@@ -43,7 +47,7 @@ def by_reset(ctx: CheckContext, here: Checkout, line: LineRefs, target: Tip) -> 
 def by_move(
     ctx: CheckContext, here: Checkout, branch: str, target: Tip, also_moved: Collection[str]
 ) -> Iterator[DroppedCommits]:
-    """Judge a forced move of ``branch``, or its deletion. ``also_moved``: the branches that go in the same step."""
+    """Check a forced move or deletion of ``branch``. ``also_moved`` are the branches that the same command moves."""
     line = ctx.refs(here)
     holders = [*target.contents, *line.holders(without=[LOCAL + name for name in (branch, *also_moved)])]
     present_name = line.present_name(branch) or branch
@@ -53,15 +57,15 @@ def by_move(
 
 
 def by_tag(ctx: CheckContext, here: Checkout, effect: Keeps) -> Iterator[DroppedCommits]:
-    """Judge the deletion of a tag, or its forced move."""
+    """Check the deletion or forced move of a tag."""
     if not effect.dropped_tag:
         return
     line = ctx.refs(here)
     old, target = line.ref(effect.ref), line.find(effect.revision)
     if not old:
         return
-    going = [other.ref for other in ctx.current.effects if isinstance(other, Keeps)]
-    holders = [*target.contents, *line.holders(without=going)]
+    changed_refs = [other.ref for other in ctx.current.effects if isinstance(other, Keeps)]
+    holders = [*target.contents, *line.holders(without=changed_refs)]
     for fact in _facts(here, "", _unmerged(ctx, here, "", old, target, holders)):
         yield replace(fact, tag=effect.dropped_tag, tip=old.commit)
 
@@ -69,7 +73,10 @@ def by_tag(ctx: CheckContext, here: Checkout, effect: Keeps) -> Iterator[Dropped
 def _unmerged(
     ctx: CheckContext, here: Checkout, branch: str, old: Tip, target: Tip, holders: Sequence[str]
 ) -> dict[str, frozenset[Owner]]:
-    """Find who loses each commit when a ref goes from ``old`` to ``target``. ``branch``: '' for a tag."""
+    """Return, by commit, who loses it when a ref moves from ``old`` to ``target``. ``branch`` is '' for a tag.
+
+    Commits that have been merged elsewhere are not lost.
+    """
     lost = {}
     for tip in old.contents:
         commits = dropped_commits.listed(here.root, tip, "--not", *holders)
@@ -83,29 +90,29 @@ def _unmerged(
 
 
 def by_cut(ctx: CheckContext, here: Checkout, effect: CutsOut) -> Iterator[Fact]:
-    """Judge ``rebase --onto``. Commits of which the new base has a rewritten version are not dropped."""
+    """Check ``git rebase --onto``. A commit does not count as dropped if the new base has a rewritten version of it."""
     line = ctx.refs(here)
     branch = line.current if effect.branch in ("", "HEAD", "@") else effect.branch
     onto, upstream = line.find(effect.onto), line.find(effect.upstream).commit
     if not (branch and onto.commit and upstream):
         return
     holders = [*onto.contents, *line.holders(without=[LOCAL + branch])]
-    unheld = dropped_commits.unpushed(here.root, branch, upstream, holders)
-    if not unheld:
+    unreachable = dropped_commits.unpushed(here.root, branch, upstream, holders)
+    if not unreachable:
         return
     new_base = dropped_commits.listed(here.root, onto.commit, f"^{upstream}")
     rewritten = ctx.authorship.originals(here, [commit.id for commit in new_base])
-    twins = {(commit.authored, commit.subject) for commit in new_base}
+    dates_and_subjects = {(commit.authored, commit.subject) for commit in new_base}
     commits = []
-    for commit in unheld:
-        if commit.id not in rewritten and (commit.authored, commit.subject) not in twins:
+    for commit in unreachable:
+        if commit.id not in rewritten and (commit.authored, commit.subject) not in dates_and_subjects:
             commits.append(commit)
     owners = commit_owners.of_dropped(ctx, here, branch, commits, holders)
     yield from _facts(here, branch, _with_lost_content(line, branch, commits, owners, onto.commit))
 
 
 def by_skip(ctx: CheckContext, here: Checkout) -> Iterator[Fact]:
-    """Judge ``rebase --skip``, which drops the commit at which the rebase has stopped."""
+    """Check ``git rebase --skip``, which drops the commit at which the rebase has stopped."""
     skipped = refs.pseudo_ref(here.git_dir, "REBASE_HEAD")
     ref = operations.return_ref(here.git_dir)
     if not skipped or not ref.startswith(LOCAL):
@@ -118,7 +125,10 @@ def by_skip(ctx: CheckContext, here: Checkout) -> Iterator[Fact]:
 
 
 def by_history_drop(ctx: CheckContext, here: Checkout, branch: str, effect: Rewrites) -> Iterator[Fact]:
-    """Judge ``git history drop`` for one branch. The other local branches lose the commit too."""
+    """Check ``git history drop`` for one branch.
+
+    The other local branches lose the commit too, so only remote branches and tags can keep it reachable.
+    """
     holders = [effect.kept, "--remotes", "--tags"]
     commits = dropped_commits.listed(here.root, effect.commit, "--not", *holders)
     yield from _facts(here, branch, commit_owners.of_dropped(ctx, here, branch, commits, holders))
@@ -136,12 +146,13 @@ def _with_lost_content(
 
 
 def _facts(here: Checkout, branch: str, owners: Mapping[str, frozenset[Owner]]) -> Iterator[DroppedCommits]:
-    """Make the finding, if anybody loses a commit. ``owners``: of each commit that leaves ``branch``."""
+    """Yield a fact if anybody loses a commit. ``owners`` has the owners of each commit that leaves ``branch``."""
     authors = frozenset[Owner]().union(*owners.values())
     if not authors:
         return
-    makers = {commit: named_commits.best_protected(found) for commit, found in owners.items()}
-    # The advice names a new branch, and needs the tip for that if the plain name is taken.
+    makers = {commit: named_commits.best_protected(candidates) for commit, candidates in owners.items()}
+    # The advice suggests a new branch named `BRANCH-kept`. If that name is taken, the advice needs the tip to form
+    # another name.
     is_taken = bool(git.commit_id(here.root, f"refs/heads/{branch}-kept"))
     tip = git.commit_id(here.root, f"refs/heads/{branch}") if is_taken else ""
     yield DroppedCommits(branch, authors, tip=tip, commits=named_commits.of_others(here, makers))

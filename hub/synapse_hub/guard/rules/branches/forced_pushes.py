@@ -1,4 +1,7 @@
-"""Who is hurt when a push overwrites or deletes a branch of a remote."""
+"""Find whose commits are lost when a push overwrites or deletes a branch on a remote.
+
+`pushed` predicts the push before the command line runs. `overwritten` does the check, given the old and new commits.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +24,10 @@ from synapse_hub.shell.model.effects import ForcePushes, Unknown
 
 
 def pushed(ctx: CheckContext, here: Checkout, effect: ForcePushes) -> Iterator[Fact]:
-    """By the remote's branch as it was last fetched or pushed. Git's hook judges what cannot be foreseen here."""
+    """Check a forced push against the remote's branch as it was last fetched or pushed.
+
+    If the commits cannot be predicted, nothing is yielded here. Git's hook checks the push when it runs.
+    """
     line = ctx.expected_refs(here)
     current = line.current
     branch = current if effect.branch in ("", "HEAD", "@") else effect.branch
@@ -35,21 +41,25 @@ def pushed(ctx: CheckContext, here: Checkout, effect: ForcePushes) -> Iterator[F
 
 
 def _pushed_commit(ctx: CheckContext, line: LineRefs, source: str) -> str:
-    """The existing commit by which a push of ``source`` is judged; '' if there is none."""
+    """Return the existing commit to check in place of what a push of ``source`` will send, or '' if there is none."""
     tip = line.find(source)
     if not tip.commit or not tip.is_exact or not line.is_certain:
         return ""
     runs_script = any(isinstance(effect, Unknown) for step in ctx.earlier for effect in step.effects)
     if not tip.parent and not runs_script:
         return tip.commit
-    # New commits may bring back what the line has reset, so only what the branch lacks already counts as dropped.
+    # The command line makes new commits before the push, or runs a script that may. Those commits may bring back what
+    # an earlier reset dropped. So only what the branch already lacks now counts as dropped.
     branch = line.current if source in ("HEAD", "@") else source.removeprefix(LOCAL)
     present_name = line.present_name(branch)
     return line.present.commit(present_name) if present_name else ""
 
 
 def overwritten(ctx: CheckContext, here: Checkout, remote: str, branch: str, old: str, new: str) -> Iterator[Fact]:
-    """A remote's ``branch`` goes from the commit ``old`` to ``new``, or is deleted. A rebased commit is not dropped."""
+    """Check a move of the remote's ``branch`` from the commit ``old`` to ``new``, or its deletion if ``new`` is ''.
+
+    A commit that was rebased does not count as dropped.
+    """
     if push_rewrites.forces_permanent_branch(here, branch, old, new):
         yield ForcedPermanentBranch(branch, old)
     line = ctx.refs(here)
@@ -61,7 +71,8 @@ def overwritten(ctx: CheckContext, here: Checkout, remote: str, branch: str, old
         span = [old, "--not", *kept]
     dropped = rev_lists.commits(here, *span)
     makers = _makers(ctx, here, dropped, [new, *kept] if new else kept)
-    # The agent may rewrite what it has inherited, and a subagent the commits of its parent.
+    # The agent may rewrite commits that it has taken over from another session. A subagent may rewrite its parent's
+    # commits.
     rewritable = (*rights.INHERITED, Relation.OWN)
     inherited = [commit for commit, maker in makers.items() if maker != OWN and maker.relation in rewritable]
     rewritten = _rewritten(here, inherited, old, new) if new and inherited else set()
@@ -76,7 +87,10 @@ def overwritten(ctx: CheckContext, here: Checkout, remote: str, branch: str, old
 
 
 def _makers(ctx: CheckContext, here: Checkout, commits: Sequence[str], holders: Sequence[str]) -> dict[str, Owner]:
-    """The best protected maker of each commit: who made it, or an original of which it is the last copy."""
+    """Return the owner of each commit whose rights are strongest.
+
+    The candidates are whoever made the commit, and whoever made an original of which it is the last copy.
+    """
     originals = {commit: ctx.authorship.originals(here, [commit]) for commit in commits}
     makers = {}
     for commit, lost in commit_owners.lost_originals(ctx, here, originals, holders).items():
@@ -85,13 +99,15 @@ def _makers(ctx: CheckContext, here: Checkout, commits: Sequence[str], holders: 
 
 
 def _rewritten(here: Checkout, commits: Sequence[str], old: str, new: str) -> set[str]:
-    """Those of ``commits`` in ``old`` that were amended, squashed or rebased into ``new``, as far as that can be told.
+    """Return those ``commits`` of ``old`` that appear to have been amended, squashed or rebased into ``new``.
 
-    HEAD has had them, and the commits that replace them change some of the same files.
+    This is a guess. A commit counts if HEAD's reflog reaches it, and the new commits change some of the same files.
     """
     visited = {entry.commit for entry in refs.head_log(here.git_dir, rev_lists.MAX_COMMITS)}
     never_had = rev_lists.commits(here, *commits, "--ignore-missing", "--not", *visited)
     changed = rev_lists.files_of(here, f"{old}..{new}")
     return {
-        one for one in commits if one not in never_had and not changed.isdisjoint(rev_lists.files_of(here, f"{one}^!"))
+        commit
+        for commit in commits
+        if commit not in never_had and not changed.isdisjoint(rev_lists.files_of(here, f"{commit}^!"))
     }

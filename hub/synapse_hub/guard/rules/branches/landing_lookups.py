@@ -1,4 +1,9 @@
-"""Does it need the person's yes when an agent brings a branch to main, by `land` or by hand?"""
+"""Decide whether an agent needs the user's approval to bring a branch into main.
+
+To "land" a branch is to do that with ``synapse-git land``, which `landed` checks. `merged_by_hand` checks plain Git
+commands that do the same. Each `Landing` that they yield is a question for the user. No question is asked about a
+landing that is certain to fail.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +29,7 @@ from synapse_hub.shell.model.effects import Effect, Lands, Merges, MovesBranch, 
 
 
 def landed(ctx: CheckContext, here: Checkout, directory: str, effect: Lands) -> Iterator[Landing]:
-    """Where the words do not tell which branch is meant, `land` decides when it runs."""
+    """Check a `land` command. If its arguments do not show which branch is meant, `land` decides when it runs."""
     name = effect.names[0] if len(effect.names) == 1 else None
     if effect.rebase:
         return _rebased(ctx, here, name)
@@ -36,7 +41,7 @@ def landed(ctx: CheckContext, here: Checkout, directory: str, effect: Lands) -> 
 def _landed_branches(
     ctx: CheckContext, here: Checkout, directory: str, effect: Lands, name: str | None
 ) -> Iterator[Landing]:
-    """Judge the landing of local branches. ``name``: the only operand, if there is exactly one."""
+    """Check the landing of local branches. ``name`` is the command's operand, if there is exactly one."""
     if permission.is_unrestricted(here):
         return
     by_pr = remotes.uses_pull_requests(here.settings) if effect.pull_request is None else effect.pull_request
@@ -46,26 +51,31 @@ def _landed_branches(
         chosen = _chosen(here, directory, effect, request)
     except UsageError:
         if is_foreseeable or (name and _is_remote(here, name)):
-            return  # `land` says what is wrong with its words
+            return  # `land` will report what is wrong with its arguments
         chosen = []
     if is_foreseeable and by_pr and not remotes.names(here.common_dir):
         return
     agent = _applicant(ctx, here)
-    of_request = permission.against_request(here, request) or permission.against_branches(here, request, chosen, agent)
-    meant = permission.meant_branches(here, request, chosen)
+    request_reason = permission.against_request(here, request) or permission.against_branches(
+        here, request, chosen, agent
+    )
+    meant_branches = permission.meant_branches(here, request, chosen)
     is_base_known = bool(effect.base) or not effect.into
     base_of = partial(_remote_base if by_pr else _local_base, here, effect.base)
-    of_inherited, inherited = permission.against_inherited(here, meant if is_base_known else (), base_of, agent)
-    if reason := permission.joined([of_request, of_inherited]):
+    inherited_reason, inherited = permission.against_inherited(
+        here, meant_branches if is_base_known else (), base_of, agent
+    )
+    if reason := permission.joined([request_reason, inherited_reason]):
         are_all_known = is_base_known and (effect.everything or bool(chosen)) and None not in effect.names
-        if is_foreseeable and are_all_known and not _may_any_land(ctx, here, request, effect.base, meant):
+        if is_foreseeable and are_all_known and not _may_any_land(ctx, here, request, effect.base, meant_branches):
             return
-        tips = {branch.name: branch.commit for branch in meant}
+        tips = {branch.name: branch.commit for branch in meant_branches}
         ids = landing_question.ids(request.way, tips.values(), inherited)
         yield Landing(reason, landing_question.about_tips(here, tips), ids, arguments=_arguments(effect))
 
 
 def _arguments(effect: Lands) -> tuple[str, ...]:
+    """Rebuild the arguments of the `land` command, with ``BRANCH`` in place of each unknown name."""
     words = ["--all"] if effect.everything else []
     if effect.pull_request is not None:
         words.append("--pr" if effect.pull_request else "--no-pr")
@@ -75,20 +85,21 @@ def _arguments(effect: Lands) -> tuple[str, ...]:
 
 
 def _rebased(ctx: CheckContext, here: Checkout, base: str | None) -> Iterator[Landing]:
-    """Judge ``land --rebase`` as a pull. A rebase that has stopped was judged when it began."""
+    """Check ``land --rebase`` like a pull. A rebase that has stopped was already checked when it began."""
     if base and not operations.is_rebasing(here.git_dir):
         with suppress(UsageError):  # `land` says what is wrong with the base
             yield from _pulled(ctx, here, selection.rebase(here, branches.read(here), base))
 
 
 def _pulled(ctx: CheckContext, here: Checkout, pull: Pull) -> Iterator[Landing]:
-    """Judge the landing of an upstream by the last fetch. `land` does that again when it runs."""
+    """Check the landing of an upstream branch, as of the last fetch. `land` checks again when it runs."""
     agent = _applicant(ctx, here)
     try:
         plan = pull_plan.make(here, pull, agent)
     except NotLanded:
         return
-    # Earlier steps do not count: the usual ones commit the agent's own lines and fetch, which seldom clears the way.
+    # Ignore the earlier commands of the command line. They usually commit the agent's own lines and fetch, which seldom
+    # unblocks a landing.
     if plan is None or _is_blocked(ctx, here, plan.fetched, pull.local):
         return
     if question := pull_plan.question(here, plan, agent):
@@ -99,7 +110,10 @@ def _pulled(ctx: CheckContext, here: Checkout, pull: Pull) -> Iterator[Landing]:
 def _may_any_land(
     ctx: CheckContext, here: Checkout, request: permission.LandRequest, into: str, meant: Sequence[Branch]
 ) -> bool:
-    """Could an approval help? If not, `land` says why. If this is wrong, `land` asks by itself."""
+    """Return true if at least one of the branches could land, so that an approval would be of use.
+
+    If none can, `land` will say why. If this prediction is wrong, `land` asks for approval itself.
+    """
     base_of = _remote_base if request.pull_request else _local_base
     for branch in meant:
         try:
@@ -109,7 +123,7 @@ def _may_any_land(
             if not _is_blocked(ctx, here, branch, main):
                 return True
         except NotLanded:
-            if request.pull_request:  # the remote may know its base
+            if request.pull_request:  # the remote may still know the branch's base
                 return True
         except CheckoutError:
             return True
@@ -117,7 +131,7 @@ def _may_any_land(
 
 
 def _is_blocked(ctx: CheckContext, here: Checkout, branch: Branch, main: Branch) -> bool:
-    """Do files, commits or claims keep ``branch`` from ``main``? False if that is not clear."""
+    """Return true if files, commits or claims keep ``branch`` from landing on ``main``. Return false if unsure."""
     try:
         there = ctx.checkout(main.root) if main.root else here
         if there is None or certain_failures.is_blocked(there, branch, main):
@@ -128,11 +142,12 @@ def _is_blocked(ctx: CheckContext, here: Checkout, branch: Branch, main: Branch)
 
 
 def _may_clear_the_way(step: Step) -> bool:
+    """Return true if ``step`` may change the repository so that a later `land` no longer fails."""
     return step.name.startswith("synapse-git") or not all(isinstance(effect, Unknown) for effect in step.effects)
 
 
 def _has_explicit_claim(ctx: CheckContext, there: Checkout, paths: Sequence[str]) -> bool:
-    """Has another agent claimed one of these files by hand, in this checkout?"""
+    """Return true if another agent has explicitly claimed one of ``paths`` in this checkout."""
     for path in paths:
         for claim in ctx.claims.lines.claims_on(there, path):
             may_give_way = ctx.sessions.is_held_for(ctx.agent, claim) or ctx.claims.persons.is_persons(claim)
@@ -142,7 +157,7 @@ def _has_explicit_claim(ctx: CheckContext, there: Checkout, paths: Sequence[str]
 
 
 def _chosen(here: Checkout, directory: str, effect: Lands, request: permission.LandRequest) -> list[Branch]:
-    """Find the branches that the words name. Raises: UsageError, if one of them names none."""
+    """Return the branches that the command's arguments name. Raises: UsageError, if an argument names no branch."""
     if effect.everything:
         return []
     known = branches.read(here)
@@ -158,7 +173,7 @@ def _chosen(here: Checkout, directory: str, effect: Lands, request: permission.L
 
 
 def _local_base(here: Checkout, into: str, branch: Branch) -> Branch:
-    """The branch that would move. Raises: NotLanded, CheckoutError."""
+    """Return the local branch on which ``branch`` would land. Raises: NotLanded, CheckoutError."""
     if not into:
         into = mainlines.read(here.common_dir).required_local_main()
         local_base.check(here.common_dir, branch, into)
@@ -166,7 +181,7 @@ def _local_base(here: Checkout, into: str, branch: Branch) -> Branch:
 
 
 def _remote_base(here: Checkout, into: str, branch: Branch) -> Branch:
-    """The base of the pull request, as last fetched. Raises: NotLanded, CheckoutError."""
+    """Return the base branch of the pull request, as last fetched. Raises: NotLanded, CheckoutError."""
     named = None
     if into:
         named = remotes.parse(here.common_dir, into) or remotes.counterpart(here.common_dir, into)
@@ -189,7 +204,10 @@ def _applicant(ctx: CheckContext, here: Checkout) -> permission.Applicant:
 
 
 def merged_by_hand(ctx: CheckContext, here: Checkout, effect: Effect) -> Iterator[Landing]:
-    """Where the person wants to be asked about `land`, Git must not be the easier way from a worktree to main."""
+    """Check a plain Git command, such as ``git merge``, that brings commits from a worktree into main.
+
+    If the user wants to approve each `land`, an agent must not be able to avoid the question by using Git directly.
+    """
     moved, sources = _movement(ctx, here, effect)
     if not moved or guard_settings.read(here).policy.land_agents != "ask":
         return
@@ -206,7 +224,7 @@ def merged_by_hand(ctx: CheckContext, here: Checkout, effect: Effect) -> Iterato
 
 
 def _movement(ctx: CheckContext, here: Checkout, effect: Effect) -> tuple[str, Sequence[str]]:
-    """The branch to which ``effect`` may bring commits, and the revisions that they come from, as far as known."""
+    """Return the branch to which ``effect`` may add commits, and the revisions that they come from, if known."""
     sources: Sequence[str]
     match effect:
         case MovesBranch(branch, to) if to:

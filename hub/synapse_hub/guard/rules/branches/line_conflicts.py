@@ -1,4 +1,8 @@
-"""Predict the conflicts of a merge, pull or pick, given the commits that its command line makes before it."""
+"""Predict the conflicts of a merge, pull or cherry-pick before its command line runs.
+
+In ``git commit -am fix && git pull``, the commit that may conflict does not exist yet. So the prediction includes the
+commits that earlier commands of the same command line would make.
+"""
 
 from __future__ import annotations
 
@@ -19,9 +23,9 @@ from synapse_hub.shell.model.effects import OWN_COMMIT, Commits, Discards, Merge
 
 
 def predict(ctx: CheckContext, here: Checkout, merge: Merges) -> tuple[str, ...]:
-    """List the files at which ``merge`` would stop. Raises: CheckoutError.
+    """Return the files in which ``merge`` would conflict. Raises: CheckoutError.
 
-    What a partial clone lacks counts as not fetched. What the line itself writes into files is not known.
+    Objects that a partial clone lacks count as not fetched. Edits that the command line itself makes are not known.
     """
     line = ctx.expected_refs(here)
     sources = [line.planned(name) for name in merge.revisions]
@@ -36,7 +40,7 @@ def predict(ctx: CheckContext, here: Checkout, merge: Merges) -> tuple[str, ...]
 
 
 def _committed_work(ctx: CheckContext, root: str) -> Iterator[CommitFile]:
-    """Give the versions of the files that the earlier steps commit in the checkout at ``root``."""
+    """Yield the file versions that the earlier commands would commit in the checkout at ``root``."""
     here = ctx.checkout(root)
     if here is None:
         return
@@ -53,8 +57,9 @@ def _committed_work(ctx: CheckContext, root: str) -> Iterator[CommitFile]:
 
 
 def _committed_paths(ctx: CheckContext, here: Checkout, changed: Collection[str], own: set[str]) -> set[str]:
+    """Return the ``changed`` files that the earlier commands would commit. ``own`` are those with the agent's lines."""
     staged = set(listed_paths(here.root, "diff", "--cached", "--name-only", "-z", "--no-renames", "--no-relative"))
-    left = set(changed)
+    not_discarded = set(changed)
     committed = set[str]()
     for step in ctx.earlier:
         there = ctx.checkout(step.directory) if step.directory and step.effects else None
@@ -62,11 +67,11 @@ def _committed_paths(ctx: CheckContext, here: Checkout, changed: Collection[str]
             continue
         for effect in step.effects:
             if isinstance(effect, Stages):
-                staged.update(pathspecs.matching(here, step.directory, effect.pathspecs, left))
+                staged.update(pathspecs.matching(here, step.directory, effect.pathspecs, not_discarded))
             elif isinstance(effect, Discards) and not effect.reapplied_after:
-                left.difference_update(file_lookups.discarded_files(ctx, here, step.directory, effect))
+                not_discarded.difference_update(file_lookups.discarded_files(ctx, here, step.directory, effect))
         if step.name == OWN_COMMIT:
-            committed |= own & left
+            committed |= own & not_discarded
         elif any(isinstance(effect, Commits) for effect in step.effects):
-            committed |= staged & left
+            committed |= staged & not_discarded
     return committed

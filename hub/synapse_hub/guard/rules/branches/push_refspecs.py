@@ -1,4 +1,7 @@
-"""Work out what ``git push`` sends to one branch of a remote, from its refspecs and Git's settings. No network."""
+"""Work out what ``git push`` would send to one branch of a remote, without using the network.
+
+The answer follows from the command's refspecs and from settings such as ``push.default``.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,7 @@ _TO_UPSTREAM = ("upstream", "tracking")
 
 
 class RemoteUpdate(NamedTuple):
-    """The remote's branch is set to the revision ``source``. An empty one deletes it."""
+    """A change that sets a remote's branch to the revision ``source``, or deletes the branch if ``source`` is ''."""
 
     source: str
     forced: bool
@@ -23,7 +26,9 @@ class RemoteUpdate(NamedTuple):
 class PushSettings:
     """Git's settings for a push from the checkout at ``root``. Methods may raise `CheckoutError`.
 
-    ``current``: its branch, '' for none. ``overrides``: settings of the command line; None unsets one.
+    Args:
+        current: the branch that is checked out, or '' if there is none.
+        overrides: the settings that the command line changes. A value of None unsets the key.
     """
 
     def __init__(self, root: str, current: str, overrides: Mapping[str, str | None]) -> None:
@@ -42,7 +47,7 @@ class PushSettings:
         return remotes.primary(self._root)
 
     def updates(self, push: Pushes, remote: str, branch: str) -> Iterator[RemoteUpdate]:
-        """What ``push`` does to ``branch`` on ``remote``."""
+        """Yield the changes that ``push`` makes to ``branch`` on ``remote``."""
         ref = HEADS + branch
         mirrors = push.mirrors or self._last(f"remote.{remote}.mirror") == "true"
         refspecs = [self._completed(refspec, remote) for refspec in push.refspecs]
@@ -59,7 +64,7 @@ class PushSettings:
                 yield RemoteUpdate("" if is_pruned else matched, forced)
 
     def _defaults(self, remote: str, *, mirrors: bool) -> list[str]:
-        """The refspecs of a push that names none."""
+        """Return the refspecs that Git uses when the command gives none."""
         if configured := self._all(f"remote.{remote}.push"):
             return configured
         mode = self._last("push.default")
@@ -74,7 +79,7 @@ class PushSettings:
         return ["HEAD:" + self._last(f"branch.{self._current}.merge")]
 
     def _completed(self, refspec: str, remote: str) -> str:
-        """Add the destination that the settings give to a branch that is named without one."""
+        """Return ``refspec``, adding the destination from Git's settings if it names only a source branch."""
         if ":" in refspec or refspec.startswith(("+", "^")) or refspec in ("HEAD", "@"):
             return refspec
         branch = refspec.removeprefix(HEADS)
@@ -88,7 +93,7 @@ class PushSettings:
         return refspec
 
     def _sides(self, refspec: str) -> tuple[str, str]:
-        """The source and the destination."""
+        """Split ``refspec`` into its source and its destination."""
         refspec = refspec.removeprefix("+")
         source, colon, destination = (_ALL_BRANCHES if refspec == ":" else refspec).partition(":")
         if source in ("HEAD", "@") and self._current:
@@ -104,7 +109,11 @@ class PushSettings:
 
 
 def _mapped(ref: str, side: str, other_side: str) -> str:
-    """Map ``ref`` from one side of a refspec, which may have a ``*``, to the other; '' if it does not match."""
+    """Map ``ref`` from one side of a refspec to the other. Return '' if it does not match ``side``.
+
+    >>> _mapped("refs/heads/cart", "refs/heads/*", "refs/heads/ana/*")
+    'refs/heads/ana/cart'
+    """
     prefix, star, suffix = side.partition("*")
     if not star:
         return other_side if ref == side else ""

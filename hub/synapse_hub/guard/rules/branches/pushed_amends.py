@@ -1,7 +1,8 @@
-"""Find an amend of a commit that is already pushed. A pull would merge the original back in.
+"""Detect that an agent is about to amend a commit that has already been pushed.
 
-In a shared checkout, any push publishes everybody's commits, so an agent may not know that its commit is out.
-And at a conflict or after a failed hook, an agent may take HEAD for its own commit, which it has not made yet.
+A later pull would merge the original commit back in. Agents make this mistake in two ways. In a shared checkout, any
+push publishes everybody's commits, so Ana may not know that Ben's push has published hers. And after a conflict or a
+failed commit hook, an agent may believe that HEAD is its own commit, although that commit was never made.
 """
 
 from __future__ import annotations
@@ -24,7 +25,7 @@ def note_push(ctx: CheckContext, here: Checkout, commit: str, branch: str) -> No
 
 
 def find(ctx: CheckContext, here: Checkout) -> Iterator[PushedAmend | MainAmend]:
-    """Judge the current step if it amends a commit. Raises: CheckoutError."""
+    """Check the current command if it amends a commit. Raises: CheckoutError."""
     if ctx.current.name in ("git commit", COMMIT):
         yield from _of_somebody_else(ctx, here)
         yield from _of_own(ctx, here)
@@ -32,7 +33,9 @@ def find(ctx: CheckContext, here: Checkout) -> Iterator[PushedAmend | MainAmend]
 
 def _of_somebody_else(ctx: CheckContext, here: Checkout) -> Iterator[MainAmend]:
     """Find an amend of somebody else's commit that the remote's main has, unless HEAD is on main."""
-    line = ctx.refs(here)  # in `git commit || git commit --amend`, the first commit does not count
+    # Unlike `expected_refs`, `refs` does not assume that the first commit in `git commit || git commit --amend` is
+    # made.
+    line = ctx.refs(here)
     commit = line.head.commit
     if not commit or line.head.parent or not line.head.is_exact or not line.is_certain:
         return
@@ -45,18 +48,19 @@ def _of_somebody_else(ctx: CheckContext, here: Checkout) -> Iterator[MainAmend]:
         return
     stopped = operations.unfinished(here.git_dir)
     operation = stopped.command if stopped and stopped.is_applying else ""
-    if operation and any(_goes_on(step, operation) for step in ctx.earlier):
-        return  # HEAD will be at a commit that only Git knows
+    if operation and any(_continues_or_ends(step, operation) for step in ctx.earlier):
+        return  # by the time of the amend, HEAD will be at a commit that cannot be predicted
     (named,) = named_commits.of_others(here, {commit: maker})
     yield MainAmend(named, main.remote.short, operation, ctx.place(here))
 
 
-def _goes_on(step: Step, operation: str) -> bool:
-    """Does this step continue or end the stopped ``operation``?"""
+def _continues_or_ends(step: Step, operation: str) -> bool:
+    """Return true if ``step`` continues or ends the stopped ``operation``, such as a rebase."""
     return step.name.startswith(f"git {operation}") or any(isinstance(effect, Lands) for effect in step.effects)
 
 
 def _of_own(ctx: CheckContext, here: Checkout) -> Iterator[PushedAmend]:
+    """Find an amend of the agent's own pushed commit, if a pull follows or the agent may not know of the push."""
     line = ctx.expected_refs(here)
     commit = line.head.commit
     if not line.current or not commit or line.head.parent or not line.head.is_exact:
@@ -68,7 +72,7 @@ def _of_own(ctx: CheckContext, here: Checkout) -> Iterator[PushedAmend]:
         return
     makers = [ctx.maker(here, "commit", original) for original in ctx.authorship.originals(here, [commit])]
     later = [effect for step in ctx.later_steps() for effect in step.effects]
-    # Other rules judge the commits of others, and forced pushes.
+    # Other rules cover the commits of others, and forced pushes.
     if OWN not in makers or any(isinstance(effect, ForcePushes) for effect in later):
         return
     if any(_pulls(effect, upstream.short) for effect in later) or _is_unaware(ctx, here, commit, upstream):
@@ -76,13 +80,17 @@ def _of_own(ctx: CheckContext, here: Checkout) -> Iterator[PushedAmend]:
 
 
 def _is_unaware(ctx: CheckContext, here: Checkout, commit: str, upstream: remotes.RemoteBranch) -> bool:
-    """May the agent take the commit for unpushed? If it knows better, a forced push is likely to follow."""
+    """Return true if the agent may believe that the commit is unpushed.
+
+    An agent that knows of the push is likely to follow the amend with a forced push.
+    """
     key = _push_key(commit, upstream.name)
     if ctx.maker(here, "push", key) == OWN:
         return False
     if ctx.authorship.author(here, "push", key).by_session:
         return True
-    # A person who has pushed a feature branch often asks for an amend.
+    # No agent session made the push. A user who has pushed a feature branch often asks for an amend, so only a main
+    # branch counts.
     return mainlines.read(here.common_dir).of_ref(upstream.ref) is not None
 
 

@@ -1,4 +1,4 @@
-"""List commits, their files, and the places where they may have been merged."""
+"""List commits, the files that they change, and the branches into which they may have been merged."""
 
 from __future__ import annotations
 
@@ -21,7 +21,10 @@ def files_of(here: Checkout, *revisions: str, ancestors: bool = True) -> set[str
 
 
 def integration_tips(line: LineRefs, besides: str, *more: str) -> list[str]:
-    """Where a branch is likely to have been merged: the current branch, its base, and the main branches."""
+    """Return the commits into which the branch at the commit ``besides`` is likely to have been merged.
+
+    These are ``more``, and the tips of the current branch, of its base, and of the main branches.
+    """
     abandoned = line.abandoned_tips()
     likely = [tip for tip in merged_branches.likely_targets(line.present.root, besides) if tip not in abandoned]
     tips = [*more, *line.head.contents, *likely]

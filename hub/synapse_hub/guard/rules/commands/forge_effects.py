@@ -1,6 +1,9 @@
-"""Express what ``gh`` does to a local branch as the Git commands that it runs.
+"""Translate what a ``gh`` command does to a local branch into the effects of the equivalent Git commands.
 
-The forge is not asked. So a pull request's number stands for the current branch, if that can have a pull request.
+For example, ``gh pr merge --delete-branch`` switches away from the branch and deletes it.
+
+The forge (such as GitHub) is never contacted, so the branch of a pull request number is not known. The number is taken
+to mean the current branch, if that branch can have a pull request.
 """
 
 from __future__ import annotations
@@ -35,7 +38,10 @@ _PREFERRED_REMOTES = ("upstream", "github", "origin")
 
 
 def as_git_effects(step: Step, effect: EndsPullRequest | ResetsToRemote, earlier: Sequence[Step]) -> Iterator[Effect]:
-    """Replace ``effect`` with those of Git. ``earlier``: the settled steps before ``step``. Raises: CheckoutError."""
+    """Yield the Git effects that are equivalent to ``effect``. Raises: CheckoutError.
+
+    ``earlier`` are the commands before ``step`` in its command line, with their effects already resolved.
+    """
     if not os.path.isdir(step.directory) or not layout.is_below_guard(step.directory):
         return
     root = layout.root_around(step.directory)
@@ -62,10 +68,11 @@ def other_worktrees(git_dir: str) -> dict[str, str]:
 
 
 def may_have_pull_request(lines: Mainlines, refs: LineRefs, branch: str) -> bool:
-    """True for a pushed branch other than main, and also where a push leaves no trace."""
+    """Return true if ``branch`` is not main, and has been pushed or could have been pushed without leaving a trace."""
     if not branch or (lines.main and lines.main.name == branch):
         return False
-    # A branch that was begun at origin/main tracks that, whether or not it has been pushed.
+    # A branch that was started from origin/main tracks origin/main, pushed or not. So an upstream is evidence of a push
+    # only if it is not a long-lived branch.
     upstream = lines.setting(branch, "merge").removeprefix(LOCAL)
     if (upstream and not lines.is_long_lived(upstream)) or not lines.tracks_pushes(branch):
         return True
@@ -73,10 +80,15 @@ def may_have_pull_request(lines: Mainlines, refs: LineRefs, branch: str) -> bool
 
 
 def _deletion(effect: EndsPullRequest, lines: Mainlines, refs: LineRefs, git_dir: str) -> Iterator[Effect]:
-    """Leave the branch or remove its worktree, and then delete it as ``git branch -D`` does."""
+    """Yield the effects of deleting a pull request's branch.
+
+    The command switches away from the branch or removes its worktree, and then deletes it like ``git branch -D``.
+    """
     branch = _selected(effect.branch, lines, refs)
     if not branch:
-        return  # an earlier switch is judged, and the check after the call sees what was deleted
+        # The branch is unknown. An earlier switch is checked separately, and the check after the call sees what was
+        # deleted.
+        return
     if branch == refs.current:
         yield MovesHead("switch")
     elif effect.removes_worktree and (root := other_worktrees(git_dir).get(branch)):
@@ -86,7 +98,7 @@ def _deletion(effect: EndsPullRequest, lines: Mainlines, refs: LineRefs, git_dir
 
 
 def _reset(effect: ResetsToRemote, lines: Mainlines, refs: LineRefs) -> Iterator[Effect]:
-    """Reset the current branch as ``git reset --hard`` does, and any other as ``git branch --force`` does."""
+    """Yield the effects of ``git reset --hard`` for the current branch, or of ``git branch --force`` for another."""
     branch = _selected(effect.branch, lines, refs) if effect.branch else lines.local_main
     is_current = bool(branch) and branch == refs.current
     if is_current or effect.checks_out:
@@ -98,7 +110,7 @@ def _reset(effect: ResetsToRemote, lines: Mainlines, refs: LineRefs) -> Iterator
 
 
 def _selected(named: str, lines: Mainlines, refs: LineRefs) -> str:
-    """Choose the branch that a command means, or '' if there is no telling. An empty ``named`` is the current one."""
+    """Return the branch that a command means, or '' if that is unknown. An empty ``named`` means the current branch."""
     if named not in ("", UNKNOWN_REVISION):
         return named
     if not refs.is_certain or refs.current == UNKNOWN_REVISION:

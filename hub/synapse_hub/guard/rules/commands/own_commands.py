@@ -1,4 +1,4 @@
-"""The effects of synapse-git's own commands, read from their words."""
+"""Work out the effects of a ``synapse-git`` command from its arguments."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ class OwnCall(NamedTuple):
 
 
 def own_call(command: ShellCommand) -> OwnCall | None:
-    """Recognise a run of synapse-git, by any of its names."""
+    """Return the arguments and directory of ``command`` if it runs synapse-git under any of its names, else None."""
     if command.program in ("synapse-git", "git-synapse"):
         return OwnCall(command.words[1:], command.directory)
     if command.program.startswith("python") and command.words[1:3] == ["-m", "synapse_git"]:
@@ -34,12 +34,13 @@ def own_call(command: ShellCommand) -> OwnCall | None:
 
 
 def own_step(words: list[Word], directory: str) -> Step:
-    """What an `OwnCall` would do."""
+    """Return a step with the effects of the `OwnCall` that has these ``words`` and this ``directory``."""
     given = arguments(words, "C agent hub into title body-file")
-    if given.operands[:1] == ["commit"]:  # its -n is no dry run
+    if given.operands[:1] == ["commit"]:  # for `commit`, -n does not mean a dry run
         return _commit_step(words, directory)
     directory = _working_directory(given, directory)
-    match given.operands if given.options.isdisjoint(("h", "help", "n", "dry-run")) else []:
+    is_help_or_dry_run = not given.options.isdisjoint(("h", "help", "n", "dry-run"))
+    match [] if is_help_or_dry_run else given.operands:
         case ["land", *names]:
             options = given.options
             by_pr = None if options.isdisjoint(("pr", "no-pr")) else "no-pr" not in options
@@ -63,7 +64,11 @@ def own_step(words: list[Word], directory: str) -> Step:
 
 
 def _commit_step(words: list[Word], directory: str) -> Step:
-    """An amend replaces the last commit, as Git's does. Git's hook judges the content of either kind of commit."""
+    """Return the step for ``synapse-git commit``.
+
+    With ``--amend`` it replaces the last commit, as in Git. What either kind of commit contains is checked later, by
+    Git's hook.
+    """
     given = arguments(words, _COMMIT_OPTIONS_WITH_VALUES)
     directory = _working_directory(given, directory)
     if "amend" in given.options and given.options.isdisjoint(("h", "help")):
