@@ -1,4 +1,4 @@
-"""After an agent's changes were moved to another worktree: end its claims on them, and tell it where they are."""
+"""Update claims and notify an agent after `synapse-git split` has moved its changes to another worktree."""
 
 from __future__ import annotations
 
@@ -15,8 +15,14 @@ class AfterSplit:
         self._after_undo = after_undo
 
     def follow(self, here: Checkout, there: Checkout, request: UndoRequest, outcome: UndoResult, began: float) -> None:
-        """``began``: the Unix time before the split. Raises: CheckoutError."""
-        # As the writer's own undo, of which it is not told.
+        """End the writer's claims on the changes that left ``here``, and tell the writer that they are in ``there``.
+
+        ``began`` is the Unix time just before the split.
+
+        Raises:
+            CheckoutError.
+        """
+        # Treat the split like an undo by the writer itself. That ends the claims without sending an undo notice.
         self._after_undo.follow(here, UndoRequest(request.writer, request.writer), outcome, began)
         if outcome.done and request.actor != request.writer and self._sessions.is_live(request.writer):
             self._sessions.notices.post(self._sessions.listener(request.writer), SplitOff(there.root, request.actor))

@@ -1,4 +1,8 @@
-"""Judge an edit of uncommitted imports by their names, since one line may have names of several writers. Pure."""
+"""Check an edit of uncommitted import statements name by name, rather than line by line. Pure.
+
+One import line may have names from several writers. Say Ana adds `b` to `from m import a`. Ben may rewrite that line to
+add `c`, which does Ana no harm. But if he drops `b`, he removes her change.
+"""
 
 from __future__ import annotations
 
@@ -13,9 +17,11 @@ from synapse_git.history.lines.writers import Writer
 
 
 class ImportEdit(NamedTuple):
-    """``harmless``: the lines whose replacement keeps all that others did to them.
+    """The effect of an edit on other writers' uncommitted imports.
 
-    ``lost``: the lines from which another writer's name goes, with that writer as their adder.
+    Attributes:
+        harmless: the texts of the lines whose replacement keeps all of the other writers' changes.
+        lost: the lines that lose another writer's name. That writer is in the line's ``added_by``.
     """
 
     harmless: set[bytes]
@@ -23,34 +29,38 @@ class ImportEdit(NamedTuple):
 
 
 def judge(lines: Sequence[Line], writer: Writer, new: Sequence[bytes]) -> ImportEdit:
-    """Find what it does to the imports if ``writer`` makes the file ``new``."""
+    """Return the effect on the imports if ``writer`` replaces the file's content with ``new``."""
     edit = ImportEdit(set(), [])
-    found = import_owners.find(lines)
-    statements = import_statements.read(new) if found else []
-    for changed in found.values():
+    changed_imports = import_owners.find(lines)
+    statements = import_statements.read(new) if changed_imports else []
+    for changed in changed_imports.values():
         after = changed.counterpart(statements)
-        others = [entry for entry, owners in changed.changes.items() if not any(map(writer.overlaps, owners))]
-        if after and _keeps_changes(changed, others, after):
+        entries_of_others = [
+            entry for entry, owners in changed.changes.items() if not any(map(writer.overlaps, owners))
+        ]
+        if after and _keeps_changes(changed, entries_of_others, after):
             edit.harmless.update(line_owners.current(changed.lines.values()))
-        elif not after or line_touch_ups.swaps(changed.statement.text, after.text) is None:  # it is no rename
-            edit.lost.extend(_lost(changed, others, statements))
+        elif not after or line_touch_ups.swaps(changed.statement.text, after.text) is None:
+            # The statement is gone, or has changed by more than a rename.
+            edit.lost.extend(_lost(changed, entries_of_others, statements))
     return edit
 
 
 def _keeps_changes(changed: ChangedImport, entries: Sequence[Imported], after: Statement) -> bool:
-    """Does ``after`` differ in its names, but not in these ``entries``?"""
+    """Return true if ``after`` adds or removes names, but none of ``entries``, and keeps the statement's comments."""
     toggled = changed.statement.entries.keys() ^ after.entries.keys()
     return bool(toggled) and toggled.isdisjoint(entries) and after.has_comments_of(changed.statement)
 
 
 def _lost(changed: ChangedImport, entries: Sequence[Imported], statements: Sequence[Statement]) -> list[Line]:
-    """A name that its own writer's line has is protected with that line, and so is not listed."""
+    """Return a line for each of ``entries`` that the file had imported, and that ``statements`` no longer import."""
     aliases = {entry.alias for statement in statements for entry in statement.entries}
     present = [line for line in changed.lines.values() if not line.removed_by]
     lost = []
     for entry in entries:
         if entry in changed.statement.entries and entry.alias not in aliases:
             line = present[changed.statement.row_of(entry) - changed.statement.row]
+            # If the name's writer also wrote the present line, the line is protected anyway and need not be listed.
             if line.added_by != changed.changes[entry]:
                 lost.append(Line(line.text, changed.changes[entry]))
     return lost

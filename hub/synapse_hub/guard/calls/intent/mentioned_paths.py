@@ -1,4 +1,8 @@
-"""The paths that a call's words mention. The dormant worktrees among them are woken before the call runs."""
+"""Find the paths that a tool call mentions in its arguments.
+
+The hub checks a long-unused ("dormant") worktree only rarely. If a call mentions such a worktree, the hub wakes it,
+that is, resumes watching it, before the call runs.
+"""
 
 from __future__ import annotations
 
@@ -13,13 +17,16 @@ from synapse_hub.guard.line_authors import named_paths, real_directories
 from synapse_hub.shell.files import programs
 from synapse_hub.shell.model.command import ShellCommand, joined
 
-# How many paths of one command are looked up on the disk.
+# The maximum number of a command's paths that are looked up on disk.
 _MAX_LOOKUPS = 200
 _PATH_IN_TEXT = re.compile(r"[\w.~@+/-]+")
 
 
 class MentionedPaths(NamedTuple):
-    """Absolute, with links resolved. ``operands``: those of ``paths`` that the call may change with all below them."""
+    """The paths that a call mentions. They are absolute, with symlinks resolved.
+
+    ``operands`` is the subset of ``paths`` that the call may change together with everything below them.
+    """
 
     paths: set[str]
     operands: set[str]
@@ -42,7 +49,10 @@ def find(event: AgentEvent, intent: Intent) -> MentionedPaths:
 
 
 def _operands(directory: str, command: ShellCommand) -> set[str]:
-    """Without ".", or each `ruff format .` would wake all worktrees below .claude/worktrees."""
+    """Return the command's arguments as resolved paths, except for its working directory.
+
+    If "." counted, every `ruff format .` would wake all worktrees below .claude/worktrees.
+    """
     words = filter(None, command.words[1:])
     return _resolved(directory, words) - {real_directories.of(directory)}
 
@@ -54,8 +64,8 @@ def _in_texts(directory: str, texts: Iterable[str]) -> set[str]:
 
 
 def _resolved(directory: str, words: Iterable[str]) -> set[str]:
-    found = set()
+    paths = set()
     for word in islice(dict.fromkeys(words), _MAX_LOOKUPS):
         if "\0" not in word:
-            found.add(real_directories.of(joined(directory, word)))
-    return found
+            paths.add(real_directories.of(joined(directory, word)))
+    return paths

@@ -1,4 +1,4 @@
-"""Foresee that a patch will fail, because a file lacks the lines that it quotes."""
+"""Predict that a patch will fail, because a file lacks the lines that the patch quotes."""
 
 from __future__ import annotations
 
@@ -12,27 +12,27 @@ from synapse_hub.guard.calls.intent import edit_preview
 from synapse_hub.guard.calls.intent.call_intent import Intent
 from synapse_hub.guard.calls.intent.patch_hunks import PatchHunk
 
-# Patch tools overlook blanks, and take typographic quotes, dashes and dots for plain ones.
+# Patch tools ignore whitespace, and treat typographic quotes, dashes and ellipses like plain ones.
 _OVERLOOKED = re.compile(rb"[ \t\r\f\v'\".\x80-\xff-]+")
 
 
 def is_missing(intent: Intent, arguments: object) -> bool:
-    """Is the call only a patch, of which a hunk cannot apply? In doubt, it is taken to apply."""
+    """Return true if the call is only a patch, and one of its hunks cannot apply. If in doubt, return false."""
     return bool(failing_hunks(intent, arguments))
 
 
 def failing_hunks(intent: Intent, arguments: object) -> dict[str, list[PatchHunk]]:
-    """By absolute path, the hunks that cannot apply. Empty unless the call is only a patch."""
+    """Return the hunks that cannot apply, by absolute path. The result is empty unless the call is only a patch."""
     if not intent.is_edit:
         return {}
-    found = {}
+    failing = {}
     written: set[str] = set()
     for section in edit_preview.patch_sections(arguments):
         path = _resolved(section.path, intent)
         if section.verb == "Update" and path not in written and (hunks := _missing_in_file(path, section.hunks)):
-            found[path] = hunks
+            failing[path] = hunks
         written |= {path, _resolved(section.moved_to or section.path, intent)}
-    return found
+    return failing
 
 
 def missing_in(content: bytes, hunks: Sequence[PatchHunk]) -> list[PatchHunk]:
@@ -56,5 +56,5 @@ def _missing_in_file(path: str, hunks: Sequence[PatchHunk]) -> list[PatchHunk]:
 
 
 def _loose_lines(text: bytes) -> bytes:
-    """Drop what tools overlook, and put each remaining line between line ends, so that only whole lines match."""
+    """Remove what patch tools ignore, and put newlines around each line so that only whole lines match."""
     return b"\n".join([b"", *_OVERLOOKED.sub(b"", text).split(), b""])

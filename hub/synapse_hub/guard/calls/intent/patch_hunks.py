@@ -17,9 +17,11 @@ _TYPOGRAPHY = str.maketrans(
 
 
 class PatchHunk(NamedTuple):
-    """The whole lines ``old`` become ``new``. Both include the context.
+    """A hunk that replaces the whole lines ``old`` with ``new``. Both include the context lines.
 
-    ``anchor``: the text after ``@@``, which is a line somewhere above. ``ends_file``: these are the file's last lines.
+    Attributes:
+        anchor: the text after ``@@``. It quotes a line somewhere above the hunk.
+        ends_file: the hunk's lines are the last lines of the file.
     """
 
     old: str
@@ -36,7 +38,7 @@ def parse(body: str) -> Iterator[PatchHunk]:
     parts = ["", *re.split(r"(?m)^@@ ?(.*)\n", body)]
     for anchor, part in zip(parts[::2], parts[1::2], strict=True):
         text, *after_end = re.split(r"(?m)^\*\*\* End of File", part)
-        # An empty line is context that has lost its leading blank.
+        # An empty line is a context line that has lost its leading space.
         lines = [line or " " for line in re.findall(r"(.*)\n", text)]
         old = "".join(f"{line[1:]}\n" for line in lines if line[0] != "+")
         new = "".join(f"{line[1:]}\n" for line in lines if line[0] != "-")
@@ -44,7 +46,10 @@ def parse(body: str) -> Iterator[PatchHunk]:
 
 
 def applied(hunks: Sequence[PatchHunk], content: bytes) -> bytes | None:
-    """Apply each hunk at the first place that fits, below its anchor and the previous hunk. None if one has none."""
+    """Return ``content`` with the hunks applied, or None if a hunk fits nowhere.
+
+    Each hunk is applied at the first place where it fits, below its anchor and below the previous hunk.
+    """
     line_end = b"\r\n" if b"\r\n" in content else b"\n"
     if content and not content.endswith(b"\n"):
         content += line_end
@@ -77,12 +82,14 @@ def plain(text: str) -> str:
 
 
 def _placed(hunk: PatchHunk, texts: Sequence[str], position: int) -> tuple[int, list[str], list[str]] | None:
-    """Find the index at which the hunk begins, with its old and new lines."""
+    """Return the index at which the hunk begins, with its old and new lines, or None if the hunk does not fit."""
     old, new = hunk.old.split("\n")[:-1], hunk.new.split("\n")[:-1]
-    if not old:  # it goes to the end of the file, whatever its anchor is
+    # A hunk without old lines is appended to the file, whatever its anchor is.
+    if not old:
         return len(texts), old, new
     start = _seek(texts, old, position, ends_file=hunk.ends_file)
-    if start is None and not old[-1]:  # a last empty line may stand for the final line end
+    # An empty last line of the hunk may just stand for the file's final newline. Try again without that line.
+    if start is None and not old[-1]:
         old.pop()
         if new and not new[-1]:
             new.pop()
@@ -91,7 +98,10 @@ def _placed(hunk: PatchHunk, texts: Sequence[str], position: int) -> tuple[int, 
 
 
 def _seek(texts: Sequence[str], wanted: Sequence[str], position: int, *, ends_file: bool = False) -> int | None:
-    """Find the first of the closest matches from ``position`` on. An exact one beats an earlier, looser one."""
+    """Return the index of the first match of ``wanted`` from ``position`` on, or None if there is none.
+
+    Try an exact comparison first, and then looser ones. So an exact match wins over a loose match further up.
+    """
     if ends_file:
         position = max(len(texts) - len(wanted), position)
     for simplify in (str, str.rstrip, str.strip, lambda text: plain(text).strip()):

@@ -1,4 +1,8 @@
-"""Tell from a command's words whether it is meant to write source. A program that we do not know is not."""
+"""Guess from a command's words whether it is meant to write source files.
+
+If a source file changes during `make generate`, the command has probably written it. During `make test`, the user may
+have saved it. An unknown program is assumed not to write source files.
+"""
 
 from __future__ import annotations
 
@@ -14,17 +18,17 @@ from synapse_hub.shell.model.command import ShellCommand, joined
 from synapse_hub.shell.model.options import arguments
 
 _WRITING_WORDS = (b"gen", b"fmt", b"format", b"fix", b"write", b"update", b"migrate")
-# Formatters and hook runners that have none of those words in their names.
+# Formatters and hook runners whose names are not caught by `_WRITING_WORDS`.
 _FORMATTER = re.compile(
     r"\w+fmt|autoflake|autopep8|black|csharpier|docformatter|dos2unix|gofumpt|goimports|isort|lefthook|lint-staged"
     r"|perltidy|phpcbf|pint|pre[-_]commit|prek|prettier|pyupgrade|spotless:?[aA]pply|stylua|swiftformat|unix2dos|yapf"
 )
-# For background jobs only whole words count: `fixture_server.py` fixes nothing.
+# To classify a background job, only whole words count: `fixture_server.py` fixes nothing.
 _GENERATOR_WORD = re.compile(rb"(re|code|type)?gen(erate|erator)?|fmt|format(ter)?|fix|write|update|migrate")
 _SERVER_WORD = re.compile(rb"dev|start|watch|preview|(run)?server?|vite|nodemon|storybook|uvicorn|gunicorn|flask")
-# These have Git write the files.
+# These programs write files through Git.
 _GIT_FRONT_ENDS = ("git", "gh", "glab", "gt", "jj")
-# These of Git's verbs write a text that Git has not stored.
+# These Git subcommands write text that Git has not stored.
 _EDITING_VERBS = ("clang-format", "merge-file", "mergetool", "rerere", "submodule")
 _ANNOUNCING = {"commit": Purpose.COMMITS, "land": Purpose.CHECKS_OUT}
 _PLAIN_TASK = re.compile(r"[a-z][a-z:-]{0,19}")
@@ -33,7 +37,7 @@ _MAX_WORDS = 100
 
 
 def of(command: ShellCommand) -> Purpose:
-    """For a command that may write anything, and is no script."""
+    """Return the purpose of a command that may write any file and is not a script."""
     if command.program == "synapse-git":
         return _of_own_command(command)
     verb = programs.git_verb(command)
@@ -45,23 +49,27 @@ def of(command: ShellCommand) -> Purpose:
         return Purpose.RUNS
     if command.program in _GIT_FRONT_ENDS:
         return Purpose.CHECKS_OUT
-    if programs.is_fixing_checker(command) or any(map(_says_it_writes, _telling_words(command))):
+    if programs.is_fixing_checker(command) or any(map(_says_it_writes, _descriptive_words(command))):
         return Purpose.WRITES
     return Purpose.RUNS
 
 
 def role_of(command: ShellCommand, script: str) -> JobRole:
-    """``script``: the file that it runs, or ''."""
+    """Guess whether the command is a server or a generator, in case it keeps running in the background.
+
+    ``script`` is the file that the command runs, or '' if there is none.
+    """
     if command.program in _GIT_FRONT_ENDS or installers.is_install(command):
-        return JobRole.UNKNOWN  # their operands are branches and packages, such as `dev` and `vite`
-    telling = [os.path.basename(script), *_telling_words(command)]
-    names = [word for word in telling if not word.startswith("-")]
+        # The operands are branches and packages, whose names (such as `dev` or `vite`) would be misleading.
+        return JobRole.UNKNOWN
+    descriptive_words = [os.path.basename(script), *_descriptive_words(command)]
+    names = [word for word in descriptive_words if not word.startswith("-")]
     if any(map(_says_it_generates, names)):
         return JobRole.GENERATOR
     if any(map(_SERVER_WORD.fullmatch, words.split(" ".join(names).encode(errors="replace")))):
         return JobRole.SERVER
     # Options count last: `webpack serve --write-to-disk` is a server.
-    if programs.is_fixing_checker(command) or any(map(_says_it_generates, telling)):
+    if programs.is_fixing_checker(command) or any(map(_says_it_generates, descriptive_words)):
         return JobRole.GENERATOR
     return JobRole.UNKNOWN
 
@@ -74,7 +82,10 @@ def _says_it_generates(name: str) -> bool:
 
 
 def name_of(command: ShellCommand) -> str:
-    """Such as ``go build``. Arguments may hold secrets, so only a known runner's task is kept."""
+    """Return a short name for the command, such as ``go build``.
+
+    Arguments may contain secrets, so only the task or subcommand of a known program is included.
+    """
     if command.program == "git":
         return f"git {texts.safe(programs.git_verb(command), most=_MAX_NAME_CHARACTERS) or '…'}"
     name = [command.program or "a command"]
@@ -88,7 +99,10 @@ def name_of(command: ShellCommand) -> str:
 
 
 def announcing_subcommand(command: ShellCommand) -> str:
-    """Return our subcommand if it announces when it writes, or else ''. See `command_spans`."""
+    """Return the synapse-git subcommand if it records the time span in which it writes, or else ''.
+
+    See `command_spans`.
+    """
     if command.program != "synapse-git":
         return ""
     operands = arguments(command.words[1:], "C agent", leading=True).operands
@@ -98,12 +112,12 @@ def announcing_subcommand(command: ShellCommand) -> str:
 def _of_own_command(command: ShellCommand) -> Purpose:
     if subcommand := announcing_subcommand(command):
         return _ANNOUNCING[subcommand]
-    # The hub records by itself what it writes for `undo` and `split`.
+    # `undo` and `split` do not count as writing, because the hub makes and records those changes itself.
     return Purpose.WRITES if "recover" in command.words[:4] else Purpose.RUNS
 
 
-def _telling_words(command: ShellCommand) -> Iterator[str]:
-    """The program's name, its tasks, and its options without their values. Paths are left out."""
+def _descriptive_words(command: ShellCommand) -> Iterator[str]:
+    """Yield the program's name, its tasks, and its options without their values. Paths are left out."""
     yield command.program.partition("@")[0]
     previous, has_task = "", False
     for word in filter(None, command.words[1:_MAX_WORDS]):
@@ -119,6 +133,7 @@ def _telling_words(command: ShellCommand) -> Iterator[str]:
 
 
 def _is_task(command: ShellCommand, word: str, previous: str) -> bool:
+    """Return true if ``word`` names a task, a subcommand or a Python module, and not a path."""
     if previous == "-m" and command.program.startswith("python"):
         return True
     if re.search(r"[/.=\s]", word):

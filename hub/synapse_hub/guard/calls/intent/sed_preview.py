@@ -1,4 +1,4 @@
-"""What `sed -i` is about to make of a file, found by running its script on a copy of the content."""
+"""Predict what `sed -i` will do to a file, by running the sed script on a copy of the file's content."""
 
 from __future__ import annotations
 
@@ -13,6 +13,7 @@ from synapse_hub.shell.model.command import FileChange, ShellCommand, Word
 from synapse_hub.shell.model.options import arguments
 
 _TIMEOUT_S = 2.0
+# The options that affect sed's output, each with the spelling in which it is passed to the trial run.
 _PASSED_ON = {"n": "-n", "quiet": "-n", "silent": "-n", "E": "-E", "r": "-E", "regexp-extended": "-E", "z": "-z"}
 _IRRELEVANT = {"i", "in-place", "e", "expression", "s", "separate", "follow-symlinks"}
 # GNU sed's --sandbox rejects scripts that read or write files or start programs. Any other sed rejects the option.
@@ -21,10 +22,13 @@ _SANDBOXED = 'ulimit -c 0; ulimit -v 1000000; ulimit -f 32768; exec "$0" --sandb
 
 
 def result(commands: Sequence[ShellCommand], full: str, content: bytes) -> bytes | None:
-    """``content``, of the file at ``full``, after ``commands``. None unless sed alone writes it, and predictably."""
+    """Return what ``commands`` would turn ``content`` into, which is the content of the file at the path ``full``.
+
+    Return None if anything other than sed writes the file, or if sed's result cannot be predicted.
+    """
     for command in commands:
-        if own := [change for change in command.changes if _is_of(change, full)]:
-            if command.program not in ("sed", "gsed") or any(change.kind != "edits" for change in own):
+        if file_changes := [change for change in command.changes if _is_of(change, full)]:
+            if command.program not in ("sed", "gsed") or any(change.kind != "edits" for change in file_changes):
                 return None
             options = _options(command.words[1:])
             edited = _run(command.program, options, content) if options else None
@@ -39,7 +43,7 @@ def _is_of(change: FileChange, full: str) -> bool:
 
 
 def _options(words: Sequence[Word]) -> list[str]:
-    """The script and the options that affect its output; empty if some are not known."""
+    """Return the sed arguments for the script and the options that affect its output, or [] if any are unknown."""
     given = arguments(words, SED_VALUED)
     if None in words or given.options - _PASSED_ON.keys() - _IRRELEVANT:
         return []
@@ -49,14 +53,14 @@ def _options(words: Sequence[Word]) -> list[str]:
 
 
 def _expressions(words: Sequence[Word]) -> list[Word]:
-    """Every value of ``-e``, in order. `arguments` keeps only the last."""
-    found = []
+    """Return every value of ``-e``, in order. `arguments` would keep only the last one."""
+    expressions = []
     rest = iter(words)
     for word in rest:
         alone = arguments([word], SED_VALUED)
         if alone.options & {"e", "expression"}:
-            found.append(alone.value("e", "expression") or next(rest, ""))
-    return found
+            expressions.append(alone.value("e", "expression") or next(rest, ""))
+    return expressions
 
 
 def _run(program: str, options: Sequence[str], content: bytes) -> bytes | None:

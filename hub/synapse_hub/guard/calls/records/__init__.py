@@ -1,1 +1,1 @@
-"""What is stored about a running call, and how its end is found when no hook reports it."""
+"""Keep records of running tool calls, and detect the end of a call when no hook reports it."""

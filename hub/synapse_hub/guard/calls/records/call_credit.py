@@ -1,6 +1,7 @@
-"""Record the agent as the maker of what has appeared during its call, if the call can have made it.
+"""Record an agent as the creator of the worktrees, stash entries and rebases that its tool call has made.
 
-Other agents and the person go on working during a call, and all worktrees share the stash and the list of worktrees.
+Not everything that appears during a call comes from that call. Other agents and the user keep working meanwhile, and
+all worktrees share the stash and the list of worktrees. So the agent is credited only with what its call can have made.
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ from synapse_hub.shell.model.command import ShellCommand
 
 
 class CallCredit(NamedTuple):
-    """One call that has run. Methods may raise `CheckoutError`."""
+    """A finished tool call, with the ``snapshot`` of the repository before it. Methods may raise `CheckoutError`."""
 
     sessions: Sessions
     work: WorkOwners
@@ -41,7 +42,10 @@ class CallCredit(NamedTuple):
     snapshot: CallSnapshot
 
     def record(self, left_to_others: Collection[str]) -> None:
-        """``left_to_others``: the roots of the checkouts whose new stash entries belong to other open calls."""
+        """Credit the agent with the worktrees, Git operations and stash entries that its call has made.
+
+        ``left_to_others`` has the roots of the checkouts whose new stash entries belong to other unfinished calls.
+        """
         agent, authorship, home = self.run.agent, self.authorship, self.snapshot.home
         if not os.path.isdir(home.common_dir):
             return
@@ -55,7 +59,9 @@ class CallCredit(NamedTuple):
         if may_run_git:
             authorship.record_first(home, "rebase", self.snapshot.new_operations(), agent)
         entries = self.snapshot.new_stash_entries()
-        if entries and not may_run_git:  # tests hardly ever stash, so only the agent's own work can be their doing
+        # A call that only runs tests, for example, hardly ever stashes. Credit it with an entry only if that entry
+        # holds nothing but the agent's own changes.
+        if entries and not may_run_git:
             entries &= self._entries_with_own_work()
         if entries:
             directories = [home.root, *roots, *(step.directory for step in self.intent.steps)]
@@ -63,7 +69,7 @@ class CallCredit(NamedTuple):
             authorship.record_first(home, "stash", self._stashed_in(places, entries), agent)
 
     def _entries_with_own_work(self) -> set[str]:
-        """The stash entries that hold nobody's changes but the agent's, from the call's checkout."""
+        """Return the stash entries from the call's checkout that hold only the agent's changes."""
         recorder = self.work.checkout(self.snapshot.home).recorder
         own, mixed = set[str](), set[str]()
         for stored in recorder.store.stashed_removals(recorder.id):
@@ -75,12 +81,16 @@ class CallCredit(NamedTuple):
         return own - mixed
 
     def _checkouts_around(self, directories: Sequence[str]) -> list[Checkout]:
-        """Those of the call's repository."""
+        """Return the checkouts of the call's repository that contain these directories."""
         located = self.run.checkouts.locate([f"{directory}/." for directory in directories if directory])
         return [here for here, _ in located if here.common_dir == self.snapshot.home.common_dir]
 
     def _own_worktrees(self) -> list[str]:
-        """The new worktrees that the call names. If it may make others too, also those that are nobody else's."""
+        """Return the roots of the new worktrees that the call has made.
+
+        A worktree counts if the command line names it. A call that runs a script, or adds a worktree without naming it,
+        also gets each new worktree that does not belong to another agent.
+        """
         new = self.snapshot.new_worktrees()
         adds = any(map(_adds_worktree, self.intent.commands))
         if not new or not (adds or self._runs_script()):
@@ -88,15 +98,15 @@ class CallCredit(NamedTuple):
         named = [root for root in new if _names(self.intent.text, root)]
         if named and not self._runs_script():
             return named
-        return [root for root in new if root in named or not self._is_anothers(root)]
+        return [root for root in new if root in named or not self._belongs_to_other_agent(root)]
 
     def _runs_script(self) -> bool:
-        """Does the call run a program or a tool that may do anything?"""
-        unknown = [command for command in self.intent.commands if command.program not in ("git", "synapse-git")]
-        return not self.intent.commands or any(programs.writes_besides(one) == "anything" for one in unknown)
+        """Return true if the call runs a tool, or a program other than Git and synapse-git, that may do anything."""
+        other_commands = [command for command in self.intent.commands if command.program not in ("git", "synapse-git")]
+        return not self.intent.commands or any(programs.writes_besides(other) == "anything" for other in other_commands)
 
-    def _is_anothers(self, root: str) -> bool:
-        """Has another agent made this worktree or been started in it, or does its open call name it?"""
+    def _belongs_to_other_agent(self, root: str) -> bool:
+        """Return true if another agent made this worktree, was started in it, or names it in an unfinished call."""
         sessions, agent = self.sessions, self.run.agent
         started = delegates.started_by(sessions, agent, self.call_id)
         for other in sessions.known():
@@ -109,9 +119,10 @@ class CallCredit(NamedTuple):
         return False
 
     def _stashed_in(self, places: Sequence[Checkout], entries: Collection[str]) -> list[str]:
-        """Leave out the entries that come from another checkout.
+        """Return ``entries`` without those that were stashed in a checkout other than ``places``.
 
-        The history mostly knows which checkout an entry's changes have left. Otherwise its branch and commit tell.
+        The edit history usually knows which checkout an entry's changes came from. Otherwise, compare the entry's
+        branch and commit with those of each checkout.
         """
         work, home = self.work, self.snapshot.home
         by_worktree = work.histories.of(home).store.stashes_with_work()
@@ -137,13 +148,13 @@ def _adds_worktree(command: ShellCommand) -> bool:
 
 
 def _names(command: str, root: str) -> bool:
-    """Does the command line have the name of this worktree's folder or branch?"""
+    """Return true if the command line contains the name of this worktree's folder or branch."""
     names = filter(None, (os.path.basename(root), checkout.branch(checkout.at(root))))
     return any(re.search(rf"(?<![\w.-]){re.escape(name)}(?![\w.-])", command) for name in names)
 
 
 def _fits(entry: Commit, git_dir: str) -> bool:
-    """Is the checkout on the branch and the commit on which this stash entry was made?"""
+    """Return true if the checkout is on the branch and the commit on which this stash entry was made."""
     named = entry.subject.partition(": ")[0].removeprefix("WIP on ").removeprefix("On ")
     branch = refs.branch(git_dir) or "(no branch)"
     # Older Git gives only the last part of a branch's name.

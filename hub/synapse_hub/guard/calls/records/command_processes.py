@@ -1,4 +1,8 @@
-"""Follow announced commands in the process table. No hook reports a command's start, and not every end is reported."""
+"""Track agents' shell commands in the process table, to learn when they start and end.
+
+A hook announces a command before the user has permitted it. No hook reports that the command really starts, and not
+every end is reported.
+"""
 
 from __future__ import annotations
 
@@ -17,12 +21,16 @@ from synapse_hub.watch.other_processes import Descendant
 
 # The start of a command line is enough to tell it from others.
 _MAX_CHARACTERS = 2000
-# A process that was there for this long is the command, and not one that the agent program runs for itself.
+# A process that has run for this long is taken to be the command, and not a helper of the agent program itself.
 _LASTING_S = 1.5
 
 
 class Exit(Enum):
-    """``PARTIAL``: more may follow, such as the next program of the line in a shell that the agent keeps."""
+    """Whether a command's processes have exited.
+
+    ``PARTIAL`` means that the known processes have exited, but more may follow. For example, the agent may keep one
+    shell open, which then starts the next program of the command line.
+    """
 
     NONE = auto()
     PARTIAL = auto()
@@ -30,13 +38,17 @@ class Exit(Enum):
 
 
 class CommandProcesses:
-    """The processes of one command. ``commands``: its parsed line; ``agent_pid``: 0 if that is unknown.
+    """The processes of one shell command line.
 
-    ``ran_since``: when the first of them started, in Unix seconds; None until one is seen, and again after an exit.
+    Attributes:
+        spellings: copies of the call, one for each way in which its command may appear in the process table.
+        agent_pid: the PID of the agent program, or 0 if it is unknown.
+        ran_since: when the first process started, in Unix seconds. It is None until a process is seen, and is reset to
+            None after an exit.
     """
 
     def __init__(self, call: RunningCall, commands: Sequence[ShellCommand], agent_pid: int) -> None:
-        # It shows whole, or as its last program, which replaces the shell.
+        # The process table shows either the whole command line or, once it has replaced the shell, the last program.
         last = [shlex.join(filter(None, command.words)) for command in commands[-1:]]
         self.spellings = [call._replace(command=_start_of(line)) for line in (call.command, *last)]
         self.agent_pid = agent_pid
@@ -46,7 +58,7 @@ class CommandProcesses:
         self._first_seen = self._last_seen = 0.0
 
     def alive(self) -> list[tuple[int, str]]:
-        """The PID and start of those that still run."""
+        """Return the PID and start time of each process that is still running."""
         known = ((process.pid, process.start) for process in self._running)
         return [process for process in known if processes.is_running(*process)]
 
@@ -70,17 +82,20 @@ class CommandProcesses:
 
 
 def find_processes(wanted: Collection[CommandProcesses], others: Collection[CommandProcesses]) -> None:
-    """Find the processes of ``wanted``. Each goes to the command that fits best, which may be one of ``others``."""
+    """Find the processes of the commands ``wanted``.
+
+    Each process is assigned to the command that matches it best, which may be one of ``others``.
+    """
     for agent_pid in {command.agent_pid for command in wanted if not command.alive()} - {0}:
-        rivals = [command for command in (*wanted, *others) if command.agent_pid == agent_pid]
-        spelled = {spelling: command for command in rivals for spelling in command.spellings}
+        candidates = [command for command in (*wanted, *others) if command.agent_pid == agent_pid]
+        by_spelling = {spelling: command for command in candidates for spelling in command.spellings}
         running = defaultdict(list)
-        for process in other_processes.descendants(agent_pid, min(call.began for call in spelled)):
-            possible = [call for call in spelled if process.heads_tree_since(call.began)]
+        for process in other_processes.descendants(agent_pid, min(call.began for call in by_spelling)):
+            possible = [call for call in by_spelling if process.heads_tree_since(call.began)]
             if call := running_calls.best_match(possible, [process.command_line]):
-                running[spelled[call]].append(process)
-        for command, its_own in running.items():
-            command.note_running(its_own)
+                running[by_spelling[call]].append(process)
+        for command, its_processes in running.items():
+            command.note_running(its_processes)
 
 
 def _start_of(line: str) -> str:

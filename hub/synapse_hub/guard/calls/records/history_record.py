@@ -1,4 +1,11 @@
-"""A call's record in the edit history. While it is open, what changes may be the call's; closing it settles that."""
+"""Open and close the record of a tool call in the edit history.
+
+The history stores who wrote each uncommitted line. While a call's record is open, any file change may be attributed to
+that call. Closing the record makes the attribution final.
+
+To "sync" a checkout is to record all of its pending file changes in the history. A "job" is a process that a call
+leaves running.
+"""
 
 from __future__ import annotations
 
@@ -29,19 +36,19 @@ from synapse_hub.watch import file_clock
 from synapse_hub.watch.histories import Histories
 from synapse_hub.watch.repository_history import RepositoryHistory
 
-# A tool whose start was not announced is taken to have run for this long.
+# If no hook announced the start of a tool call, assume that the call ran for this long.
 _UNANNOUNCED_S = 2.0
 
 
 def stored_calls(histories: Histories) -> Iterator[tuple[RepositoryHistory, Call]]:
-    """The open calls in all running histories. A call has one record in each repository in which it may write."""
+    """Yield the open calls of all running histories. A call has one record in each repository that it may write."""
     return ((history, call) for history in histories.running() for call in history.calls.open())
 
 
 class HistoryRecord:
     """Opens and closes one call in the histories of its repositories. Methods may raise `CheckoutError`.
 
-    ``was_declined``: tells whether the person has said no to the call.
+    ``was_declined`` returns true if the user has declined the call.
     """
 
     def __init__(self, histories: Histories, agent: str, call_id: str, was_declined: Callable[[], bool]) -> None:
@@ -56,7 +63,9 @@ class HistoryRecord:
     ) -> None:
         """Store the call as open, so that changes from now on may be attributed to it.
 
-        ``synced_at``: when the sync point before it began, 0 if that failed. ``usual``: the agent's checkouts.
+        Args:
+            synced_at: when the sync before the call began, or 0 if that sync failed.
+            usual: the roots of the checkouts in which the agent works.
         """
         histories = by_repository(self._histories, places)
         worktrees = [root for history in histories for root in history.worktree_roots()]
@@ -70,7 +79,8 @@ class HistoryRecord:
         call = Call(
             self._id,
             self._agent,
-            # The hook may have timed out a moment ago, so that an unchecked call runs already.
+            # If the sync failed, the hook may have timed out, and the call may already be running unchecked. So date
+            # the call from when its hook arrived.
             time.time() if synced_at else receipts.current().arrived_at,
             intent.reason,
             _stored([*intent.named, *intent.unstashed]),
@@ -85,7 +95,9 @@ class HistoryRecord:
             edits_unasked=event.edits_unasked,
             lacks_context=patch_context.is_missing(intent, event.arguments),
         )
-        for _, earlier in self._calls():  # the same input twice at once, without ids
+        # If the agent program sends no call ids, two simultaneous calls with the same input get the same id. Merge
+        # them.
+        for _, earlier in self._calls():
             call = replace(call, began=earlier.began, named=tuple(dict.fromkeys([*earlier.named, *call.named])))
         for history in histories:
             if not self._was_opened:
@@ -94,7 +106,7 @@ class HistoryRecord:
         self._was_opened = True
 
     def mark_running(self, since: float) -> None:
-        """The call is known to run since that Unix time, and no longer waits for permission."""
+        """Record that the call has been running since the Unix time ``since``, and is not waiting for permission."""
         for history, call in self._calls():
             if call.writes != "nothing" and call.running_since is None:
                 history.calls.put(replace(call, running_since=max(call.began, since)))
@@ -102,9 +114,9 @@ class HistoryRecord:
     def finish(
         self, places: Sequence[Checkout], intent: Intent, event: AgentEvent, jobs: Sequence[tuple[int, str]]
     ) -> list[str]:
-        """The tool has run: record what it wrote. Returns the absolute paths that the call has named or written.
+        """Record what the finished tool has written. Return the absolute paths that the call has named or written.
 
-        ``jobs``: the processes that it has left running, each a PID and its start.
+        ``jobs`` has the PID and start time of each process that the call has left running.
         """
         ended = receipts.current().arrived_at
         repositories = by_repository(self._histories, places)  # after a restart, this loads the open calls
@@ -114,7 +126,8 @@ class HistoryRecord:
             unannounced = Call(self._id, self._agent, began, EDIT, _stored(intent.edits), exact=event.exact)
             calls = [(history, unannounced) for history in repositories]
         may_write_source = bool(intent.named) or intent.writes == "anything"
-        if intent.commands and may_write_source and not (calls or self._was_opened):  # its check broke off
+        # The check before this command broke off, so the call was never opened and its changes cannot be recorded.
+        if intent.commands and may_write_source and not (calls or self._was_opened):
             for history in repositories:
                 unrecorded_calls.note_failure(history.store, self._agent, ended)
         if not calls:
@@ -130,11 +143,14 @@ class HistoryRecord:
         return [*dict.fromkeys(written)]
 
     def abandon(self, *, user_hooks_ran: bool) -> None:
-        """No hook will report the end. Unless the call is known to have run, it wrote nothing.
+        """Close a call whose end no hook will report.
 
-        The exception is an edit that nobody could decline. It keeps each file in which its whole change is found.
+        Unless the call is known to have run, assume that it wrote nothing. The exception is an edit that needed no
+        permission, so that nobody could decline it. Such an edit is credited with each file that has its whole change.
 
-        ``user_hooks_ran``: the user's own hooks after an edit are done, so what they did to its files is the agent's.
+        Args:
+            user_hooks_ran: the user's own hooks that follow an edit, such as formatters, have finished. Their changes
+                to the edited files count as the agent's.
         """
         for history, call in self._calls():
             if call.follow_up and user_hooks_ran and _may_have_written(history, call):
@@ -157,7 +173,11 @@ def _worktrees_of(directories: Sequence[str], worktrees: Sequence[str]) -> set[s
 
 
 def _job_began(call: Call, event: AgentEvent) -> float:
-    """A job is the likely writer just after it began. Not so after an interrupt, when the person takes over."""
+    """Return when the call's job began, or 0 if the call was interrupted.
+
+    A job is the likely writer of a change made just after it began. After an interrupt that does not hold, because the
+    user takes over.
+    """
     if event.interrupted:
         return 0.0
     return time.time() if event.moment is Moment.AFTER else call.running_since or call.began
@@ -176,9 +196,9 @@ def _may_have_written(history: RepositoryHistory, call: Call) -> bool:
 def _record_and_close(
     history: RepositoryHistory, call: Call, places: Sequence[Checkout], *, follow_ups: bool = False
 ) -> list[str]:
-    """Returns the absolute paths in which the call has certainly written.
+    """Record the call's changes and close it. Return the absolute paths that the call has certainly written.
 
-    ``follow_ups``: the user's own hooks run after an edit, and may write its files again.
+    ``follow_ups`` is true if the user's own hooks run after an edit, and may write the edited files again.
     """
     named = [*map(os.fsdecode, call.named)]
     follow_up = None
@@ -187,7 +207,8 @@ def _record_and_close(
     try:
         if call.reason == EDIT:
             _sync_named_files(history, call)
-            # Once the hook has timed out, the user's hooks are over too, and the next change may be a save.
+            # Open a follow-up call to which those hooks' changes are attributed. But once our hook has timed out, the
+            # user's hooks have finished too, and the next change may be the user saving the file.
             if follow_ups and time.time() < call.ended + AGENT_CHECK_DEADLINE_SECONDS:
                 follow_up = Call(f"{call.id}+", call.agent, time.time(), EDIT, call.named, follow_up=True)
         else:
@@ -215,7 +236,10 @@ def _sync_named_files(history: RepositoryHistory, call: Call) -> None:
 
 
 def _sync_if_cheap(repositories: dict[RepositoryHistory, list[Checkout]]) -> None:
-    """After a call that only reads, so that the agent hears what others have changed."""
+    """After a call that only read files, sync each checkout whose file events are reliable, as that is cheap.
+
+    This lets the agent be notified of what others have changed.
+    """
     for history, checkouts in repositories.items():
         for watched in map(history.checkout, checkouts):
             if watched.is_live:

@@ -18,7 +18,10 @@ _FORCED_ADD = re.compile(r"-[a-zA-Z]*f[a-zA-Z]*|--force|--chmod.*")
 
 
 class IndexRecord:
-    """For one call. If the history is broken, nothing is credited, and the changes stay staged."""
+    """Compares the index before and after one tool call.
+
+    If the edit history is broken, the agent is credited with nothing, and the changes stay staged.
+    """
 
     def __init__(self, work: WorkOwners, agent: str, call_id: str) -> None:
         self._work = work
@@ -45,7 +48,10 @@ class IndexRecord:
 
 
 def _may_change_only_index(step: Step) -> bool:
-    """Comparing the index takes two Git processes, so a plain ``git add`` does without."""
+    """Return true if the Git command may change the index without a matching change in the files.
+
+    A plain ``git add`` does not count, because comparing the index costs two Git processes.
+    """
     if step.name in ("git add", "git stage"):
         return any(word and _FORCED_ADD.fullmatch(word) for word in step.words)
     return step.name == "git update-index" or (step.name == "git rm" and "--cached" in step.words)

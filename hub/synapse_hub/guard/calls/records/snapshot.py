@@ -1,4 +1,4 @@
-"""The repository before a command, to tell afterwards which worktrees, stash entries and jobs the command made."""
+"""Note a repository's state before a command, to find the worktrees, stash entries and processes that it creates."""
 
 from __future__ import annotations
 
@@ -17,7 +17,13 @@ _MAX_HEAD_MOVES = 20
 
 
 class CallSnapshot(NamedTuple):
-    """``operations``: their keys, by git dir. ``processes``: None unless the command may leave a job running."""
+    """The state of a repository before a command runs.
+
+    Attributes:
+        home: the checkout in which the command runs.
+        operations: for each git dir, the keys of the Git operations in progress, such as a rebase.
+        processes: the running PIDs, or None unless the command may leave a process running.
+    """
 
     home: Checkout
     head: str
@@ -28,7 +34,7 @@ class CallSnapshot(NamedTuple):
 
     @classmethod
     def take(cls, places: Sequence[Checkout], *, background: bool) -> CallSnapshot:
-        """The command runs in the first of ``places``."""
+        """Take a snapshot for a command that runs in the first of ``places``."""
         home = places[0]
         return cls(
             home,
@@ -40,7 +46,7 @@ class CallSnapshot(NamedTuple):
         )
 
     def new_jobs(self, agent_pid: int) -> list[tuple[int, str]]:
-        """The PID and start of each process that the command has left running."""
+        """Return the PID and start time of each process that the command has left running."""
         if self.processes is None:
             return []
         return other_processes.left_running(self.processes, os.path.realpath(self.home.root), agent_pid)
@@ -57,16 +63,16 @@ class CallSnapshot(NamedTuple):
         return set(refs.stash(self.home.common_dir)) - self.stash
 
     def new_operations(self) -> list[str]:
-        """The keys of the rebases and merges that have begun in the command's checkouts."""
+        """Return the keys of the rebases and merges that have begun in the command's checkouts."""
         return [key for git_dir, keys in self.operations.items() for key in operation_keys(git_dir) - keys]
 
     def has_checked_out(self) -> bool:
-        """Has HEAD got other files in any way but by a commit?"""
+        """Return true if HEAD has moved to a commit with different files, other than by committing."""
         head = refs.head(self.home.git_dir)
         if not (head and self.head) or head == self.head or not os.path.isdir(self.home.root):
             return False
         moves = refs.head_log(self.home.git_dir, _MAX_HEAD_MOVES)
-        # The version from before the call, and those that it has committed, were in the files anyway.
+        # The old HEAD and the commits made during the call do not count: their content was already in the files.
         known = [self.head]
         for move in takewhile(lambda move: move.commit != self.head, moves):
             if move.message.startswith("commit"):

@@ -1,4 +1,8 @@
-"""Note for Git's hook what only the command line shows: which files an agent names, and what it stages."""
+"""Record what an agent's command line stages, for Git's commit hook to use later.
+
+Git's hook sees only the index. It cannot tell whether the agent asked for a file by name (`git add a.py`), or swept it
+in (`git add -A`). That difference decides which files the agent's commit may include.
+"""
 
 from __future__ import annotations
 
@@ -19,9 +23,11 @@ GitSteps = Sequence[tuple[Checkout, Step]]
 
 
 def note_names(ctx: CheckContext, steps: GitSteps, *, may_not_run: bool) -> None:
-    """Which files were called by name, and that the index is to go in as it is.
+    """Record which files the agent stages by name, and whether it deliberately commits the index as it is.
 
-    ``may_not_run``: the person or Git may stop the call, so its names must not let files into a later commit.
+    Args:
+        may_not_run: the user or Git may still stop the call. The names are then not recorded, so that they cannot let
+            files into a later commit.
     """
     stages = False
     for here, step in steps:
@@ -33,13 +39,16 @@ def note_names(ctx: CheckContext, steps: GitSteps, *, may_not_run: bool) -> None
                     named += _left_in_new_directories(ctx, here, step.directory, effect)
                     ctx.work.names(ctx.agent, here, named)
             elif isinstance(effect, Commits):
-                # An amend is mostly meant for the message, and takes the index along by accident.
+                # An amend is usually meant to change the message, and includes the index only by accident.
                 amends = any(isinstance(other, Rewinds) for other in step.effects)
                 ctx.work.staging.expect_commit(here, "" if stages or amends else ctx.agent)
 
 
 def _left_in_new_directories(ctx: CheckContext, here: Checkout, directory: str, effect: Stages) -> Iterator[str]:
-    """The left-over files in the untracked directories that ``effect`` names, as `git status` lists those as one."""
+    """Yield the files that the agent has inherited from other sessions, in untracked directories that it stages.
+
+    `git status` lists an untracked directory as one entry, so naming the directory counts as naming those files.
+    """
     objects = ctx.work.checkout(here).recorder.tree.objects
     folders = filter(os.path.isdir, (os.path.normpath(os.path.join(directory, spec)) for spec in effect.pathspecs))
     for folder in ctx.work.files(here, list(folders)):
@@ -50,7 +59,7 @@ def _left_in_new_directories(ctx: CheckContext, here: Checkout, directory: str, 
 
 
 def named_files(ctx: CheckContext) -> dict[Checkout, list[str]]:
-    """The checkouts in which the steps stage anything, each with the files that they call by name."""
+    """Return the checkouts in which the call stages anything, each with the files that it stages by name."""
     named: dict[Checkout, list[str]] = {}
     for step in ctx.steps:
         for effect in step.effects:
@@ -60,18 +69,18 @@ def named_files(ctx: CheckContext) -> dict[Checkout, list[str]]:
 
 
 def note_staged(ctx: CheckContext, steps: GitSteps) -> list[tuple[Checkout, list[str]]]:
-    """Note and return which of the person's files the agent is about to stage."""
+    """Record and return the files with changes by the user that the agent is about to stage."""
     staged = []
     commits = any(isinstance(effect, Commits) for effect in steps[-1][1].effects) if steps else False
     for here, step in steps:
         for effect in step.effects:
             if isinstance(effect, Stages) and step.name != "git commit":
-                persons = pathspecs.matching(
+                users_files = pathspecs.matching(
                     here, step.directory, effect.pathspecs, ctx.files_of(here, Relation.PERSONS)
                 )
-                states = {path: ctx.unfinished(here)[path] for path in persons}
+                states = {path: ctx.unfinished(here)[path] for path in users_files}
                 ctx.work.staging.note(here, states, commits=commits)
-                staged.append((here, [*persons]))
+                staged.append((here, [*users_files]))
             elif effect == Unstages(EVERYTHING):
                 ctx.work.staging.forget(here)
     return staged

@@ -1,6 +1,7 @@
-"""What the agent programs log and report to no hook: a declined call, Esc, or a turn that ends in an error.
+"""Read from an agent program's transcript the events that it reports to no hook.
 
-A transcript that is missing or has an unknown format says nothing.
+Those are a declined call, the user pressing Esc, and a turn that ends in an error. A transcript that is missing or has
+an unknown format is treated as having no such events.
 """
 
 from __future__ import annotations
@@ -21,22 +22,25 @@ _TAIL_BYTES = 256 << 10
 
 
 class Cancelled(NamedTuple):
-    """The person has stopped a call. ``ran_since``: its start in Unix seconds, None if it was declined before that."""
+    """A call that the user has stopped.
+
+    ``ran_since`` is when the call started, in Unix seconds, or None if it was declined before it started.
+    """
 
     ran_since: float | None
 
 
 class Interrupt(NamedTuple):
-    """A turn was cut short ``at`` that Unix time, by ``error`` or else by the person."""
+    """A turn that was cut short at the Unix time ``at``. If ``error`` is empty, the user interrupted it."""
 
     at: float
     error: str
 
 
 class FailedPrompt(NamedTuple):
-    """A prompt did not reach the model: a hook has blocked it, or a skill's command has failed.
+    """A prompt that did not reach the model, because a hook blocked it or a skill's command failed.
 
-    ``at``: in Unix seconds. ``text``: the prompt, if it is logged.
+    ``at`` is in Unix seconds. ``text`` is the prompt, if the transcript has it.
     """
 
     at: float
@@ -45,12 +49,12 @@ class FailedPrompt(NamedTuple):
 
 
 def of(event: AgentEvent) -> str:
-    """The path of the transcript."""
+    """Return the path of the transcript of the event's session or subagent."""
     return DIALECTS[event.harness].transcript_of(event)
 
 
 def size(transcript: str) -> int:
-    """In bytes, 0 if it is missing. Each new entry changes it."""
+    """Return the transcript's size in bytes, or 0 if it is missing. Each new entry changes the size."""
     try:
         return os.path.getsize(transcript)
     except (OSError, ValueError):
@@ -58,12 +62,12 @@ def size(transcript: str) -> int:
 
 
 def logs_cancelled_calls(event: AgentEvent) -> bool:
-    """Does the sender keep a transcript that `cancelled` can read?"""
+    """Return true if the event's agent program keeps a transcript that `cancelled` can read."""
     return DIALECTS[event.harness] is claude.DIALECT and size(of(event)) > 0
 
 
 def cancelled(transcript: str, call_id: str) -> Cancelled | None:
-    """Only Claude Code logs this in a form that we read."""
+    """Return a `Cancelled` if the user has stopped the call, or else None. Only Claude Code's log is understood."""
     started = 0.0
     for entry in _entries(transcript, call_id):
         match entry:
@@ -76,7 +80,7 @@ def cancelled(transcript: str, call_id: str) -> Cancelled | None:
 
 
 def last_interrupt(dialect: Dialect, transcript: str) -> Interrupt | None:
-    """When the person or an error last cut a turn short."""
+    """Return the last time that the user or an error cut a turn short, or None."""
     interrupts = []
     for entry in _entries(transcript, *dialect.interrupt_marks):
         error = dialect.logged_interrupt(entry)
@@ -94,7 +98,8 @@ def last_failed_prompt(transcript: str) -> FailedPrompt | None:
                 failed = FailedPrompt(_time(entry))
             case {"type": "system", "content": str(text)} if text.startswith(claude.BLOCKED_PROMPT):
                 prompt = editor_context.strip(text.partition(claude.BEFORE_BLOCKED_TEXT)[2])
-                if not prompt_keys.command_of(prompt):  # we block `undo` ourselves, and it begins no turn
+                # Our own hook blocks prompts that are commands, such as `undo`. Those begin no turn, so skip them.
+                if not prompt_keys.command_of(prompt):
                     failed = FailedPrompt(_time(entry), is_blocked=True, text=prompt)
     return failed
 
@@ -107,7 +112,7 @@ def _time(entry: dict[str, Any]) -> float:
 
 
 def _entries(transcript: str, *texts: str) -> Iterator[dict[str, Any]]:
-    """The recent entries in which one of ``texts`` occurs, oldest first."""
+    """Yield the recent entries that contain one of ``texts``, oldest first."""
     tail = _tail(transcript)
     present = [text for text in map(str.encode, texts) if text in tail]
     for line in tail.splitlines() if present else ():
@@ -120,8 +125,8 @@ def _entries(transcript: str, *texts: str) -> Iterator[dict[str, Any]]:
 def _tail(path: str) -> bytes:
     try:
         with open(os.open(path, os.O_RDONLY | os.O_NONBLOCK | os.O_NOCTTY), "rb") as file:
-            found = os.fstat(file.fileno())
-            regular = stat.S_ISREG(found.st_mode)
-            return os.pread(file.fileno(), _TAIL_BYTES, max(found.st_size - _TAIL_BYTES, 0)) if regular else b""
+            status = os.fstat(file.fileno())
+            regular = stat.S_ISREG(status.st_mode)
+            return os.pread(file.fileno(), _TAIL_BYTES, max(status.st_size - _TAIL_BYTES, 0)) if regular else b""
     except (OSError, ValueError):
         return b""

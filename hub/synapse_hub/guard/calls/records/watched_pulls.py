@@ -14,7 +14,10 @@ from synapse_hub.guard.rules.model.facts import Finding, HeadMove
 
 
 class WatchedPull(NamedTuple):
-    """A checkout before a pull of ``source``. ``written_at``: the mtime of each file with other agents' lines."""
+    """The state of a checkout before a pull of ``source``.
+
+    ``written_at`` has the mtime of each file in which other agents have uncommitted lines.
+    """
 
     here: Checkout
     move: HeadMove
@@ -24,7 +27,11 @@ class WatchedPull(NamedTuple):
 
 
 def watch(ctx: CheckContext, findings: Iterable[Finding]) -> list[WatchedPull]:
-    """Note the state before each pull or merge that passes beside other agents. Raises: CheckoutError."""
+    """Note the state before each pull or merge that is allowed while other agents work in the checkout.
+
+    Raises:
+        CheckoutError.
+    """
     watched = []
     for finding in findings:
         move = finding.fact
