@@ -1,4 +1,4 @@
-"""Poll every worktree that has a claim: has its ``HEAD`` moved, or is it gone?"""
+"""Poll every worktree that has a claim, to detect that its ``HEAD`` has moved or that it has been removed."""
 
 from __future__ import annotations
 
@@ -13,7 +13,8 @@ from synapse_hub.guard.claims.after_commit import AfterCommit
 from synapse_hub.guard.line_authors.checkouts import Checkouts
 from synapse_hub.service.services import Services
 
-# A worktree that was renamed, and not by Git, is found again at the next command in it.
+# How long a worktree's directory may be missing before its claims end. If it was only renamed without Git, the next
+# command that runs in it finds it again.
 _MOVED_S = 5.0
 _FULL_POLL_S = 20.0
 
@@ -23,15 +24,18 @@ class ClaimedWorktrees:
         self._services = services
         self._checkouts = checkouts
         self._after_commit = after_commit
-        # Trees whose poll is running, or hangs.
+        # The ids of the worktrees whose poll is still running or hangs.
         self._polling = set[str]()
         # When each worktree's directory was first found missing.
         self._missing: dict[str, float] = {}
-        # By tree, where the last poll found HEAD unmoved: the git dir, and its `_cheap_stamp` then.
-        self._resting: dict[str, tuple[str, object]] = {}
+        # For each worktree whose HEAD had not moved at the last poll: its git dir, and its `_cheap_stamp` at that time.
+        self._unmoved: dict[str, tuple[str, object]] = {}
 
     def poll(self) -> None:
-        """Call it in a new thread each time. A worktree whose disk hangs is skipped until it answers."""
+        """Poll each claimed worktree once.
+
+        Call this in a new thread each time. If a worktree's disk hangs, later calls skip it until it responds.
+        """
         claimed = self._services.claims.worktrees()
         for tree, entry in self._services.hub.state.worktrees.items():
             if tree not in claimed or tree in self._polling:
@@ -43,9 +47,9 @@ class ClaimedWorktrees:
             self._polling.discard(tree)
 
     def _poll(self, tree: str, root: str, common_dir: str) -> None:
-        resting = self._resting.pop(tree, None)
-        if resting and resting[1] == _cheap_stamp(root, resting[0]):
-            self._resting[tree] = resting
+        unmoved = self._unmoved.pop(tree, None)
+        if unmoved and unmoved[1] == _cheap_stamp(root, unmoved[0]):
+            self._unmoved[tree] = unmoved
             return
         if self._is_removed(tree, root, common_dir):
             self._after_commit.claim_ends.end_all_in(tree)
@@ -55,10 +59,10 @@ class ClaimedWorktrees:
         if self._after_commit.has_moved(git_dir):
             self._after_commit.check_head(self._checkouts.at(root))
         elif tree not in self._missing and not refs.uses_reftable(git_dir):
-            self._resting[tree] = git_dir, stamp
+            self._unmoved[tree] = git_dir, stamp
 
     def _is_removed(self, tree: str, root: str, common_dir: str) -> bool:
-        """Is it a worktree that its repository does not know any more, or that has been missing for a while?"""
+        """Return true if the worktree is missing, and either Git has forgotten it or it has been gone for a while."""
         if os.path.lexists(root + "/.git") or not os.path.isdir(common_dir):
             self._missing.pop(tree, None)
             return False
@@ -68,5 +72,9 @@ class ClaimedWorktrees:
 
 
 def _cheap_stamp(root: str, git_dir: str) -> object:
-    """Git locks HEAD to move it, which changes the git dir's mtime. What that misses is found by the next full poll."""
+    """Return a value that usually changes when HEAD moves or the worktree is removed.
+
+    Git creates a lock file to move HEAD, which changes the git dir's mtime. In case that misses a move, the value also
+    changes every `_FULL_POLL_S` seconds, which forces a full poll.
+    """
     return files.written_at(git_dir), os.path.lexists(f"{root}/.git"), time.monotonic() // _FULL_POLL_S

@@ -1,4 +1,4 @@
-"""End the automatic claims on files in which the person has thrown the holder's edit away."""
+"""End the claim that an agent's edit took on a file, once the user has discarded that edit."""
 
 from __future__ import annotations
 
@@ -15,16 +15,19 @@ from synapse_hub.guard.claims.finished import Occasion
 
 
 def end_claims(claim_ends: ClaimEnds, here: Checkout, changes: Sequence[RecordedChange]) -> None:
-    """Raises: CheckoutError."""
+    """End the automatic claims on files where ``changes`` discarded the holder's last lines. Raises: CheckoutError."""
     discards = [change for change in changes if _may_discard_an_edit(change)]
-    # A claim that lasts until the merge also stands for what is committed.
+    # If claims are kept until the merge, they also protect committed changes. A discard does not end those claims.
     if not discards or guard_settings.read(here).policy.release_on(AUTOMATIC) != Occasion.COMMIT.value:
         return
     claim_ends.end_without_lines(here, [change.path for change in discards], time.time())
 
 
 def _may_discard_an_edit(change: RecordedChange) -> bool:
-    """Work in the stash is meant to come back."""
+    """Return true if the user changed a file that had an agent's lines.
+
+    A stash does not count, because stashed changes are meant to come back.
+    """
     entry = change.entry
     by_person = not entry.writer.agents or entry.reason == REWIND
     return by_person and not entry.stashed and any(owner.agents for owner in entry.owners)

@@ -1,4 +1,9 @@
-"""Which claims do not stop a commit, because of who makes it: the person, an agent with hooks, or a run's command."""
+"""Decide which claims do not stop a commit because of who makes the commit.
+
+The user may commit files that their own agents have claimed, if the policy allows that. An agent with hooks may commit
+files that the user has claimed, once the user approves. A command under `synapse-git run` may commit the files that the
+run has claimed.
+"""
 
 from __future__ import annotations
 
@@ -22,11 +27,14 @@ class SessionExemptions:
         self._persons = lines.persons
 
     def lent_paths(self, change: ProposedChange) -> set[str]:
-        """Return the changed paths that a `run` around the author holds for it, as claims spell them."""
+        """Return the changed paths that a `synapse-git run` has claimed for the author, spelled as in claims."""
         return self._lines.lent_for_commit(change.author.name, change.here, change.changed.paths)
 
     def outranked(self, change: ProposedChange, paths: Sequence[str]) -> Callable[[str], bool] | None:
-        """Return a test for the holders whose claims do not count. For the person's, the caller gets an approval."""
+        """Return a test for the holders whose claims do not count, or None if all claims count.
+
+        If the user's claims are exempted for an agent, the caller asks the user for approval instead.
+        """
         author = change.author
         outranks_sessions = author.has_agents and change.policy.own_agents == "allow"
         can_ask = not author.person and self._sessions.has_hooks(author.name)
@@ -34,7 +42,8 @@ class SessionExemptions:
         def yields_to_mcp_agent(holder: str) -> bool:
             if holder in author.mcp_agents:
                 return True
-            # While the program's MCP agents hold nothing, this is the person's commit in their editor.
+            # Git runs under a program, such as an editor, that also hosts agents which use our MCP server. If none of
+            # those agents holds a claim, assume that the user is committing from the editor.
             is_by_agent = any(map(self._claims.owned, author.mcp_agents))
             if is_by_agent and not self._sessions.lets_others_build_on(holder):
                 return False
@@ -49,7 +58,10 @@ class SessionExemptions:
         return None
 
     def remarks(self, change: ProposedChange, outranked: Mapping[str, Sequence[str]]) -> Iterator[str]:
-        """Tell the person whose files their change takes. ``outranked``: the claimed paths in it, by holder."""
+        """Yield messages that tell the user which agents' claimed files the change includes.
+
+        ``outranked`` has those files, by holder.
+        """
         if not change.author.person or change.author.picks_writers:
             return
         for owner, claimed in outranked.items():

@@ -1,4 +1,4 @@
-"""Write to the journal what the guard has refused, and what a person has let through."""
+"""Record in the hub's journal what the guard has refused, and what the user has approved or overridden."""
 
 from __future__ import annotations
 
@@ -18,20 +18,23 @@ from synapse_hub.guard.denial import Denied
 from synapse_hub.guard.transport.event_loop import EventLoop
 from synapse_hub.service.services import Services
 
-# In characters.
+# The maximum lengths of logged texts, in characters.
 _MAX_REFUSAL = 200
 _MAX_QUESTION = 2000
 
 
 class GuardLog:
-    """The command is never logged, since it may hold secrets. Of a refusal only the first line is."""
+    """Writes the guard's events to the journal.
+
+    A command line is never logged, since it may contain secrets. Only the first line of a refusal is logged.
+    """
 
     def __init__(self, services: Services, loop: EventLoop) -> None:
         self._services = services
         self._loop = loop
 
     def refusal(self, agent: str, here: Checkout | None, action: Action, text: str) -> None:
-        """For a refusal that no claim has caused. The check of the claims logs its own."""
+        """Log a refusal that was not caused by a claim. The claim checks log their own refusals."""
         self._record(GuardDenied, agent, here, action.value, text)
 
     @contextmanager
@@ -45,15 +48,19 @@ class GuardLog:
             raise
 
     def approval(self, agent: str, here: Checkout | None, question: str, call_s: float = 0.0) -> None:
-        """A call has run with the person's yes to ``question``. It began ``call_s`` seconds ago."""
+        """Log that a call has run after the user approved ``question``. The call began ``call_s`` seconds ago."""
         self._record(GuardOverridden, agent, here, "allowed", question.replace("\n", " "), _MAX_QUESTION, call_s=call_s)
 
     def declined(self, agent: str, here: Checkout | None, question: str) -> None:
-        """The agent's program was to ask the person, and the call has not run."""
+        """Log that a call did not run after the agent program was told to ask the user ``question``."""
         self._record(GuardDenied, agent, here, DECLINED_ACTION, question)
 
     def override(self, change: ProposedChange, reason: str) -> None:
-        """``change`` goes in despite a refusal. Raises: SynapseError, if that cannot be written."""
+        """Log that ``change`` is made despite a refusal.
+
+        Raises:
+            SynapseError: the override cannot be written to the journal.
+        """
         answered = self._services.hub.transact(
             RecordOverride(
                 agent=change.author.name,
@@ -70,9 +77,14 @@ class GuardLog:
         self._loop.post(self._services.reports.send_soon)
 
     def unchecked(self, change: ProposedChange, reason: str) -> None:
-        """``change`` goes in without the owner's verdict, for the code ``reason``. Holders are told later."""
+        """Log that ``change`` is made without a verdict from the hub that grants the team's claims.
+
+        ``reason`` is the code for why there is no verdict. The holders of affected claims are notified later.
+        """
         if reason == "NOT_AUTHORISED":
-            return  # a machine that is no member works alone, and must not report that work if it joins again
+            # This machine is not a member of the team, so it works alone. If it joins again, it must not report the
+            # changes that it made meanwhile.
+            return
         with suppress(SynapseError):  # a journal that cannot be written must not lock the user out
             self.override(change, unchecked_changes.reason_text(reason))
 

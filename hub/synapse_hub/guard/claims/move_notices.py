@@ -1,4 +1,4 @@
-"""Tell agents what a move of ``HEAD`` means for them: their work committed, or their files changed."""
+"""Notify agents when a move of ``HEAD`` has committed their changes, or has changed their claimed files."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from synapse_hub.service.verdicts import Caller, QueryTrial
 
 
 class MoveNotices:
-    """Posts the notices that follow a move of ``HEAD``. Paths are spelled as in claims."""
+    """Posts the notices that follow a move of ``HEAD``. Paths are spelled as in claims (see `Checkout.spell`)."""
 
     def __init__(self, services: Services, sessions: Sessions, work: WorkOwners) -> None:
         self._services = services
@@ -35,9 +35,9 @@ class MoveNotices:
         self._work = work
 
     def committed(self, here: Checkout, commit: Ending, tip: str) -> None:
-        """Tell the agents whose claimed files, or whose lines, somebody else has committed.
+        """Notify the agents whose claimed files or uncommitted lines somebody else has committed.
 
-        ``tip``: the last of those commits. ``HEAD`` may be on another branch by now.
+        ``tip`` is the last of the new commits. ``HEAD`` may be on another branch by now.
         """
         claimed = defaultdict[str, set[str]](set)
         for claim in self._services.claims.around(here.namespace(), here.tree()):
@@ -45,7 +45,7 @@ class MoveNotices:
                 held = [*filter(Paths(claim.scope()).touch, sorted(commit.files))]
                 claimed[session_of(claim.owner)].update(held)
                 self._tell_owner(here, commit, tip, claim.owner, held, by_edits=claim.kind is ClaimKind.AUTOMATIC)
-        # Only one of a shared file's writers has its claim.
+        # Several agents may have lines in a file, but only one of them holds the claim. Notify the others too.
         for agent in self._sessions.in_checkout(here.root):
             if agent == session_of(agent) and not agent_names.related(agent, commit.agent):
                 unclaimed = sorted(set(commit.files) - claimed[agent])
@@ -54,18 +54,21 @@ class MoveNotices:
     def _tell_owner(
         self, here: Checkout, commit: Ending, tip: str, owner: str, paths: Sequence[str], *, by_edits: bool
     ) -> None:
-        # Where the owner still has lines, another writer has committed only its own.
+        # Skip files in which the owner still has uncommitted lines. There, the committer has taken only its own lines.
         files = Spelling(here).all([path for path in paths if owner not in commit.writers.get(path, ())])
         if not files or (not commit.agent and self._work.runs(owner)):
             return
         maker = makers.of(self._work.histories.of(here).store, "commit", tip)
         if maker and self._sessions.actors.key_of(session_of(owner)) in maker.partners:
-            return  # it hears of a joint commit from its own command
+            return  # the owner was a partner in a joint commit, and learns of it from its own command
         who = "The user" if commit.agent == agent_names.person(self._sessions.env) else commit.agent
         self._sessions.notices.post(owner, Committed(here.root, owner, tuple(files), who or "Somebody", tip, by_edits))
 
     def _written_by(self, agent: str, here: Checkout, paths: Sequence[str]) -> list[str]:
-        """Select the files in which ``agent`` had lines at their last change. The notice checks the commit itself."""
+        """Return the ``paths`` in which ``agent`` had lines at their last change.
+
+        The notice later checks whether the commit really has those lines.
+        """
         recorder, written = self._work.checkout(here).recorder, []
         for path, name in zip(paths, Spelling(here).all(paths), strict=True):
             for stored in recorder.store.latest_entries_of(recorder.id, name.removeprefix(f"{here.prefix}/"), 1):
@@ -74,7 +77,7 @@ class MoveNotices:
         return written
 
     def changed_unchecked(self, here: Checkout, action: Action, paths: Collection[str]) -> None:
-        """Git has changed ``paths`` without asking a hook. Log that for the claimed ones, which tells their holders."""
+        """Log that Git has changed claimed ``paths`` without running a hook. That notifies the claims' holders."""
         if is_landing(self._services, here):
             return
         # `land` has checked the files into which it merges, and tells their holders itself.
@@ -85,7 +88,8 @@ class MoveNotices:
         present.update(self._sessions.in_checkout(here.root))
 
         def is_unaffected(holder: str) -> bool:
-            # Each worker's update of its worktree moves files that others have claimed in all worktrees.
+            # A project-wide claim applies in all worktrees. But when Ben only updates his own worktree, that does not
+            # affect Ana, who works in another.
             return action is Action.REF and holder not in present
 
         trial = QueryTrial(self._services, question, Caller(of_user(os.geteuid()), outranks=is_unaffected))
@@ -95,5 +99,8 @@ class MoveNotices:
 
 
 def is_landing(services: Services, here: Checkout) -> bool:
-    """Is a landing under way? It detaches and rebases its own checkout, and reports the result itself."""
+    """Return true if `synapse-git land` is running in the checkout.
+
+    That command detaches HEAD and rebases in the checkout, and reports the result itself.
+    """
     return any(claim.kind is ClaimKind.LANDING for claim in services.claims.in_worktree(here.tree()))

@@ -1,4 +1,4 @@
-"""Whoever runs Git can override a refusal, by giving a reason that goes into the journal."""
+"""Read ``SYNAPSE_OVERRIDE``, with which whoever runs Git can override a refusal. Its value is logged as the reason."""
 
 from __future__ import annotations
 
@@ -8,5 +8,5 @@ VARIABLE = "SYNAPSE_OVERRIDE"
 
 
 def reason(env: Mapping[str, str]) -> str:
-    """Return why a change is to go in despite a refusal; '' if no reason is given, or a blank one."""
+    """Return the reason for overriding a refusal, or '' if the variable is unset or blank."""
     return env.get(VARIABLE, "").strip()

@@ -18,7 +18,7 @@ from synapse_hub.service.services import Services
 
 
 class Presence:
-    """Paths are spelled as in claims."""
+    """Reports agents' activity in checkouts to the hub. Paths are spelled as in claims (see `Checkout.spell`)."""
 
     def __init__(self, services: Services, loop: EventLoop, memory: SessionMemory) -> None:
         self._memory = memory
@@ -26,7 +26,7 @@ class Presence:
         self._loop = loop
 
     def enter(self, agent: str, here: Checkout) -> None:
-        """``agent`` works in ``here``, so that it is watched, and copies are kept."""
+        """Record that ``agent`` works in ``here``, so that the hub watches the checkout and keeps copies of changes."""
         tree = here.tree(create=True)
         self._update(tree, lambda activity, now: activity.enter(agent, now))
         self._memory.add_worktree(agent, tree)
@@ -41,7 +41,7 @@ class Presence:
         return self._loop.wait(is_active())
 
     def note_home(self, agent: str, home: Checkout) -> None:
-        """``home`` has the agent's working directory now."""
+        """Record that the agent's working directory is now in the checkout ``home``."""
         tree = home.tree()
         self._loop.post(lambda: self._services.checkouts.note_home(agent, tree))
 
@@ -56,7 +56,7 @@ class Presence:
             self._memory.add_worktree(agent, tree)
 
     def withdraw(self, agent: str, here: Checkout, paths: Collection[str]) -> None:
-        """The announced edits of ``paths`` will not be made."""
+        """Record that the agent's announced edits of ``paths`` will not be made."""
 
         def note(activity: CheckoutActivity, _now: float) -> None:
             for path in paths:
@@ -65,7 +65,7 @@ class Presence:
         self._update(here.tree(), note)
 
     def register(self, agent: str, here: Checkout, tree: str, namespace: str) -> None:
-        """If the checkout is new, has moved or has joined another project, say so. Its claims go along."""
+        """Register the checkout if it is new, has moved or has joined another project. Its claims move with it."""
         outer, known = here.outer, self._services.hub.state.worktrees.get(tree)
         if not tree or (known and known.root == repo_paths.to_wire(outer.root) and known.namespace == namespace):
             return

@@ -1,4 +1,4 @@
-"""Read a problem document, which says what the claims have against a change. Pure."""
+"""Inspect a "problem document", the dictionary that says why the claims do not allow a change. Pure."""
 
 from __future__ import annotations
 
@@ -8,12 +8,12 @@ from typing import Any
 from synapse_git.base.claim_kinds import ClaimKind
 from synapse_git.base.errors import EXIT_REFUSED, Refused
 
-# A problem document, as the routes return it. Empty if nothing stands against a change.
+# A problem document, as the hub's HTTP routes return it. It is empty if the change is allowed.
 Problem = dict[str, Any]
 
-# A key that only the guard adds: the command that waits for the file and claims it.
+# A key that only the guard adds. Its value is a command that waits for the file and then claims it.
 RESERVE = "reserve"
-# Another such key: a policy has turned doubt into a no.
+# Another key that only the guard adds. It is set if there was no verdict, and a policy made that a refusal.
 _BY_POLICY = "by_policy"
 
 
@@ -24,16 +24,16 @@ def by_policy(problem: Problem) -> Problem:
 
 
 def lacks_verdict(problem: Mapping[str, Any]) -> bool:
-    """Could nobody decide, as when the project's owner is unreachable?"""
+    """Return true if there was no verdict, as when the hub that grants the project's claims is unreachable."""
     return Refused(dict(problem)).exit_status != EXIT_REFUSED
 
 
 def is_decided(problem: Mapping[str, Any]) -> bool:
-    """Is it a real no, by the claims or by a policy?"""
+    """Return true if the problem is a definite refusal, by the claims or by a policy."""
     return _BY_POLICY in problem or not lacks_verdict(problem)
 
 
 def explicit_conflicts(problem: Mapping[str, Any]) -> list[Mapping[str, Any]]:
-    """The conflicts of ``problem`` with claims that were asked for, and not taken by an edit."""
+    """Return the conflicts with claims that somebody asked for, as opposed to those taken by an edit."""
     conflicts = problem.get("conflicts") or ()
     return [conflict for conflict in conflicts if ClaimKind.of(conflict["task_id"]) is not ClaimKind.AUTOMATIC]

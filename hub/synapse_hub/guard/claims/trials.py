@@ -1,4 +1,4 @@
-"""What the checks of an edit and of a commit both need around a `Trial` of the claims."""
+"""Helpers that the checks of edits and of commits share. A `Trial` is one check of paths against the claims."""
 
 from __future__ import annotations
 
@@ -16,28 +16,31 @@ from synapse_hub.service.services import Services
 
 
 def is_shared(namespace: str) -> bool:
-    """Can other machines have claims in this namespace?"""
+    """Return true if other machines can have claims in this namespace (project)."""
     return bool(namespace) and not namespace.startswith("local:")
 
 
 def is_impostor(services: Services, agent: str, session: str) -> bool:
-    """Is the name ``agent`` reserved for another session than this one?"""
+    """Return true if the name ``agent`` is reserved for a session other than ``session``."""
     return name_owned_refusal(services.hub.state, agent, session, services.hub.now()) is not None
 
 
 def wait_for_feeds(services: Services, loop: EventLoop, namespace: str) -> None:
-    """Wait briefly for the team's claims, if the hub has just started or the namespace is changing its owner."""
+    """Wait briefly for the team's claims, if this hub has just started or the project is moving to another hub."""
     if is_shared(namespace):
         loop.wait(services.peer_feeds.wait_for_feeds(namespace))
 
 
 def problem_of(services: Services, rejected: Rejected) -> Problem:
-    """Turn the error with which a trial could not begin into a problem document."""
+    """Turn the error that kept a trial from starting into a problem document."""
     return problem_document(rejected.refusal, services.hub.state.seq, services.hub.now())
 
 
 def why_unchecked(services: Services, here: Checkout, paths: Sequence[str], why: str) -> str:
-    """Say of a change that it goes on without the owner's verdict, and who held a file when last heard."""
+    """Return the end of a sentence which says that a change was not checked against other machines' claims.
+
+    If one of ``paths`` was claimed at the last contact with the team, the text also names the holder.
+    """
     namespace = here.namespace()
     text = f"was not checked against the claims of other machines: {texts.safe(why, most=None)}."
     cache = services.leases.of(services.team.resolve(namespace).owner)

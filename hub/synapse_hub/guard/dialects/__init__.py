@@ -1,6 +1,6 @@
-"""How each coding agent reports what it does, and how it wants to be answered.
+"""Translate each coding agent's hook payloads into one form, and our answers into the form that it expects.
 
-Each of `PROGRAMS` has a module of its name here, which defines ``DIALECT``.
+Each of `PROGRAMS` has a module of the same name here, which defines ``DIALECT``.
 """
 
 from __future__ import annotations
@@ -16,9 +16,10 @@ DIALECTS: Mapping[str, Dialect] = {name: import_module(f"{__name__}.{name}").DIA
 
 
 def dialect_of(harness: str, payload: Mapping[str, Any]) -> Dialect:
-    """That of the agent which sent ``payload``: some run or import the hooks of others. Raises: UnknownSender.
+    """Return the dialect of the agent program that sent ``payload``. Raises: UnknownSender.
 
-    ``harness``, for which the hook was installed, decides only if the payload has the marks of no agent.
+    ``harness`` names the program for which the hook was installed. But some programs run or import the hooks of others.
+    So ``harness`` decides only if nothing in the payload identifies the sender.
     """
     if harness not in DIALECTS:
         raise UnknownSender(f"this release knows no agent called {harness!r}")
