@@ -1,4 +1,8 @@
-"""Remember agents' calls that could not be checked, so that `status` can show them. Works without a hub."""
+"""Record the agents' tool calls that ran without a safety check, so that `status` can show them.
+
+A hook asks the hub (the background server) about a call before the call runs. That check can fail, as when it takes too
+long. The counts are kept in a file, so this module works without a hub.
+"""
 
 from __future__ import annotations
 
@@ -14,13 +18,20 @@ from synapse_git.base.versioned_files import Format, NewerFile
 FORMAT = Format(version=1, max_bytes=1 << 20)
 SHOWN_SECONDS = 86_400.0
 UNREADABLE = "what the agent sent cannot be read"
-"""How the reason begins if the sender is unknown or has changed. Its next calls will not be checked either."""
+"""The start of the reason if the sender is unknown or has changed. The sender's next calls will be unchecked too."""
 _MAX_CHECKOUTS = 100
 _MAX_REASON_CHARACTERS = 500
 
 
 class Unchecked(NamedTuple):
-    """How many calls ran unchecked in the checkout at ``root``; the time and the reason of the last one."""
+    """The unchecked calls in one checkout.
+
+    Attributes:
+        root: the checkout's root directory.
+        calls: how many calls ran unchecked.
+        at: the Unix time of the latest call.
+        why: why the latest call was not checked.
+    """
 
     root: str
     calls: int
@@ -29,32 +40,36 @@ class Unchecked(NamedTuple):
 
 
 def record(env: Mapping[str, str], root: str, why: str) -> None:
-    """Count one more call. Best effort: the disk may be the reason why it was not checked."""
+    """Count one more unchecked call in the checkout at ``root``.
+
+    A failure to write is ignored, because a disk problem may be the very reason why the call was not checked.
+    """
     state = hub_process.state_dir(env)
     with suppress(OSError, NewerFile):
         os.makedirs(state, mode=0o700, exist_ok=True)
         with files.locked(state, patience_s=0.2):
-            known = {one.root: one for one in _read(state)}
-            earlier = known.pop(root, None)
+            by_root = {entry.root: entry for entry in _read(state)}
+            earlier = by_root.pop(root, None)
             calls = earlier.calls + 1 if earlier else 1
-            known[root] = Unchecked(root, calls, time.time(), why[:_MAX_REASON_CHARACTERS])
-            FORMAT.write(_path(state), {"checkouts": [one._asdict() for one in known.values()][-_MAX_CHECKOUTS:]})
+            by_root[root] = Unchecked(root, calls, time.time(), why[:_MAX_REASON_CHARACTERS])
+            rows = [entry._asdict() for entry in by_root.values()]
+            FORMAT.write(_path(state), {"checkouts": rows[-_MAX_CHECKOUTS:]})
 
 
 def recent(env: Mapping[str, str]) -> list[Unchecked]:
-    """One entry for each checkout in which a call ran unchecked within a day."""
+    """Return one entry for each checkout in which a call ran unchecked during the last 24 hours."""
     return _read(hub_process.state_dir(env))
 
 
 def refusals(env: Mapping[str, str]) -> list[str]:
-    """A message, if the file has a newer format."""
+    """Return a list with one message if the file's format is too new for this release, and otherwise an empty list."""
     return FORMAT.refusals(_path(hub_process.state_dir(env)))
 
 
 def _read(state: str) -> list[Unchecked]:
     try:
-        found = [Unchecked(*map(one.get, Unchecked._fields)) for one in FORMAT.read(_path(state))["checkouts"]]
-        return [one for one in found if one.at > time.time() - SHOWN_SECONDS]
+        entries = [Unchecked(*map(row.get, Unchecked._fields)) for row in FORMAT.read(_path(state))["checkouts"]]
+        return [entry for entry in entries if entry.at > time.time() - SHOWN_SECONDS]
     except (NewerFile, LookupError, TypeError, AttributeError):
         return []
 

@@ -1,4 +1,8 @@
-"""Remember an agent's word for the origin of a turn if we do not know it, so that `doctor` can name it."""
+"""Record the latest trigger that we did not recognise, so that `doctor` can report it.
+
+Some coding agents tell our hooks where a prompt came from, such as the user or a schedule. The "trigger" is the agent's
+name for that origin.
+"""
 
 from __future__ import annotations
 
@@ -15,13 +19,13 @@ _MAX_NAME_CHARACTERS = 80
 
 
 def record(env: Mapping[str, str], program: str, trigger: str) -> None:
-    """Store the latest such word. Best effort, since it is only for display."""
+    """Store the trigger in place of the previous one. A failure is ignored, since the record is only for display."""
     with suppress(OSError, NewerFile):
         FORMAT.write(_path(env), {"program": program, "trigger": trigger[:_MAX_NAME_CHARACTERS], "at": time.time()})
 
 
 def recent(env: Mapping[str, str]) -> tuple[str, str] | None:
-    """Return the program's name and its word, if one was recorded within a day."""
+    """Return the agent program's name and the trigger, if one was recorded during the last 24 hours."""
     with suppress(NewerFile):
         match FORMAT.read(_path(env)):
             case {"program": str(program), "trigger": str(trigger), "at": float(at)} if at > time.time() - _SHOWN_S:

@@ -1,4 +1,4 @@
-"""Who waits for whom, for files and for commits. Pure."""
+"""Work out which agents wait for which others, whether for a file or for a commit. Pure."""
 
 from __future__ import annotations
 
@@ -9,7 +9,10 @@ from synapse_git.agents import agent_names
 
 
 class WaitEdge(NamedTuple):
-    """``agent`` waits for ``holder``. ``for_commit``: a commit waits, and not an edit or a claim."""
+    """One wait: ``agent`` is blocked by ``holder``.
+
+    ``for_commit`` is true if the blocked action is a commit, and false if it is an edit or a claim on a file.
+    """
 
     agent: str
     holder: str
@@ -17,19 +20,20 @@ class WaitEdge(NamedTuple):
 
 
 class WaitGraph(NamedTuple):
-    """The waits at one moment. A session counts as waiting if one of its subagents does."""
+    """All the waits at one moment. A session counts as waiting if one of its subagents is waiting."""
 
     edges: Sequence[WaitEdge] = ()
 
     def leads_to(self, waiter: str, holder: str) -> bool:
-        """Does ``waiter`` wait for ``holder``, directly or through other agents that wait?"""
+        """Return true if ``waiter`` waits for ``holder``, directly or through a chain of waiting agents."""
         return any(agent_names.related(edge.holder, holder) for edge in self._reachable([waiter]))
 
     def needs_commit_of(self, waiters: Iterable[str], agent: str) -> bool:
-        """Can one of ``waiters`` go on only after ``agent`` has committed?"""
+        """Return true if one of ``waiters`` can continue only after ``agent`` has committed."""
         return any(edge.for_commit and agent_names.related(edge.holder, agent) for edge in self._reachable(waiters))
 
     def _reachable(self, waiters: Iterable[str]) -> list[WaitEdge]:
+        """Return the waits of ``waiters``, then the waits of the agents that they wait for, and so on."""
         names, edges = list(waiters), []
         for name in names:
             for edge in self.edges:

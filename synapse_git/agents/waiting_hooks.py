@@ -1,8 +1,11 @@
-"""The hook that waits while Claude Code is idle, and wakes it with the person's comments.
+"""Wake an idle Claude Code session when the user sends it comments on its code.
 
-The hook is a shell that blocks on a named pipe in the agent's folder of comments. It reads up to a line with a single
-dot. If there was text before the dot, it prints that and exits with 2, which makes Claude Code go on. The hub only
-creates the pipe, so the hook outlasts a restart of the hub.
+When Claude Code finishes a turn, a hook starts to wait in the background. The hook is a shell that blocks on a named
+pipe in the folder of the agent's comments. It reads until it gets a line with a single dot. If there was text before
+the dot, the hook prints the text and exits with status 2, which makes Claude Code start a new turn.
+
+`begin` creates the pipe, and `wake` writes the comments to it. The hub (the background server) does not hold the pipe
+open, so the hook keeps waiting when the hub restarts.
 
 Functions may raise `OSError` and `NewerFile`.
 """
@@ -22,8 +25,9 @@ from synapse_git.base import files
 from synapse_git.base.errors import CheckoutError
 
 _PIPE = "pipe-"
+# This file exists from the moment that a comment wakes the agent until a hook of the new turn arrives.
 _WOKEN = "woken.json"
-# Less than a pipe holds on macOS, so a write never waits for the reader.
+# This is less than a pipe's capacity on macOS, so a write never waits for the reader.
 _MAX_NOTICE_BYTES = 9000
 # The hook opens its pipe within this time after the hub has created it.
 _OPENING_S = 2.0
@@ -31,41 +35,51 @@ _OPENING_POLL_S = 0.02
 
 
 def begin(unread: Unread) -> str:
-    """The answer to a hook that is about to wait: ``wait`` and its pipe, or ``wake`` and what has arrived already."""
+    """Return the two-part answer to a hook that is about to wait.
+
+    If comments have already arrived, the first line is ``wake``, and the comments follow. Otherwise the first line is
+    ``wait``, and the path of a new pipe follows.
+    """
     with unread.locked():
         _dismiss(unread)
-        waiting = unread.read()
-        if told := comments.fitting(waiting, _MAX_NOTICE_BYTES):
-            _mark_woken(unread, told[0].remark)
-            unread.write(waiting[len(told) :])
-            return f"wake\n{comments.as_notice(told)}"
+        pending = unread.read()
+        if batch := comments.fitting(pending, _MAX_NOTICE_BYTES):
+            _mark_woken(unread, batch[0].remark)
+            unread.write(pending[len(batch) :])
+            return f"wake\n{comments.as_notice(batch)}"
         pipe = f"{unread.folder}/{_PIPE}{time.time_ns()}"
         os.mkfifo(pipe, 0o600)
         return f"wait\n{pipe}"
 
 
 def wake(unread: Unread) -> bool:
-    """Hand the unread comments to the hook that waits. False if none does. Those that do not fit stay unread."""
+    """Send the unread comments to the waiting hook, and return true if a hook received them.
+
+    Comments that do not fit into one message stay unread.
+    """
     with unread.locked():
-        waiting = unread.read()
-        told = comments.fitting(waiting, _MAX_NOTICE_BYTES)
-        for pipe in _pipes(unread) if told else ():
-            _mark_woken(unread, told[0].remark)
-            if _send(pipe, f"{comments.as_notice(told)}\n", until=files.written_at(pipe) + _OPENING_S):
-                unread.write(waiting[len(told) :])
+        pending = unread.read()
+        batch = comments.fitting(pending, _MAX_NOTICE_BYTES)
+        for pipe in _pipes(unread) if batch else ():
+            _mark_woken(unread, batch[0].remark)
+            if _send(pipe, f"{comments.as_notice(batch)}\n", until=files.written_at(pipe) + _OPENING_S):
+                unread.write(pending[len(batch) :])
                 return True
             files.remove(f"{unread.folder}/{_WOKEN}")
         return False
 
 
 def has_woken(unread: Unread) -> bool:
-    """Has a comment woken the agent, without a hook of its new turn having come yet?"""
-    return _WOKEN in _names(unread)
+    """Return true if a comment has woken the agent, and no hook of the agent's new turn has arrived yet."""
+    return _WOKEN in _file_names(unread)
 
 
 def end(unread: Unread) -> str:
-    """The agent goes on or has ended, so no hook need wait. Returns the comment that has woken it, '' if none has."""
-    names = _names(unread)
+    """Stop the waiting hooks of an agent that has resumed or ended.
+
+    Return the comment that woke the agent, or '' if no comment did.
+    """
+    names = _file_names(unread)
     if not any(name == _WOKEN or name.startswith(_PIPE) for name in names):
         return ""
     with unread.locked():
@@ -75,10 +89,14 @@ def end(unread: Unread) -> str:
 
 
 def dismiss(env: Mapping[str, str], roots: Collection[str] | None = None) -> None:
-    """The guard is being removed, so end the hooks of the sessions in these checkouts, or of all. Comments stay."""
+    """Stop the waiting hooks of the sessions in the checkouts ``roots``, or of all sessions if that is None.
+
+    This is used when our hooks are uninstalled. Unread comments are kept.
+    """
     for session in agent_names.sessions(env):
-        if roots is None or any(place in roots for place in session.places):
-            with suppress(OSError, CheckoutError):  # the hook also ends with its agent
+        if roots is None or any(root in roots for root in session.places):
+            # A failure is harmless, because the hook ends anyway when its agent does.
+            with suppress(OSError, CheckoutError):
                 end(Unread(env, session.name))
 
 
@@ -87,23 +105,27 @@ def _mark_woken(unread: Unread, remark: str) -> None:
 
 
 def _dismiss(unread: Unread) -> None:
+    """Make every waiting hook exit without waking the agent, and remove the "woken" marker."""
     for pipe in _pipes(unread):
         _send(pipe, "")
     files.remove(f"{unread.folder}/{_WOKEN}")
 
 
-def _names(unread: Unread) -> list[str]:
+def _file_names(unread: Unread) -> list[str]:
     with suppress(FileNotFoundError):
         return os.listdir(unread.folder)
     return []
 
 
 def _pipes(unread: Unread) -> list[str]:
-    return [f"{unread.folder}/{name}" for name in _names(unread) if name.startswith(_PIPE)]
+    return [f"{unread.folder}/{name}" for name in _file_names(unread) if name.startswith(_PIPE)]
 
 
 def _send(pipe: str, text: str, *, until: float = 0.0) -> bool:
-    """Did a hook get it? The pipe is removed either way. ``until``: the Unix time up to which a hook may still come."""
+    """Write ``text`` and the closing dot to the pipe, and return true if a hook received them.
+
+    The pipe is removed in either case. If no hook has opened the pipe yet, wait for one until the Unix time ``until``.
+    """
     descriptor = _open(pipe, min(until, time.time() + _OPENING_S))
     try:
         if descriptor is None:
@@ -120,7 +142,7 @@ def _send(pipe: str, text: str, *, until: float = 0.0) -> bool:
 
 
 def _open(pipe: str, until: float) -> int | None:
-    """None if nobody reads from it."""
+    """Open the pipe for writing. Return None if the pipe is gone, or has no reader by the Unix time ``until``."""
     while Path(pipe).is_fifo():
         try:
             return os.open(pipe, os.O_WRONLY | os.O_NONBLOCK | os.O_CLOEXEC)

@@ -1,6 +1,8 @@
-"""Read source code: its structure, and what each name does. `parsers` chooses the reader, and loads it on demand.
+"""Parse source code, to find its structure and where each name is defined or used.
 
-Python is read with `ast`, because the tree-sitter grammar accepts an empty block. tree-sitter reads what `ast` rejects,
-since a project may use a newer Python. Each grammar is a package of its own, because the language pack downloads at run
-time.
+Start at `parsers`, which chooses the parser for a file and loads it on demand.
+
+Python is parsed with `ast`, because the tree-sitter grammar wrongly accepts an empty block. Code that `ast` rejects
+goes to tree-sitter, since a project may use a newer Python than ours. We depend on a separate package for each grammar,
+because the all-in-one language pack downloads grammars at run time.
 """

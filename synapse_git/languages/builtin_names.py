@@ -1,4 +1,7 @@
-"""The usual names that a language supplies without an import. Python lists its own."""
+"""List the common names that each language supplies without an import.
+
+Python needs no list here, because its `builtins` module has the names.
+"""
 
 from __future__ import annotations
 

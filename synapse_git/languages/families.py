@@ -1,4 +1,8 @@
-"""How names and imports work in each family of languages that we parse. A new family needs a row here."""
+"""Describe how names and imports work in each family of languages that we parse.
+
+A family is a group of languages whose files can use each other's names, such as JavaScript and TypeScript. A new family
+needs an entry in `FAMILIES`.
+"""
 
 from __future__ import annotations
 
@@ -7,14 +11,18 @@ from typing import NamedTuple
 
 
 class Family(NamedTuple):
-    """What a syntax tree does not show about a language.
+    """The facts about a language family that a syntax tree does not show.
 
-    ``is_package_scoped``: the files of a package see each other's names without an import.
-    ``predefined``: common names that no wildcard import supplies. If empty, wildcards never go along with a commit.
-    ``side_effect_import``: the pattern of an import that is only there to run its module, which is group 1.
-    ``standard_prefixes``: how the names of the standard library's modules begin.
-    ``loose_manifests``: the pattern of the manifests' paths, if a package and its modules may have unrelated names,
-    as Pillow and PIL do.
+    Attributes:
+        is_package_scoped: true if the files of a package see each other's names without an import.
+        predefined: common built-in names, separated by spaces. A commit of selected lines takes a wildcard import along
+            if the lines use an unknown name that is not listed here. If this is empty, a wildcard import is never taken
+            along.
+        side_effect_import: a regular expression for an import that exists only to run its module. Group 1 is the
+            module.
+        standard_prefixes: the prefixes of module names in the standard library.
+        loose_manifests: a regular expression for the paths of dependency manifests. It is set only if a package and its
+            modules can have unrelated names, like Pillow and PIL.
     """
 
     is_package_scoped: bool
@@ -29,7 +37,7 @@ FAMILIES = {
     "Python": Family(
         is_package_scoped=False,
         predefined=" ".join(dir(builtins)).encode(),
-        # Only a comment for the linter shows the purpose.
+        # In Python, only a linter comment such as `noqa: F401` shows that an import is there for its side effects.
         side_effect_import=rb"(?:from \S+ )?import ([\w.]+).*#.*(?:F401|unused-import|noqa\s*$)",
         loose_manifests=r"requirements.*\.(txt|in)$|(pyproject\.toml|Pipfile|setup\.(py|cfg)|environment\.yml)$",
     ),
@@ -54,4 +62,4 @@ FAMILIES = {
         loose_manifests=r"(pom\.xml|build\.gradle(\.kts)?|libs\.versions\.toml)$",
     ),
 }
-"""By the name that `parsers.family` gives. There is no default, since a wrong guess accepts broken commits."""
+"""The keys are the results of `parsers.family`. There is no default: a wrong guess would accept broken commits."""

@@ -1,4 +1,7 @@
-"""Which parser reads which file. Each is loaded at its first use."""
+"""Choose the parser for a file. Start at `source`.
+
+Each parser is imported when it is first used.
+"""
 
 from __future__ import annotations
 
@@ -28,21 +31,25 @@ _LANGUAGES = {
     **dict.fromkeys((".json", ".ipynb"), "JSON"),
     ".toml": "TOML",
 }
-# Files of one family can use each other's names.
+# A family is a group of languages whose files can use each other's names. A language that is not listed here is a
+# family by itself.
 _FAMILIES = {"TypeScript": "JavaScript", "TSX": "JavaScript", "JSON": "", "TOML": ""}
-# JavaScript imports these too, so each of them is a name there.
+# JavaScript can import these files too, so they belong to its family.
 _ASSETS = (".css", ".scss", ".sass", ".less", ".svg", ".vue", ".svelte")
-# A file with such a name stands for its directory.
+# A file with one of these names is imported by the name of its directory.
 _PACKAGE_FILES = ("__init__", "index", "mod")
 
 
 def language(path: str) -> str:
-    """'' if there is no parser for it."""
+    """Return the file's language, judged by its extension, or '' if we have no parser for it."""
     return _LANGUAGES.get(posixpath.splitext(path)[1].lower(), "")
 
 
 def lacks_parser(path: str, content: bytes) -> bool:
-    """Is this code that we do not parse? Of a notebook we parse only the JSON around the code."""
+    """Return true if the file is code that we do not parse.
+
+    That includes very large files, and notebooks, of which we parse only the JSON around the code.
+    """
     if language(path):
         return len(content) > MAX_PARSED_BYTES or path.lower().endswith(".ipynb")
     return file_kinds.is_code(path, content)
@@ -50,7 +57,10 @@ def lacks_parser(path: str, content: bytes) -> bool:
 
 @lru_cache(4096)
 def family(path: str) -> str:
-    """'' for a file without names."""
+    """Return the file's language family, such as "JavaScript" for a .ts file.
+
+    Return '' if we read no names from the file, as for JSON or plain text.
+    """
     if path.lower().endswith(_ASSETS):
         return "JavaScript"
     return _FAMILIES.get(language(path), language(path))
@@ -61,16 +71,23 @@ def extensions(of_family: str) -> list[str]:
 
 
 def module_name(path: str) -> str:
-    """The last part of the name by which other files import this one."""
+    """Return the last part of the name by which other files import this file.
+
+    >>> module_name("shop/cart.py"), module_name("shop/__init__.py"), module_name("shop/cart.go")
+    ('cart', 'shop', 'shop')
+    """
     directory, name = posixpath.split(path)
     stem = posixpath.splitext(name)[0] if language(name) else name
-    is_part = stem in _PACKAGE_FILES or (name.endswith(".go") and directory)
-    return posixpath.basename(directory) if is_part else stem
+    is_named_by_directory = stem in _PACKAGE_FILES or (name.endswith(".go") and directory)
+    return posixpath.basename(directory) if is_named_by_directory else stem
 
 
 @contextmanager
 def cached() -> Iterator[None]:
-    """Parse equal content only once during the block. Syntax trees are large, so no cache outlasts it."""
+    """Cache the results of `source` during the ``with`` block.
+
+    Syntax trees are large, so the cache is dropped when the block ends.
+    """
     token = _cached_parse.set(lru_cache(_MAX_CACHED)(_parse))
     try:
         yield
@@ -79,6 +96,7 @@ def cached() -> Iterator[None]:
 
 
 def source(path: str, content: bytes) -> Source:
+    """Parse ``content`` with the parser for ``path``, or as plain text if there is none or the file is too large."""
     return _cached_parse.get(_parse)(path, content)
 
 
@@ -105,7 +123,10 @@ def _parse(path: str, content: bytes) -> Source:
 
 
 def mentions(path: str, content: bytes, names: Collection[str]) -> Iterable[Mention]:
-    """Find a few names in a text of which nothing else is asked. In Python, that is much faster than `source`."""
+    """Return the occurrences of ``names`` in a file.
+
+    Use this to look up a few names if you need nothing else from the file. For Python it is much faster than `source`.
+    """
     if language(path) != "Python" or len(content) > MAX_PARSED_BYTES:
         return source(path, content).mentions(names)
     from synapse_git.languages import python_source
@@ -114,6 +135,8 @@ def mentions(path: str, content: bytes, names: Collection[str]) -> Iterable[Ment
 
 
 class _Data(PlainText):
+    """A JSON or TOML file. It is treated as plain text, except that `is_valid` checks its syntax."""
+
     def __init__(self, path: str, content: bytes, load: Callable[[str], object]) -> None:
         super().__init__(path, content)
         self._load = load

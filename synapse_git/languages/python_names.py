@@ -1,4 +1,8 @@
-"""What a name does at each of its places in an `ast` tree, and in which scope."""
+"""Find the occurrences of given names in a Python `ast` tree. Start at `mentions`.
+
+Each occurrence yields one or more `Mention`s, which have the name's `Role` (such as defined, used or imported) and its
+scope. A keyword argument is named together with its function, as in "timeout= of fetch". Rows count from 0.
+"""
 
 from __future__ import annotations
 
@@ -17,10 +21,13 @@ _Nameless = ast.Constant | ast.expr_context | ast.operator | ast.cmpop
 
 
 class _Nesting(NamedTuple):
-    """Where a node is. ``scopes``: those that it sees. ``is_local``: it is inside of a function.
+    """The scopes around a node.
 
-    ``inherited``: those that a function defined here sees, which leaves out a class body.
-    ``of_statement``: ``scopes`` without comprehensions. ``:=`` binds its name there.
+    Attributes:
+        scopes: the scopes whose variables the node can see.
+        inherited: the scopes that a function defined here can see. A class body is not among them.
+        of_statement: ``scopes`` without comprehensions. This is where ``:=`` binds its name.
+        is_local: true if the node is inside a function or a comprehension.
     """
 
     scopes: Scopes = ()
@@ -29,6 +36,7 @@ class _Nesting(NamedTuple):
     is_local: bool = False
 
     def inside(self, node: ast.stmt | ast.expr) -> _Nesting:
+        """Return the nesting inside the class, function or comprehension ``node``."""
         scopes = (*self.inherited, (node.lineno - 1, node.col_offset))
         if isinstance(node, ast.ClassDef):
             return _Nesting(scopes, self.inherited, scopes, self.is_local)
@@ -38,33 +46,40 @@ class _Nesting(NamedTuple):
 
 
 def mentions(tree: ast.Module, names: set[str], rows: Sequence[int]) -> list[Mention]:
-    """Find the places of ``names``. ``rows``: sorted, those that have one. Other statements are skipped."""
+    """Return the occurrences of ``names`` in the tree.
+
+    ``rows`` is the sorted list of the rows that contain one of the names. Statements on other rows are skipped.
+    """
     found = []
-    declared: dict[tuple[str, Scopes], ast.stmt] = {}
-    waiting: list[tuple[ast.AST, _Nesting]] = [(tree, _Nesting())]
-    while waiting:
-        node, nesting = waiting.pop()
+    scope_declarations: dict[tuple[str, Scopes], ast.stmt] = {}
+    stack: list[tuple[ast.AST, _Nesting]] = [(tree, _Nesting())]
+    while stack:
+        node, nesting = stack.pop()
         if isinstance(node, ast.stmt) and not _has_any_row(node, rows):
             continue
         if isinstance(node, ast.Global | ast.Nonlocal):
             for name in node.names:
-                declared[name, nesting.scopes] = node
+                scope_declarations[name, nesting.scopes] = node
         for mention in (*_mentions_at(node, is_local=nesting.is_local), *_quoted_uses(node)):
             if mention.name.partition("=")[0] in names:
                 found.append(mention._replace(scopes=nesting.scopes))
         if not isinstance(node, ast.Name | ast.arg):
-            waiting += _children(node, nesting)
-    return [_as_declared(mention, declared.get((mention.name, mention.scopes))) for mention in found]
+            stack += _children(node, nesting)
+    return [_as_declared(mention, scope_declarations.get((mention.name, mention.scopes))) for mention in found]
 
 
 def _has_any_row(statement: ast.stmt, rows: Sequence[int]) -> bool:
+    """Return true if the statement, with its decorators, spans one of the sorted ``rows``."""
     first = (getattr(statement, "decorator_list", None) or [statement])[0]
     at = bisect_left(rows, first.lineno - 1)
     return at < len(rows) and rows[at] < (statement.end_lineno or statement.lineno)
 
 
 def _as_declared(mention: Mention, declaration: ast.stmt | None) -> Mention:
-    """An assignment after ``global`` or ``nonlocal`` makes no variable of its own function."""
+    """Adjust a mention for the ``global`` or ``nonlocal`` statement that names it, if there is one.
+
+    After such a statement, an assignment does not create a local variable.
+    """
     if declaration is None or mention.role is not Role.BINDS:
         return mention
     if isinstance(declaration, ast.Global):
@@ -73,7 +88,7 @@ def _as_declared(mention: Mention, declaration: ast.stmt | None) -> Mention:
 
 
 def _children(node: ast.AST, outer: _Nesting) -> Iterator[tuple[ast.AST, _Nesting]]:
-    """Each child with the scope in which Python evaluates it."""
+    """Yield each child of ``node``, with the scopes in which Python evaluates that child."""
     if isinstance(node, _Function | ast.Lambda | ast.ClassDef):
         yield from _parts_of_definition(node, outer)
     elif isinstance(node, Comprehension):
@@ -89,14 +104,19 @@ def _children(node: ast.AST, outer: _Nesting) -> Iterator[tuple[ast.AST, _Nestin
         yield node.value, outer
     else:
         for child in ast.iter_child_nodes(node):
-            if not isinstance(child, _Nameless):  # they are a large part of the tree
+            # These nodes contain no names. They are a large part of the tree, so skipping them saves time.
+            if not isinstance(child, _Nameless):
                 yield child, outer
 
 
 def _parts_of_definition(
     node: _Function | ast.Lambda | ast.ClassDef, outer: _Nesting
 ) -> Iterator[tuple[ast.AST, _Nesting]]:
-    """Only the body and the parameters are inside. Decorators, bases, defaults and annotations are not."""
+    """Yield the parts of a function or class, each with its scopes.
+
+    Only the body and the parameters are in the inner scope. Decorators, bases, defaults and annotations are evaluated
+    outside.
+    """
     inner = outer.inside(node)
     for child in ast.iter_child_nodes(node):
         if isinstance(child, ast.arguments):
@@ -135,6 +155,7 @@ def _mentions_at(node: ast.AST, *, is_local: bool) -> Iterator[Mention]:
 
 
 def _definition(name: str, row: int, *, is_local: bool) -> Iterator[Mention]:
+    """Yield the mentions for a definition. Other files can use the name unless it is local."""
     yield Mention(name, Role.BINDS, row)
     if not is_local:
         yield Mention(name, Role.OFFERS, row)
@@ -143,12 +164,13 @@ def _definition(name: str, row: int, *, is_local: bool) -> Iterator[Mention]:
 def _member(node: ast.Attribute, name: str, *, is_read: bool) -> Iterator[Mention]:
     row = (node.end_lineno or 1) - 1
     yield Mention(name, Role.REACHES if is_read else Role.OFFERS, row)
-    if is_read and isinstance(node.value, ast.Name):  # that may be a module
+    # In `cart.total`, `cart` may be a module from which this takes `total`.
+    if is_read and isinstance(node.value, ast.Name):
         yield Mention(name, Role.IMPORTS, row, node.value.id)
 
 
 def _quoted_uses(node: ast.AST) -> Iterator[Mention]:
-    """Find the names in the strings of an annotation, or of ``__all__``."""
+    """Yield the names that are quoted in an annotation or in ``__all__``."""
     match node:
         case ast.Assign(targets=[ast.Name(id="__all__")]) | ast.AugAssign(target=ast.Name(id="__all__")):
             yield from _names_in_strings(node.value)
@@ -164,7 +186,8 @@ def _names_in_strings(node: ast.AST) -> Iterator[Mention]:
             for name in re.findall(r"""(?<![\w.'"])\w+""", text):
                 yield Mention(name, Role.USES, node.lineno - 1)
         case ast.Subscript(value=ast.Name(id=generic) | ast.Attribute(attr=generic)):
-            if generic not in ("Literal", "Annotated"):  # their strings are values
+            # The strings in `Literal["a"]` and `Annotated[int, "a"]` are values, not names.
+            if generic not in ("Literal", "Annotated"):
                 yield from _names_in_strings(node.slice)
         case ast.List() | ast.Tuple():
             for element in node.elts:
@@ -172,7 +195,7 @@ def _names_in_strings(node: ast.AST) -> Iterator[Mention]:
 
 
 def _constructor_parameters(definition: ast.ClassDef) -> Iterator[Mention]:
-    """A class is called with the parameters of its ``__init__``, or with its fields, as a dataclass is."""
+    """Yield the keywords that a call of the class accepts: the parameters of ``__init__``, and dataclass fields."""
     for statement in definition.body:
         match statement:
             case ast.FunctionDef(name="__init__"):
@@ -182,7 +205,11 @@ def _constructor_parameters(definition: ast.ClassDef) -> Iterator[Mention]:
 
 
 def _keyword_parameters(function: _Function, called: str) -> Iterator[Mention]:
-    """A parameter is a name of its function alone: many functions have a ``timeout``."""
+    """Yield a mention for each keyword parameter, unless the function accepts any keyword through ``**``.
+
+    Many functions have a parameter such as ``timeout``. To keep those apart, the mention's name includes ``called``,
+    the name by which the function is called.
+    """
     for parameter in (*function.args.args, *function.args.kwonlyargs):
         if function.args.kwarg is None:
             yield Mention(f"{parameter.arg}= of {called}", Role.OFFERS, parameter.lineno - 1)

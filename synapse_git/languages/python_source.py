@@ -1,6 +1,9 @@
-"""Python, by `ast`. Its indentation is its syntax, so the tree adds only what happens inside of an expression.
+"""Implement `Source` for Python files, using `ast`.
 
-Only a text that `ast` rejects loads tree-sitter; see `python_tree`.
+Indentation is syntax in Python, so `PlainText` already finds the block that each line belongs to (the line's "anchor").
+For anchors, the syntax tree is needed only inside strings and expressions that span lines.
+
+Tree-sitter is loaded only if `ast` rejects the text; see `python_tree`.
 """
 
 from __future__ import annotations
@@ -23,44 +26,50 @@ _MAX_ERRORS = 20
 _STRING_OR_COMMENT = re.compile(
     rb'''"""(?:\\.|[^\\])*?"""|\'\'\'(?:\\.|[^\\])*?\'\'\'|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'|#[^\n]*''', re.DOTALL
 )
+# The end of a line that is followed by a blank line, and then by a top-level class, function or decorator.
 _TOP_DEFINITION = re.compile(rb"\n(?=\r?\n(?:class |def |async def |@))")
 _WORD = re.compile(rb"\w+")
 _Operation = ast.BoolOp | ast.BinOp | ast.Compare | ast.IfExp | ast.Attribute | ast.Lambda
 
 
 class PythonSource(PlainText):
+    """A Python file, which is parsed on demand."""
+
     @cached_property
     def is_valid(self) -> bool:
         return self._tree is not None and _first_error_row(self._tree) is None
 
     @cached_property
     def errors(self) -> Sequence[range]:
-        """The interpreter stops at the first error, so each broken statement is replaced to find the next one."""
+        """Return the rows of each statement that does not compile."""
         if self.is_valid:
             return []
         from synapse_git.languages import python_tree
 
         root = python_tree.parse(self._in_older_syntax)
         lines = self._in_older_syntax.split(b"\n")
-        found: list[range] = []
+        broken: list[range] = []
+        # The compiler stops at the first error. So replace each broken statement with `pass`, and compile again.
         while (row := _first_error_row(b"\n".join(lines))) is not None:
             rows = python_tree.statement_rows(root, min(row, len(lines) - 1))
-            if rows in found or len(found) == _MAX_ERRORS:
-                return [*found, range(rows.start, len(lines))]
-            found.append(rows)
+            if rows in broken or len(broken) == _MAX_ERRORS:
+                return [*broken, range(rows.start, len(lines))]
+            broken.append(rows)
             lines[rows.start : rows.stop] = [indentation(lines[rows.start]) + b"pass"] * len(rows)
-        return found or [range(len(lines))]
+        return broken or [range(len(lines))]
 
     def anchor(self, row: int) -> Anchor | None:
-        plain = super().anchor(row)
-        if plain is None or self._tree is None:
-            return plain
+        by_indentation = super().anchor(row)
+        if by_indentation is None or self._tree is None:
+            return by_indentation
         node = _innermost(self._tree, row + 1)
         if isinstance(node, ast.Constant | ast.JoinedStr):
             return Anchor(node.lineno - 1, "string")
-        if isinstance(node, _Operation | python_names.Comprehension):  # its parts are no units
+        # The lines of such an expression are not independent, as the items of a list are. Each continues the line
+        # above.
+        if isinstance(node, _Operation | python_names.Comprehension):
             return Anchor(row - 1, "expression")
-        return plain
+        return by_indentation
 
     def mentions(self, names: Collection[str]) -> Iterator[Mention]:
         if self._exact_tree is None:
@@ -89,6 +98,7 @@ class PythonSource(PlainText):
 
     @cached_property
     def _tree(self) -> ast.Module | None:
+        """Return the tree of the text, or else of a copy without newer syntax. Return None if neither parses."""
         return self._exact_tree or _parse(self._in_older_syntax)
 
     @cached_property
@@ -106,11 +116,14 @@ class PythonSource(PlainText):
         words = tree_source.WordIndex(python_tree.parse(self.content), self.content)
         for _, node in words.find(names):
             for mention in python_tree_names.mentions_at(node, lines[node.start_point[0]]):
-                # An error can swallow the end of a function, so only a text that parses has scopes.
+                # A syntax error can hide where a function ends, so scopes are reported only if the text parses.
                 yield mention._replace(scopes=tree_scopes.in_python(node)) if self._tree else mention
 
     def _rows_with(self, names: Collection[str]) -> list[int]:
-        """The rows that may have one of ``names``. Python normalizes names that are not ASCII."""
+        """Return the rows that may contain one of ``names``.
+
+        Every row that is not ASCII counts, because Python normalizes such names, and their bytes may differ.
+        """
         words = {name.encode() for name in names if not keyword.iskeyword(name)}
         rows = []
         for row, line in enumerate(self.content.splitlines()):
@@ -120,18 +133,23 @@ class PythonSource(PlainText):
 
 
 def excerpt(path: str, content: bytes, names: Collection[str]) -> PythonSource:
-    """Read only the classes and functions that have one of ``names``. Their rows stay the same."""
+    """Return a source in which the top-level classes and functions that contain none of ``names`` are blanked out.
+
+    Such a source is faster to parse. The remaining lines keep their row numbers.
+    """
     words = [re.compile(rb"\b%b\b" % re.escape(name.encode())) for name in names]
     parts = _TOP_DEFINITION.split(content)
     for number, part in enumerate(parts):
         if part.isascii() and not any(word.search(part) for word in words):
             parts[number] = b"\n" * part.count(b"\n")
     shorter = PythonSource(path, b"\n".join(parts))
-    return shorter if shorter.is_valid else PythonSource(path, content)  # a cut may have been inside of a string
+    # If the excerpt is invalid, we may have cut inside a multi-line string. Use the whole file then.
+    return shorter if shorter.is_valid else PythonSource(path, content)
 
 
 def _parse(content: bytes) -> ast.Module | None:
-    warnings.filterwarnings("ignore", module=_FILE_NAME)  # such as those about the user's escape sequences
+    # Do not print warnings about the user's code, such as those for invalid escape sequences.
+    warnings.filterwarnings("ignore", module=_FILE_NAME)
     try:
         return ast.parse(content, _FILE_NAME)
     except (SyntaxError, ValueError, RecursionError, MemoryError):
@@ -139,7 +157,10 @@ def _parse(content: bytes) -> ast.Module | None:
 
 
 def _first_error_row(code: bytes | ast.Module) -> int | None:
-    """None if the code compiles. Unlike parsing, that also finds a `return` outside of a function."""
+    """Return the 0-based row of the first error, or None if the code compiles.
+
+    Compiling finds more than parsing does, such as a `return` outside a function.
+    """
     try:
         compile(code, _FILE_NAME, "exec", dont_inherit=True)
     except SyntaxError as error:
@@ -150,17 +171,18 @@ def _first_error_row(code: bytes | ast.Module) -> int | None:
 
 
 def _placeholder(match: re.Match[bytes]) -> bytes:
-    """The further lines of a long string stay as deep as its first, or deeper, so that they end no block."""
+    """Return the text that replaces a string (``s``) or a comment (``#``, or nothing if it follows code)."""
     line_start = match.string.rfind(b"\n", 0, match.start()) + 1
     before = match.string[line_start : match.start()]
     if match[0].startswith(b"#"):
         return b"" if before.strip() else b"#"
-    further = [b" " * (len(before) + 1) + b"s" if line.strip() else b"" for line in match[0].split(b"\n")[1:]]
-    return b"\n".join([b"s", *further])
+    # Indent the later lines of a multi-line string beyond its start, so that they do not seem to end a block.
+    later_lines = [b" " * (len(before) + 1) + b"s" if line.strip() else b"" for line in match[0].split(b"\n")[1:]]
+    return b"\n".join([b"s", *later_lines])
 
 
 def _innermost(node: ast.AST, line: int) -> ast.AST:
-    """The smallest node that begins above the 1-based ``line`` and reaches it."""
+    """Return the smallest node that begins above the 1-based ``line`` and extends at least to that line."""
     for child in ast.iter_child_nodes(node):
         if not hasattr(child, "lineno"):  # such as the parameters of a function, which have no position
             inner = _innermost(child, line)

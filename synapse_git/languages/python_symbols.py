@@ -1,4 +1,8 @@
-"""The definitions, imports and uses in a syntax tree of Python."""
+"""Extract the definitions, imports and uses of names from a Python `ast` tree.
+
+The entry points are `declarations` and `uses`. The `symbols` module documents their results. In this file, ``owner`` is
+the name of the class that a definition is in, or '' at module level.
+"""
 
 from __future__ import annotations
 
@@ -17,18 +21,23 @@ _Imports = ast.Import | ast.ImportFrom
 _BUILTINS = frozenset(dir(builtins))
 _WORD = re.compile(rb"[\w\x80-\xff]+")
 _SELF = ("self", "cls")
+# Base classes that add no members of interest.
 _EMPTY_BASES = ("object", "ABC", "Generic", "Protocol")
-# Any other decorator may change the parameters.
+# These decorators keep a function's parameters. Any other decorator may change them.
 _PLAIN_DECORATORS = re.compile(r"(\w+\.)?(staticmethod|classmethod|cache|lru_cache|contextmanager|abstractmethod)\b.*")
+# With these decorators, it is normal to define the same name several times.
 _REPEATING_DECORATORS = re.compile(r"overload|dispatch|\.(register|setter|getter|deleter)\b")
 _FIRST_PARAMETER = re.compile(r"^\w+(: [^,\[]+)?(, /)?(, |$)")
 _CATCHES_MISSING_NAME = re.compile(r"\b(Import|ModuleNotFound|Attribute|Name)Error\b")
+# Code that can create any module-level name at run time.
 _DYNAMIC_NAMES = re.compile(rb"\bglobals\(\)(\[|\.update)|\bsys\.modules\[__name__\]")
 
+# Each name that a scope binds, with its import. The value is None if anything else binds the name.
 _Bindings = Mapping[str, Import | None]
 
 
 def declarations(tree: ast.Module, content: bytes) -> Declarations:
+    """Return what the module defines and imports."""
     lines = content.split(b"\n")
     definitions = [*_definitions(tree, "", lines)]
     imports = set[Import]()
@@ -37,20 +46,23 @@ def declarations(tree: ast.Module, content: bytes) -> Declarations:
             imports.update(_imported(node, alias) for alias in node.names)
         elif isinstance(node, ast.Global):
             definitions += [_definition(name, node, node, "", lines) for name in node.names]
-    has_hook = any(found.name == "__getattr__" and not found.owner for found in definitions)
-    hooked = _hooked_names(tree)
+    has_getattr = any(definition.name == "__getattr__" and not definition.owner for definition in definitions)
+    getattr_names = _names_from_getattr(tree)
     return Declarations(
         tuple(definitions),
         frozenset(imports),
         has_every_name=bool(_DYNAMIC_NAMES.search(content)),
-        has_unknown_exports=has_hook and not hooked,
+        has_unknown_exports=has_getattr and not getattr_names,
         wildcards=frozenset(source.module for source in imports if source.name == "*"),
-        implicit=frozenset(hooked),
+        implicit=frozenset(getattr_names),
     )
 
 
-def _hooked_names(tree: ast.Module) -> set[str]:
-    """The names that the module's ``__getattr__`` supplies. Empty unless it lists them all."""
+def _names_from_getattr(tree: ast.Module) -> set[str]:
+    """Return the names that the module's ``__getattr__`` supplies, or an empty set if we cannot list them all.
+
+    We can list them if the function compares its argument with literal names, and ends by raising an exception.
+    """
     names = set[str]()
     for hook in tree.body:
         if not isinstance(hook, ast.FunctionDef) or hook.name != "__getattr__":
@@ -69,7 +81,7 @@ def _hooked_names(tree: ast.Module) -> set[str]:
 
 
 def _compared_strings(test: ast.expr) -> list[str]:
-    """The strings in ``name == "a"`` or ``name in ("a", "b")``."""
+    """Return the strings in a test such as ``name == "a"`` or ``name in ("a", "b")``."""
     match test:
         case ast.Compare(left=ast.Name(), ops=[ast.Eq() | ast.In()], comparators=[right]):
             entries = getattr(right, "elts", [right])
@@ -79,7 +91,7 @@ def _compared_strings(test: ast.expr) -> list[str]:
 
 
 def _statements(tree: ast.Module) -> Iterator[ast.AST]:
-    """At any depth. This is much faster than a walk through all expressions."""
+    """Yield the statements at any depth. This is much faster than `ast.walk`, which also visits all expressions."""
     waiting: list[ast.AST] = [tree]
     while waiting:
         node = waiting.pop()
@@ -89,7 +101,7 @@ def _statements(tree: ast.Module) -> Iterator[ast.AST]:
 
 
 def _in_scope(scope: ast.Module | ast.ClassDef) -> Iterator[tuple[ast.AST, ast.stmt]]:
-    """The nodes of a module or class, each with its outermost statement. Inner scopes are not entered."""
+    """Yield the nodes of a module or class, each with its outermost statement. Do not enter inner scopes."""
     for statement in scope.body:
         waiting: list[ast.AST] = [statement]
         while waiting:
@@ -100,21 +112,22 @@ def _in_scope(scope: ast.Module | ast.ClassDef) -> Iterator[tuple[ast.AST, ast.s
 
 
 def _definitions(scope: ast.Module | ast.ClassDef, owner: str, lines: Sequence[bytes]) -> Iterator[Definition]:
+    """Yield the definitions in a module or class, and the members of the classes in it."""
     for node, statement in _in_scope(scope):
         if isinstance(node, _Imports):
             for alias in node.names:
                 source = _imported(node, alias)
-                found = _definition(source.alias, alias, node, owner, lines)
-                yield found._replace(is_import=True, source=source)
+                definition = _definition(source.alias, alias, node, owner, lines)
+                yield definition._replace(is_import=True, source=source)
         elif isinstance(node, ast.Name) and isinstance(node.ctx, ast.Store):
-            is_single = not owner and isinstance(statement, ast.Assign | ast.AnnAssign)
-            found = _definition(node.id, node, statement, owner, lines)
-            yield found._replace(identity=node.id if is_single else "", may_be_copied=True)
+            must_be_unique = not owner and isinstance(statement, ast.Assign | ast.AnnAssign)
+            definition = _definition(node.id, node, statement, owner, lines)
+            yield definition._replace(identity=node.id if must_be_unique else "", may_be_copied=True)
         elif isinstance(node, _Function | ast.ClassDef):
-            may_repeat = any(_REPEATING_DECORATORS.search(ast.unparse(one)) for one in node.decorator_list)
-            is_single = not owner and node is statement and not may_repeat
-            found = _definition(node.name, node, node, owner, lines)._replace(bases=_bases(node))
-            yield found._replace(identity=node.name if is_single else "", signature=_signature(node, owner))
+            may_repeat = any(_REPEATING_DECORATORS.search(ast.unparse(decorator)) for decorator in node.decorator_list)
+            must_be_unique = not owner and node is statement and not may_repeat
+            definition = _definition(node.name, node, node, owner, lines)._replace(bases=_bases(node))
+            yield definition._replace(identity=node.name if must_be_unique else "", signature=_signature(node, owner))
             if isinstance(node, ast.ClassDef):
                 yield from _definitions(node, node.name, lines)
             elif owner:
@@ -129,6 +142,7 @@ def _bases(node: _Function | ast.ClassDef) -> tuple[str, ...]:
 
 
 def _attributes(method: _Function, owner: str, lines: Sequence[bytes]) -> Iterator[Definition]:
+    """Yield the attributes that a method assigns, as in ``self.total = 0``."""
     for statement in _statements(ast.Module(method.body, [])):
         if not isinstance(statement, ast.Assign | ast.AnnAssign):
             continue
@@ -150,27 +164,31 @@ def _definition(
 
 
 def _signature(node: _Function | ast.ClassDef, owner: str) -> Signature | None:
+    """Return the signature of a function, or of a class's constructor. Return None if we cannot be sure of it."""
     decorators = [ast.unparse(decorator) for decorator in node.decorator_list]
     if not all(map(_PLAIN_DECORATORS.fullmatch, decorators)):
         return None
     if isinstance(node, ast.ClassDef):
-        makers = [one for one in node.body if isinstance(one, _Function) and one.name in ("__init__", "__new__")]
-        found = _signature(makers[0], node.name) if len(makers) == 1 and not node.keywords else None
-        return found._replace(text=_FIRST_PARAMETER.sub("", found.text)) if found else None
-    given = node.args
-    positional = [parameter.arg for parameter in (*given.posonlyargs, *given.args)]
-    required = set(positional[: len(positional) - len(given.defaults)])
-    required |= {one.arg for one, default in zip(given.kwonlyargs, given.kw_defaults, strict=True) if default is None}
-    named = {parameter.arg for parameter in (*given.args, *given.kwonlyargs)}
+        constructors = [one for one in node.body if isinstance(one, _Function) and one.name in ("__init__", "__new__")]
+        signature = _signature(constructors[0], node.name) if len(constructors) == 1 and not node.keywords else None
+        return signature._replace(text=_FIRST_PARAMETER.sub("", signature.text)) if signature else None
+    parameters = node.args
+    positional = [parameter.arg for parameter in (*parameters.posonlyargs, *parameters.args)]
+    required = set(positional[: len(positional) - len(parameters.defaults)])
+    required |= {
+        one.arg for one, default in zip(parameters.kwonlyargs, parameters.kw_defaults, strict=True) if default is None
+    }
+    named = {parameter.arg for parameter in (*parameters.args, *parameters.kwonlyargs)}
     if owner and positional and "staticmethod" not in decorators:
         instance = positional.pop(0)
         required.discard(instance)
         named.discard(instance)
-    has_stars = given.vararg is not None, given.kwarg is not None
-    return Signature(tuple(positional), frozenset(named), frozenset(required), *has_stars, ast.unparse(given))
+    has_stars = parameters.vararg is not None, parameters.kwarg is not None
+    return Signature(tuple(positional), frozenset(named), frozenset(required), *has_stars, ast.unparse(parameters))
 
 
 def _imported(statement: _Imports, alias: ast.alias) -> Import:
+    """Return the `Import` for one name in an import statement."""
     if isinstance(statement, ast.ImportFrom):
         return Import(alias.asname or alias.name, origin(statement), alias.name)
     if alias.asname:
@@ -180,7 +198,7 @@ def _imported(statement: _Imports, alias: ast.alias) -> Import:
 
 
 def origin(statement: ast.ImportFrom) -> str:
-    """The module of the statement, with its leading dots."""
+    """Return the module that the statement imports from, with its leading dots."""
     return "." * statement.level + (statement.module or "")
 
 
@@ -196,7 +214,13 @@ def _is_self(node: ast.AST) -> bool:
 
 
 class _Scope(NamedTuple):
-    """``inner``: the names that the enclosing function or class binds. A function has those of the nested ones too."""
+    """The names that are visible at a node.
+
+    Attributes:
+        outer: the names that the module binds.
+        inner: the names that the enclosing function or class binds. For a function, this includes the names in its
+            nested scopes.
+    """
 
     outer: _Bindings
     inner: _Bindings
@@ -207,12 +231,15 @@ class _Scope(NamedTuple):
 
 
 def uses(tree: ast.Module, names: Collection[str]) -> list[Use]:
-    """The uses of these names. Code that catches the error of a missing name has none."""
+    """Return the uses of ``names`` in the module.
+
+    The body of a ``try`` is skipped if it handles the error for a missing name, such as ``ImportError``.
+    """
     found: list[Use] = []
     calls: dict[ast.AST, CallArguments | None] = {}
-    waiting: list[tuple[ast.AST, _Scope]] = [(tree, _Scope(_bindings(node for node, _ in _in_scope(tree)), {}))]
-    while waiting:
-        node, scope = waiting.pop()
+    stack: list[tuple[ast.AST, _Scope]] = [(tree, _Scope(_bindings(node for node, _ in _in_scope(tree)), {}))]
+    while stack:
+        node, scope = stack.pop()
         if isinstance(node, ast.Call):
             calls[node.func] = _call(node)
         for use in _uses_at(node, scope):
@@ -223,39 +250,43 @@ def uses(tree: ast.Module, names: Collection[str]) -> list[Use]:
         elif isinstance(node, ast.ClassDef) and not scope.is_function:
             scope = _Scope(scope.outer, _bindings(inner for inner, _ in _in_scope(node)))
         guarded = node.body if isinstance(node, ast.Try) and _expects_missing_name(node) else []
-        waiting += [(child, scope) for child in ast.iter_child_nodes(node) if child not in guarded]
+        stack += [(child, scope) for child in ast.iter_child_nodes(node) if child not in guarded]
     return found
 
 
 def _expects_missing_name(statement: ast.Try) -> bool:
-    return any(one.type and _CATCHES_MISSING_NAME.search(ast.unparse(one.type)) for one in statement.handlers)
+    return any(
+        handler.type and _CATCHES_MISSING_NAME.search(ast.unparse(handler.type)) for handler in statement.handlers
+    )
 
 
 def _local_bindings(function: ast.AST) -> _Bindings:
+    """Return the names that are bound anywhere in the function, except for those declared ``global``."""
     nodes = [*ast.walk(function)][1:]
     shared = {name for node in nodes if isinstance(node, ast.Global) for name in node.names}
     return {name: source for name, source in _bindings(nodes).items() if name not in shared}
 
 
 def _bindings(nodes: Iterable[ast.AST]) -> _Bindings:
-    """Each name that they bind, with its import if nothing else binds it."""
-    found: dict[str, Import | None] = {}
+    """Map each name that ``nodes`` bind to its import, or to None if anything else binds the name."""
+    bindings: dict[str, Import | None] = {}
     for node in nodes:
         match node:
             case ast.Import() | ast.ImportFrom():
                 for alias in node.names:
                     source = _imported(node, alias)
-                    found[source.alias] = source if found.get(source.alias, source) == source else None
+                    bindings[source.alias] = source if bindings.get(source.alias, source) == source else None
             case ast.Name(id=name, ctx=ast.Store()) | ast.arg(arg=name) | ast.ClassDef(name=name):
-                found[name] = None
+                bindings[name] = None
             case ast.FunctionDef(name=name) | ast.AsyncFunctionDef(name=name):
-                found[name] = None
+                bindings[name] = None
             case ast.ExceptHandler(name=str(name)) | ast.MatchAs(name=str(name)) | ast.MatchStar(name=str(name)):
-                found[name] = None
-    return found
+                bindings[name] = None
+    return bindings
 
 
 def _call(node: ast.Call) -> CallArguments | None:
+    """Return the call's arguments, or None if ``*`` or ``**`` makes them impossible to count."""
     keywords = [keyword.arg for keyword in node.keywords]
     if None in keywords or any(isinstance(argument, ast.Starred) for argument in node.args):
         return None
@@ -283,6 +314,7 @@ def _uses_at(node: ast.AST, scope: _Scope) -> Iterator[Use]:
 
 
 def _member_use(node: ast.Attribute, scope: _Scope) -> Iterator[Use]:
+    """Yield a use if the attribute is read from ``self``, ``cls`` or an imported name, as in ``os.path.join``."""
     row = (node.end_lineno or 1) - 1
     if _is_self(node.value):
         yield Use(node.attr, row, Form.OWN)

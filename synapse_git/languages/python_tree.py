@@ -1,7 +1,8 @@
-"""Python that `ast` rejects, by tree-sitter: syntax that is newer than our interpreter, or a syntax error.
+"""Use tree-sitter for Python code that `ast` rejects, because of a syntax error or syntax newer than our interpreter.
 
-The grammar is too lenient to judge a result: it accepts an empty block and a stray indent. So it only locates what
-`ast` cannot read. That is replaced in a copy with the same line numbers, and the interpreter judges the copy.
+The tree-sitter grammar is too lenient to decide whether code is valid: it accepts an empty block and a stray indent. So
+we use it only to locate what `ast` cannot read. Those parts are replaced in a copy that has the same line numbers, and
+the interpreter then checks the copy.
 """
 
 from __future__ import annotations
@@ -12,27 +13,31 @@ from collections.abc import Iterator
 from synapse_git.languages import tree_source
 from synapse_git.languages.tree_nodes import Node
 
+# The prefix of an f-string or a t-string.
 _TEMPLATE_START = re.compile(rb"r?[ft]", re.IGNORECASE)
+# The start of a generic definition, such as `class Box` in `class Box[T]:`.
 _GENERIC_START = re.compile(rb"^[ \t]*(?:class|def|async +def|type) +\w+(?=\[)", re.MULTILINE)
 _SQUARE_BRACKET = re.compile(rb"[\[\]]")
 _ALIAS_KEYWORD = re.compile(rb"\Atype\s+(?=\w)")
 
 
 def parse(content: bytes) -> Node:
-    """The root of the tree. The grammar lacks defaults of type parameters, so they are read as bounds."""
+    """Parse the text with tree-sitter, and return the root node."""
     readable = bytearray(content)
+    # The grammar does not know the default of a type parameter. So rewrite `[T = int]` as the bound `[T : int]`.
     for span in _type_parameters(content):
         readable[span] = content[span].replace(b"=", b":")
     return tree_source.parse("Python", bytes(readable))
 
 
 def in_older_syntax(content: bytes) -> bytes:
-    """A copy without the syntax that Python has gained since 3.11."""
+    """Return a copy of the text without the syntax that Python has gained since 3.11. Line numbers stay the same."""
     copy = bytearray(content)
     for span in reversed(list(_type_parameters(content))):
         copy[span] = b"\\\n" * content[span].count(b"\n")
     waiting = [tree_source.parse("Python", bytes(copy))]
-    while waiting:  # from the end of the file, so that the offsets stay valid
+    # Go from the end of the file to its start, so that a replacement does not shift the nodes that are still to come.
+    while waiting:
         node = waiting.pop()
         replacement = _replacement(node)
         if replacement is None:
@@ -43,7 +48,7 @@ def in_older_syntax(content: bytes) -> bytes:
 
 
 def statement_rows(root: Node, row: int) -> range:
-    """The rows of the statement of a module or class that has ``row``, such as a whole function."""
+    """Return the rows of the module-level or class-level statement that contains ``row``, such as a whole function."""
     for statement in root.children:
         rows = tree_source.rows_of(statement)
         if row not in rows:
@@ -57,7 +62,7 @@ def statement_rows(root: Node, row: int) -> range:
 
 
 def _type_parameters(content: bytes) -> Iterator[slice]:
-    """Each list of type parameters, with its brackets."""
+    """Yield the byte span of each list of type parameters, including its brackets."""
     end = 0
     while start := _GENERIC_START.search(content, end):
         depth = 0
@@ -72,7 +77,7 @@ def _type_parameters(content: bytes) -> Iterator[slice]:
 
 
 def _replacement(node: Node) -> bytes | None:
-    """What Python 3.11 reads in place of ``node``. None if it can stay."""
+    """Return text that Python 3.11 accepts in place of ``node``, or None to leave the node itself as it is."""
     if node.raw.has_error:
         return None
     match node.type:

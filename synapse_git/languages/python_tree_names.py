@@ -1,4 +1,8 @@
-"""What a name does at its place in a tree-sitter tree of Python. It mirrors what `python_source` reads from `ast`."""
+"""Classify an occurrence of a name in a tree-sitter tree of Python: is it defined, used or imported there?
+
+This is the fallback for code that `ast` rejects. It mirrors what `python_names` reads from an `ast` tree. A keyword
+argument is named together with its function, as in "timeout= of fetch".
+"""
 
 from __future__ import annotations
 
@@ -9,7 +13,7 @@ from synapse_git.languages.source import Mention, Role
 from synapse_git.languages.tree_names import ancestors, is_field, text_of
 from synapse_git.languages.tree_nodes import Node
 
-# The field of these nodes that gets a value.
+# For each type of node that binds a name, the field that has the name.
 _TARGET_FIELDS = {
     **dict.fromkeys(("assignment", "augmented_assignment", "for_statement", "for_in_clause"), "left"),
     **dict.fromkeys(("function_definition", "class_definition", "named_expression"), "name"),
@@ -24,7 +28,12 @@ _DEFINING_KEYWORD = re.compile(rb"\s*(async\s+def|def|class)\s+")
 
 
 def mentions_at(node: Node, line: bytes) -> Iterator[Mention]:
-    """``node``: the smallest one around a word. ``line``: the one that has it."""
+    """Yield a `Mention` for each role that a name has at one occurrence.
+
+    Args:
+        node: the smallest node around the name.
+        line: the line of text that contains the name.
+    """
     parent = node.parent
     if node.type != "identifier" or parent is None:
         return
@@ -42,7 +51,8 @@ def mentions_at(node: Node, line: bytes) -> Iterator[Mention]:
             yield Mention(f"{name}= of {function}", Role.OFFERS, row)
     elif _is_capture(parent):
         yield Mention(name, Role.BINDS, row)
-    elif _is_target(node) or _DEFINING_KEYWORD.fullmatch(line[:column]):  # an error may have swallowed the keyword
+    elif _is_target(node) or _DEFINING_KEYWORD.fullmatch(line[:column]):
+        # After a syntax error, the tree may not show a `def` or `class`. That is why we also look at the text.
         yield from _defined(node, parent)
     elif parent.type not in ("keyword_pattern", "global_statement", "nonlocal_statement"):
         yield Mention(name, Role.USES, row)
@@ -55,12 +65,13 @@ def _defined(node: Node, parent: Node) -> Iterator[Mention]:
     if column == 0 or not any(_LOCAL_SCOPE.fullmatch(above.type) for above in ancestors(parent)):
         yield Mention(name, Role.OFFERS, row)
     is_annotated = parent.type == "assignment" and parent.child_by_field_name("type") is not None
-    if is_annotated and (owner := _class_of(parent)):  # a dataclass is called with its fields
+    # This may be a field of a dataclass, which the constructor accepts as a keyword.
+    if is_annotated and (owner := _class_of(parent)):
         yield Mention(f"{name}= of {owner}", Role.OFFERS, row)
 
 
 def _class_of(statement: Node) -> str:
-    """The name of the class whose body has ``statement``; '' if it is anywhere else."""
+    """Return the name of the class whose body directly contains ``statement``, or '' if there is none."""
     for above in ancestors(statement):
         if above.type == "class_definition" and (name := above.child_by_field_name("name")):
             return text_of(name)
@@ -89,12 +100,16 @@ def _member(node: Node, access: Node) -> Iterator[Mention]:
         return
     yield Mention(name, Role.REACHES, row)
     owner = text_of(access.children[0]).lstrip("*")
-    if owner.isidentifier():  # that may be a module
+    # In `cart.total`, `cart` may be a module from which this takes `total`.
+    if owner.isidentifier():
         yield Mention(name, Role.IMPORTS, row, owner)
 
 
 def _callee(argument: Node) -> str:
-    """The last name of the function that gets this argument; '' outside of a call."""
+    """Return the name of the function that gets this argument, such as ``get`` for ``http.get(x=1)``.
+
+    Return '' if the argument is not in a call.
+    """
     call = argument.parent and argument.parent.parent
     function = call and call.child_by_field_name("function")
     if function is None:
@@ -103,7 +118,7 @@ def _callee(argument: Node) -> str:
 
 
 def _parameter_list(node: Node) -> Node | None:
-    """The list in which ``node`` names a parameter, if it does."""
+    """Return the enclosing parameter list if ``node`` is the name of a parameter, and otherwise None."""
     for parent in ancestors(node):
         if parent.type in _PARAMETER_LISTS:
             return parent
@@ -113,7 +128,10 @@ def _parameter_list(node: Node) -> Node | None:
 
 
 def _names_with_fixed_keywords(parameters: Node) -> Iterator[str]:
-    """The names by which the function is called; none for a lambda, and if it takes any keyword."""
+    """Yield the names by which the function with these parameters is called. For ``__init__``, add the class's name.
+
+    Yield nothing for a lambda, or for a function that accepts any keyword through ``**``.
+    """
     function = parameters.parent
     name = function and function.child_by_field_name("name")
     if not function or not name or any(text_of(parameter).startswith("**") for parameter in parameters.children):
@@ -124,7 +142,7 @@ def _names_with_fixed_keywords(parameters: Node) -> Iterator[str]:
 
 
 def _is_capture(parent: Node) -> bool:
-    """Does a pattern of ``case`` bind the name directly below ``parent``?"""
+    """Return true if the name directly below ``parent`` is bound by a ``case`` pattern."""
     around = parent.parent.type if parent.parent else ""
     if parent.type == "dotted_name":
         return parent.raw.child_count == 1 and around != "class_pattern"
@@ -132,6 +150,7 @@ def _is_capture(parent: Node) -> bool:
 
 
 def _is_target(node: Node) -> bool:
+    """Return true if ``node`` is assigned or defined here, alone or in a group such as ``a, b = pair``."""
     for parent in ancestors(node):
         if not _TARGET_GROUP.fullmatch(parent.type):
             return parent.type == "as_pattern_target" or is_field(node, parent, _TARGET_FIELDS.get(parent.type, ""))

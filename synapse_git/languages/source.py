@@ -1,4 +1,8 @@
-"""What `divide` and the search for breaks need to know of a text, in the same form for every language."""
+"""Define `Source`, the view of a parsed file that is the same for every language.
+
+Two features use it. One splits a file's changes for a partial commit, and checks that the part can stand alone. The
+other looks for merges that have no conflict but break the code. Rows count from 0.
+"""
 
 from __future__ import annotations
 
@@ -9,17 +13,21 @@ from typing import NamedTuple, Protocol
 from synapse_git.languages.symbols import Declarations, Use
 
 Scopes = tuple[tuple[int, int], ...]
-"""The scopes whose variables a place sees, outermost first, each by its row and column. Empty at the top level."""
+"""The scopes that code can see, outermost first. Each is the row and column of its start. Empty at the top level."""
 
 
 class Anchor(NamedTuple):
-    """The line that gives another line its meaning. ``row``: 0-based, and -1 for the file itself.
+    """The line that another line depends on for its meaning.
 
-    For the first line of a unit, that is the line which opens what encloses it: its block, list or section.
-    For any other line it is the part of its unit that it continues. For a decorator it is the line that it decorates.
-    ``slot``: tells apart the places that one line opens, such as a function's parameters and its body.
-    ``follows_comma``: in brackets, whether one parts it from the entry above. None for a first entry, and if a parser
-    would notice.
+    If a line starts a statement or an entry, its anchor is the line that opens the enclosing block, list or section. If
+    a line continues a statement or an entry, its anchor is the part that it continues. A decorator's anchor is the line
+    that it decorates.
+
+    Attributes:
+        row: the anchor's row, or -1 for the file itself.
+        slot: distinguishes the parts that one anchor opens, such as a function's parameters and its body.
+        follows_comma: for an entry in brackets, whether a comma separates it from the entry above. It is None for the
+            first entry, and if a parser would notice a missing comma anyway.
     """
 
     row: int
@@ -27,18 +35,23 @@ class Anchor(NamedTuple):
     follows_comma: bool | None = None
 
     def fits(self, other: Anchor | None) -> bool:
+        """Return true if both anchors have the same row and slot, and do not disagree about the comma."""
         if other is None or (self.row, self.slot) != (other.row, other.slot):
             return False
         return {self.follows_comma, other.follows_comma} != {True, False}
 
 
 class Role(Enum):
-    """What a name does at one place.
+    """What one occurrence of a name does.
 
-    ``BINDS``: it gets a meaning in this file. ``OFFERS``: other files can import it, or reach it as a member.
-    ``EXPORTS``: in JavaScript, it is made public, which may be a change of its own.
-    ``USES``: a plain use. ``REACHES``: a use as a member, as in ``cart.total``.
-    ``IMPORTS``: it is taken from the file `Mention.module`. ``LOADS``: it is the name of a module that is imported.
+    Attributes:
+        BINDS: it defines the name for this file.
+        OFFERS: it defines a name that other files can import, or access as a member.
+        EXPORTS: it makes a JavaScript name public. That may be a separate change from the definition.
+        USES: it uses the plain name, as in ``total``.
+        REACHES: it uses the name as a member, as in ``cart.total``.
+        IMPORTS: it takes the name from the module `Mention.module`.
+        LOADS: it is the name of an imported module.
     """
 
     BINDS = auto()
@@ -51,7 +64,12 @@ class Role(Enum):
 
 
 class Mention(NamedTuple):
-    """``specifier``: the whole path of the module, as an import spells it."""
+    """One occurrence of a name, in one role.
+
+    Attributes:
+        module: for an imported name, the last part of its module's name.
+        specifier: the module's whole path, as the import spells it.
+    """
 
     name: str
     role: Role
@@ -61,37 +79,39 @@ class Mention(NamedTuple):
     scopes: Scopes = ()
 
     def sees(self, other: Mention) -> bool:
-        """Is ``other`` a binding in one of the scopes around this place?"""
+        """Return true if ``other`` is a binding in one of the scopes around this mention."""
         return other.role is Role.BINDS and other.scopes == self.scopes[: len(other.scopes)]
 
     def bindings(self, mentions: Iterable[Mention]) -> list[Mention]:
-        """Find what gives this use its value, among the ``mentions`` of its name in the same text."""
+        """Return the bindings that give this use its value, given all ``mentions`` of its name in the same text."""
         visible = [other for other in mentions if self.sees(other)]
         depth = max((len(binding.scopes) for binding in visible), default=0)
         innermost = [binding for binding in visible if len(binding.scopes) == depth]
         if depth < len(self.scopes):
             return innermost
-        # Within one scope, code runs from the top down.
+        # The use is in the same scope as the bindings. Code runs from the top down, so prefer the bindings above it.
         return [binding for binding in innermost if binding.row < self.row] or innermost
 
 
 class Source(Protocol):
+    """One version of a file, with its structure and its names."""
+
     @property
     def is_valid(self) -> bool:
-        """Does it parse? False without a parser."""
+        """Return true if the text parses. This is always false if there is no parser for the file."""
 
     @property
     def errors(self) -> Sequence[range]:
-        """The rows of each part that does not parse. That is the whole text if nothing can narrow it down."""
+        """Return the rows of each part that does not parse. An error that cannot be located covers the whole text."""
 
     def anchor(self, row: int) -> Anchor | None:
-        """None for a blank line."""
+        """Return the anchor of the line at ``row``, or None for a blank line."""
 
     def mentions(self, names: Collection[str]) -> Iterable[Mention]:
-        """The places of these names. Some may be missing within `errors`."""
+        """Return the occurrences of ``names``. Some may be missed in the rows that have `errors`."""
 
     def declarations(self) -> Declarations | None:
-        """What it defines and imports. None if it is no code that parses."""
+        """Return what the file defines and imports, or None if it is not code or does not parse."""
 
     def uses(self, names: Collection[str]) -> Sequence[Use]:
-        """Where it needs these names from outside of the enclosing function. Builtins are left out."""
+        """Return the uses of ``names`` that refer to something outside the enclosing function, except for builtins."""

@@ -1,4 +1,7 @@
-"""What a file defines, imports and uses, in the same form for every language. Rows and columns count from 0."""
+"""Describe what a file defines, imports and uses, in the same form for every language.
+
+Rows and columns count from 0.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +20,14 @@ class CallArguments(NamedTuple):
 
 
 class Signature(NamedTuple):
-    """The parameters of a function in Python, without ``self``. ``named``: those that a keyword can set."""
+    """The parameters of a Python function, without ``self``.
+
+    Attributes:
+        named: the parameters that can be passed by keyword.
+        takes_more: true if the function has ``*args``.
+        takes_other_names: true if the function has ``**kwargs``.
+        text: the parameter list as source code.
+    """
 
     positional: tuple[str, ...]
     named: frozenset[str]
@@ -36,14 +46,20 @@ class Signature(NamedTuple):
 
 
 class Definition(NamedTuple):
-    """A name that is bound outside of functions. ``column``: in bytes. ``rows``: those of its whole statement.
+    """A name that is bound outside any function, or a member of a class or type.
 
-    ``owner``: the class or type of a member. ``is_importable``: an import of Python or JavaScript can name it.
-    ``identity``: equal for two definitions that cannot both stay; '' if it may be repeated.
-    ``may_be_copied``: it does no harm if the very same statement is there twice.
-    ``bases``: what gives a type further members, such as base classes. For a member of Rust, the trait it implements.
-    ``source``: what an import or a re-export stands for. Its module is '' for a name of the same file.
-    ``is_export_only``: the file's own code cannot use it, as with ``exports.total = 1``.
+    Attributes:
+        column: the name's offset in its line, in bytes.
+        rows: the rows of the whole statement.
+        owner: the class or type, if the name is a member.
+        is_importable: true if a Python or JavaScript import can refer to the name.
+        identity: a key for finding duplicates. Two definitions with the same key cannot both stay. It is '' if the
+            definition may be repeated.
+        bases: the types from which a type gets further members, such as its base classes. For a Rust member, this is
+            the trait that it implements.
+        may_be_copied: true if it is harmless for exactly the same statement to appear twice.
+        source: what an import or a re-export refers to. Its module is '' if it refers to a name in the same file.
+        is_export_only: true if the file's own code cannot use the name, as with ``exports.total = 1``.
     """
 
     name: str
@@ -62,7 +78,10 @@ class Definition(NamedTuple):
 
     @property
     def binding(self) -> object:
-        """Equal in two versions of a file while it offers the same name to the same code."""
+        """Return a key for comparing definitions across two versions of a file.
+
+        The key stays the same as long as the definition provides the same name to the same code.
+        """
         return self.owner, self.name, self.source, self.is_importable, self.is_export_only
 
 
@@ -76,11 +95,16 @@ class Import(NamedTuple):
 
 @dataclass(frozen=True)
 class Declarations:
-    """``has_every_name``: code may bind any name at run time. ``has_unknown_exports``: only to importers.
+    """Everything that one file defines and imports.
 
-    ``package``: the name of a Go or Java package. ``is_conditional``: the file has a build tag.
-    ``wildcards``: the modules whose names it all imports, or in JavaScript exports.
-    ``implicit``: the names that a macro, a hook or the module system may supply.
+    Attributes:
+        has_every_name: true if the file's code may bind any name at run time, as through ``globals()``.
+        has_unknown_exports: true if importers may get names that are not listed here. The file's own code does not see
+            those names.
+        package: the name of the Go or Java package.
+        is_conditional: true if the file has a Go build tag.
+        wildcards: the modules from which the file imports all names. In JavaScript, it re-exports them instead.
+        implicit: the names that a macro, a module's ``__getattr__`` or the module system may supply.
     """
 
     definitions: tuple[Definition, ...]
@@ -96,16 +120,16 @@ class Declarations:
         return self._by_name.get(name, ())
 
     def around(self, row: int) -> Sequence[Definition]:
-        """The definitions whose statement has this row, except imports."""
+        """Return the definitions whose statement spans ``row``, except for imports."""
         return self._by_row.get(row, ())
 
     @property
     def has_every_member(self) -> bool:
-        """Can a class of Python in this file supply any attribute?"""
+        """Return true if a Python class in this file has ``__getattr__``, and so can supply any attribute."""
         return any(definition.owner for definition in self.named("__getattr__"))
 
     def bases(self, name: str) -> set[str]:
-        """The direct and indirect bases of a type, as far as this file shows them."""
+        """Return the direct and indirect bases of the type ``name``, as far as this file shows them."""
         waiting, found = [name], set[str]()
         while waiting:
             for definition in self.named(waiting.pop()):
@@ -114,7 +138,7 @@ class Declarations:
         return found
 
     def foreign_bases(self, name: str) -> set[str]:
-        """Those of `bases` that this file does not define."""
+        """Return the bases of the type ``name`` that this file does not define."""
         return {base for base in self.bases(name) if base == name or not self._defines(base)}
 
     def _defines(self, name: str) -> bool:
@@ -138,9 +162,14 @@ class Declarations:
 
 
 class Form(Enum):
-    """``PLAIN``: ``total``. ``OWN``: ``self.total``. ``QUALIFIED``: ``cart.total``, where ``cart`` is a module.
+    """How the code writes a use of a name.
 
-    ``IMPORTED``: ``from cart import total``. ``LOADED``: ``import cart``, where the name is a word of the module's.
+    Attributes:
+        PLAIN: ``total``.
+        OWN: ``self.total``.
+        QUALIFIED: ``cart.total``, where ``cart`` is a module.
+        IMPORTED: ``from cart import total``.
+        LOADED: ``import cart``. Here the name is a part of the module's name.
     """
 
     PLAIN = auto()
@@ -151,9 +180,12 @@ class Form(Enum):
 
 
 class Use(NamedTuple):
-    """``module``: where the name is looked up, as the file spells it. ``through``: the import that leads there.
+    """One use of a name.
 
-    ``call``: None unless it is called with arguments that can be counted.
+    Attributes:
+        module: the module in which the name is looked up, as the file spells it.
+        through: the import that leads to that module.
+        call: the arguments, if the name is called and they can be counted.
     """
 
     name: str
@@ -165,7 +197,7 @@ class Use(NamedTuple):
 
     @property
     def word(self) -> str:
-        """The name as it is written there, which may be an alias."""
+        """Return the name as it is written at this use, which may be an import's alias."""
         if self.form is Form.PLAIN and self.through:
             return self.through.alias
         return self.name

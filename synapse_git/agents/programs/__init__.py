@@ -1,7 +1,9 @@
-"""The coding agents that can have hooks. Each module here defines one, as ``PROGRAM``.
+"""List the coding agents for which we can install hooks. Each module here describes one agent, in ``PROGRAM``.
 
-To add an agent, add ``NAME.py`` here and in `synapse_hub.guard.dialects`. A module is imported when it is first needed,
-which is at the start of each command in that agent's shell. So it imports slow modules only inside functions.
+To add an agent, add ``NAME.py`` here and in `synapse_hub.guard.dialects`.
+
+An agent's module is imported when it is first needed. That happens at the start of every synapse-git command that runs
+in the agent's shell. To keep those commands fast, the module must import slow modules only inside functions.
 """
 
 from __future__ import annotations
@@ -16,7 +18,7 @@ if TYPE_CHECKING:
 
 
 class _Programs(Mapping[str, "AgentProgram"]):
-    """The programs by name, in the order of their rank."""
+    """A mapping from each agent's name to its `AgentProgram`, loaded on demand and ordered by ``rank``."""
 
     def __init__(self, directory: str) -> None:
         self._names = []
@@ -41,7 +43,10 @@ class _Programs(Mapping[str, "AgentProgram"]):
         return len(self._names)
 
     def in_environment(self, env: Mapping[str, str]) -> list[AgentProgram]:
-        """The programs that may have set a variable in ``env``, going by how the variables' names begin."""
+        """Return the programs that may have set a variable in ``env``, such as Codex for ``CODEX_HOME``.
+
+        A variable counts if the part of its name before the first underscore is the program's name.
+        """
         prefixes = {variable.partition("_")[0].lower() for variable in env}
         return [self[name] for name in self._ranked(prefixes.intersection(self._names))]
 
@@ -53,23 +58,27 @@ PROGRAMS = _Programs(__path__[0])
 
 
 def program_of(session: str) -> AgentProgram | None:
-    """The program of the session with this name, such as ``claude-1``."""
+    """Return the program of the session with this name, such as Claude Code for ``claude-1``."""
     return PROGRAMS.get(session.partition("-")[0])
 
 
 def project_paths() -> list[str]:
-    """The files and directories below a project's root in which coding agents keep their settings."""
+    """Return the files and directories, relative to a project's root, in which coding agents keep their settings."""
     paths = set()
     for program in PROGRAMS.values():
         for file in filter(None, (program.project, program.untracked, *program.project_settings)):
             top = file.partition("/")[0]
-            # A directory such as .github holds the files of other tools too.
+            # All of .claude belongs to the agent. A directory such as .github has the files of other tools too, so only
+            # the file's own directory counts there.
             paths.add(top if program.name in top else os.path.dirname(file))
     return sorted(paths)
 
 
 def shell_variables() -> list[str]:
-    """All variables that show that a coding agent runs a command, in the order in which installed hooks list them."""
+    """Return all environment variables which show that a coding agent is running a command.
+
+    They are in the same order as in the installed hooks.
+    """
     markers: list[str] = []
     sessions: list[str] = []
     for program in PROGRAMS.values():

@@ -1,4 +1,7 @@
-"""Claude Code."""
+"""Describe how to install hooks in Claude Code, and how to recognise its commands.
+
+`AgentProgram` documents the fields.
+"""
 
 from __future__ import annotations
 
@@ -12,6 +15,7 @@ _MANAGED = "/Library/Application Support/ClaudeCode" if sys.platform == "darwin"
 
 
 def _why_off(settings: Settings, _path: str) -> str:
+    """Return a message if the administrator's settings block our hooks, and otherwise ''."""
     file, only_managed = settings.effective(settings.managed_files, "allowManagedHooksOnly")
     if only_managed:
         return f"allowManagedHooksOnly is true in {file}. Ask its administrator to add the hooks"
@@ -19,7 +23,11 @@ def _why_off(settings: Settings, _path: str) -> str:
 
 
 def _is_typed(command: ChildCommand) -> bool:
-    """Recognise the ``eval`` around the Bash tool's commands and the person's. Hooks run without it."""
+    """Return true if the user typed this command after `!`.
+
+    Claude Code wraps the user's commands in ``eval``, but not hooks. It also wraps the Bash tool's commands, but those
+    do not get here, because a hook has announced them.
+    """
     return command.has_script_with("pwd -P", "eval ")
 
 
@@ -60,7 +68,7 @@ PROGRAM = AgentProgram(
     off_variables=("CLAUDE_CODE_SIMPLE", "CLAUDE_CODE_SAFE_MODE"),
     why_off=_why_off,
     session_variables=("CLAUDE_CODE_SESSION_ID",),
-    # CLAUDECODE is missing on purpose: the IDE extensions set it in the person's terminals too.
+    # CLAUDECODE is left out on purpose: the IDE extensions set it in the user's terminals too.
     marker_variables=("CLAUDE_CODE_CHILD_SESSION",),
     is_typed=_is_typed,
     resume="claude --resume {session} {prompt}",

@@ -1,4 +1,7 @@
-"""GitHub Copilot: its command line, and VS Code's own agent."""
+"""Describe how to install hooks in GitHub Copilot: both its command line and the agent built into VS Code.
+
+`AgentProgram` documents the fields.
+"""
 
 from __future__ import annotations
 

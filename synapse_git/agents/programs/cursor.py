@@ -1,4 +1,4 @@
-"""Cursor."""
+"""Describe how to install hooks in Cursor. `AgentProgram` documents the fields."""
 
 from __future__ import annotations
 
@@ -36,7 +36,8 @@ PROGRAM = AgentProgram(
     },
     entry=_entry,
     root={"version": 1},
-    tolerates=(BYTE_ORDER_MARK, COMMENTS, TRAILING_COMMAS),  # not known, so no warning is given
+    # We do not know which deviations from JSON Cursor accepts. Listing them all avoids a false warning.
+    tolerates=(BYTE_ORDER_MARK, COMMENTS, TRAILING_COMMAS),
     marker_variables=("CURSOR_AGENT",),
     resume="cursor-agent --resume {session} {prompt}",
     rank=4,

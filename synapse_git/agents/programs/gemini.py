@@ -1,4 +1,7 @@
-"""Gemini CLI."""
+"""Describe how to install hooks in Gemini CLI, and how to recognise its commands.
+
+`AgentProgram` documents the fields.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +19,8 @@ def _entry(event: str, command: str, tools: str) -> Entry:
 
 
 def _why_off(settings: Settings, _path: str) -> str:
-    """Look for our hooks among those that are disabled by name. Gemini CLI joins the lists of all its files."""
+    """Return a message if a settings file disables one of our hooks by name, and otherwise ''."""
+    # Gemini CLI combines the lists of disabled hooks from all its settings files, so check every file.
     for file in settings.all_files:
         _, names = settings.effective([file], "hooksConfig", "disabled")
         if isinstance(names, list) and any(str(name).startswith("synapse-git ") for name in names):
@@ -25,7 +29,10 @@ def _why_off(settings: Settings, _path: str) -> str:
 
 
 def _is_typed(command: ChildCommand) -> bool:
-    """Only its shell mode saves the last directory."""
+    """Return true if the user typed this command in Gemini CLI's shell mode (`!`).
+
+    Only that mode appends code which saves the final working directory.
+    """
     return command.has_script_with("__code=$?; pwd > ")
 
 
@@ -53,7 +60,7 @@ PROGRAM = AgentProgram(
     why_off=_why_off,
     session_variables=("GEMINI_SESSION_ID",),
     marker_variables=("GEMINI_CLI",),
-    disables_git_hooks=True,  # its shell sets core.hooksPath to nothing
+    disables_git_hooks=True,  # Gemini CLI's shell sets core.hooksPath to an empty value
     is_typed=_is_typed,
     resume="gemini --resume {session} --prompt-interactive {prompt}",
     rank=3,

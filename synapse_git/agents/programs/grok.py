@@ -1,4 +1,7 @@
-"""Grok Build."""
+"""Describe how to install hooks in Grok Build, and how to recognise its commands.
+
+`AgentProgram` documents the fields.
+"""
 
 from __future__ import annotations
 
@@ -9,7 +12,8 @@ _TOOLS = "^(search_replace|hashline_edit|write|run_terminal_command|monitor|.+__
 
 
 def _is_typed(command: ChildCommand) -> bool:
-    """Its shell turns Git's editors off. Only that of a tool has the session's id."""
+    """Return true if the user typed this command after `!`."""
+    # Grok Build turns Git's editors off for every shell command. It sets the session's id only for a tool call.
     is_from_shell = "GIT_SEQUENCE_EDITOR" in command.variables
     return command.is_idle and is_from_shell and "GROK_SESSION_ID" not in command.variables
 
@@ -39,7 +43,7 @@ PROGRAM = AgentProgram(
     settings=("managed_config.toml", "requirements.toml"),
     managed_settings=("/etc/grok/managed_config.toml", "/etc/grok/requirements.toml"),
     switches={"allow_managed_hooks_only": True, "allowManagedHooksOnly": True},
-    # GROK_AGENT is missing on purpose: people set it too, to choose an agent definition.
+    # GROK_AGENT is left out on purpose: users also set it themselves, to choose an agent definition.
     session_variables=("GROK_SESSION_ID",),
     subagents_have_session_ids=True,
     is_typed=_is_typed,

@@ -1,4 +1,4 @@
-"""OpenCode. It has plugins instead of hooks."""
+"""Describe how to connect to OpenCode, which has plugins instead of hooks. `AgentProgram` documents the fields."""
 
 from __future__ import annotations
 
@@ -6,7 +6,10 @@ from synapse_git.agents.agent_program import AgentProgram, ChildCommand
 
 
 def _is_typed(command: ChildCommand) -> bool:
-    """Only its shell mode evaluates the command in a login shell."""
+    """Return true if the user typed this command in OpenCode's shell mode (`!`).
+
+    Only that mode runs the command through ``eval`` in a login shell.
+    """
     return "-l" in command.line and command.has_script_with('cd -- "$1"', "eval ")
 
 

@@ -1,4 +1,4 @@
-"""Pi. It has extensions instead of hooks."""
+"""Describe how to connect to Pi, which has extensions instead of hooks. `AgentProgram` documents the fields."""
 
 from __future__ import annotations
 
@@ -6,7 +6,11 @@ from synapse_git.agents.agent_program import AgentProgram, ChildCommand
 
 
 def _is_typed(command: ChildCommand) -> bool:
-    """Only a tool's shell has the session's id. During a turn, an extension's commands look like the person's."""
+    """Return true if the user typed this command after `!`.
+
+    Pi sets the session's id only for a tool call. During a turn, the commands of an extension look like the user's, so
+    the session must also be idle.
+    """
     is_from_pi = "PI_CODING_AGENT" in command.variables
     return command.is_idle and is_from_pi and "PI_SESSION_ID" not in command.variables
 

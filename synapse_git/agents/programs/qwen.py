@@ -1,4 +1,7 @@
-"""Qwen Code."""
+"""Describe how to install hooks in Qwen Code, and how to recognise its commands.
+
+`AgentProgram` documents the fields.
+"""
 
 from __future__ import annotations
 
@@ -12,13 +15,17 @@ _MANAGED = "/Library/Application Support/QwenCode" if sys.platform == "darwin" e
 
 def _entry(event: str, command: str, tools: str) -> Entry:
     entry = command_group(event, command, tools)
-    # Older versions read milliseconds. Newer ones read seconds, unless the number is 1000 or more.
+    # Older versions of Qwen Code read the timeout as milliseconds. Newer versions read it as seconds, unless it is 1000
+    # or more. So a value in milliseconds works for both.
     entry["hooks"][0]["timeout"] = TIMEOUT_S * 1000
     return entry
 
 
 def _is_typed(command: ChildCommand) -> bool:
-    """Only its shell mode saves the last directory."""
+    """Return true if the user typed this command in Qwen Code's shell mode (`!`).
+
+    Only that mode appends code which saves the final working directory.
+    """
     return command.has_script_with("__code=$?; pwd > ", "shell_pwd_")
 
 
