@@ -1,4 +1,13 @@
-"""Report each loss once: to the agent that caused it, to those whose work it was, and in the log."""
+"""Report each loss of uncommitted changes once: to the agent that caused it, to the owners of the changes, and in the
+log.
+
+Say Ben runs ``git checkout -- a.py`` and wipes out Ana's edits. The edit history records an entry for each changed
+file, and a `Loss` groups such entries. Ben is the loss's ``writer``, and Ana is one of its ``victims``. The victims
+that are still running, and so can get a notice, are the ``listeners``.
+
+Start at `LossReports.report`. In names, "person" means the user. Marking an entry as `Status.OPEN` says that its
+changes are still missing, but that nobody needs to be notified.
+"""
 
 from __future__ import annotations
 
@@ -42,16 +51,17 @@ from synapse_hub.watch.repository_history import RepositoryHistory
 from synapse_hub.watch.watched_checkout import WatchedCheckout
 from synapse_hub.writer import Hub
 
-# An editor may empty a file before it writes it.
+# How long to wait before reporting a loss that no agent caused. An editor may empty a file just before it writes it.
 _SAVE_S = 0.5
-# A loss waits this long for the end of the call that caused it, and the longer time for a commit's hooks.
+# How long to wait for the end of the tool call that caused a loss. While a commit's hooks run, the longer
+# `LONGEST_HOOKS_S` applies.
 _CALL_END_S = 5.0
 
 log = logging.getLogger("synapse_hub")
 
 
 class LossReports:
-    """Reports lost work to the agents concerned, and in the log."""
+    """The service that reports lost changes to the agents concerned, and in the log."""
 
     def __init__(self, hub: Hub, checkouts: Checkouts, lines: LineClaims, approved_calls: ApprovedCalls) -> None:
         self._hub = hub
@@ -61,18 +71,20 @@ class LossReports:
         self._lock = threading.Lock()
 
     def report(self, history: RepositoryHistory, *, at_once: bool = False) -> bool:
-        """Report the history's new losses.
+        """Report the history's new losses. Return false if some loss cannot be reported yet.
 
-        False if some loss has to wait. ``at_once``: an agent is about to go on. Raises: CheckoutError.
+        Pass ``at_once`` if an agent is about to continue, which skips some of the waiting.
+
+        Raises: CheckoutError.
         """
         store = history.store
         with self._lock:
             history.record_arrivals()
             stale_writes.find_ways_back(store)
-            found = store.unreported_removals()
-            checkouts = {one.root: one for one in history.checkouts()} if found else {}
+            unreported = store.unreported_removals()
+            checkouts = {watched.root: watched for watched in history.checkouts()} if unreported else {}
             waiting = False
-            for loss in losses.grouped(store, found) if found else ():
+            for loss in losses.grouped(store, unreported) if unreported else ():
                 if self._has_to_wait(history, loss, at_once=at_once):
                     waiting = True
                 elif entries := self._still_lost(history, loss):
@@ -80,10 +92,14 @@ class LossReports:
             return not waiting
 
     def _has_to_wait(self, history: RepositoryHistory, loss: Loss, *, at_once: bool) -> bool:
+        """Return true if it is too early to report the loss."""
         age_s = time.time() - loss.at
-        # One report covers all that a call took, and the call may yet put it back.
+        # Wait for the end of the tool call, so that one report covers everything that the call removed. The call may
+        # also still put the changes back.
         open_calls = {call.id for call in history.calls.open(lambda call: call.agent in loss.writer.agents)}
-        in_call = any(one.entry.writer.seen or (not at_once and one.entry.call in open_calls) for one in loss.entries)
+        in_call = any(
+            stored.entry.writer.seen or (not at_once and stored.entry.call in open_calls) for stored in loss.entries
+        )
         if in_call and age_s < _CALL_END_S:
             return True
         if not at_once and not loss.writer.agents and age_s < _SAVE_S:
@@ -91,34 +107,38 @@ class LossReports:
         return age_s < LONGEST_HOOKS_S and running_hooks.are_running(loss.root, checkout.at(loss.root))
 
     def _still_lost(self, history: RepositoryHistory, loss: Loss) -> list[Stored]:
-        """What a commit's hooks have put back may have been committed before the history saw it."""
-        back = {
-            one.id
-            for one in loss.entries
-            if (was := versions.before(history.store, loss.root, one)).stands_at(was.full)
+        """Return the entries whose content has neither returned to its file nor moved to another worktree."""
+        # Compare with the file on disk. A commit's hooks may remove changes and put them back, and the changes may then
+        # be committed before the history has seen them return.
+        returned_ids = {
+            stored.id
+            for stored in loss.entries
+            if (old_version := versions.before(history.store, loss.root, stored)).stands_at(old_version.full)
         }
-        history.store.set_status(back, Status.OPEN)
-        gone = (one for one in loss.entries if one.id not in back)
-        worktrees = [one.recorder.id for one in history.checkouts()]
-        return [one for one in gone if not carried_lines.follow(history.store, one, worktrees)]
+        history.store.set_status(returned_ids, Status.OPEN)
+        gone = (stored for stored in loss.entries if stored.id not in returned_ids)
+        worktrees = [watched.recorder.id for watched in history.checkouts()]
+        return [stored for stored in gone if not carried_lines.follow(history.store, stored, worktrees)]
 
-    def _report(self, history: RepositoryHistory, one: WatchedCheckout | None, loss: Loss) -> None:
+    def _report(self, history: RepositoryHistory, watched: WatchedCheckout | None, loss: Loss) -> None:
         """Set aside the entries that are harmless, approved or deliberate, and report the rest.
 
-        Each notice is stored before its entries are marked, so that a crash in between loses none.
+        Each notice is stored before its entries are marked as handled, so that a crash in between loses no notice.
         """
-        # The loss itself may have freed an ended session's name while this report waited.
+        # Count only agents that have been running since the loss. The loss may have freed the name of an ended session,
+        # and a new session may have taken that name while this report waited.
         listeners = [name for name in loss.victims if name and self._sessions.is_live_since(name, loss.at)]
         notices = LossNotices(self._sessions, history, listeners)
+        # An entry without victims means that the changes went into the stash.
         if not loss.entries[0].entry.victims:
             notices.post(loss, "stashed")
             _mark(history, loss.entries, Status.OPEN)
             return
-        if handed := self._edits_of_handed_work(loss):
-            _mark(history, handed, Status.OPEN)
-            loss = _without(loss, handed)
+        if entrusted := self._edits_of_handed_work(loss):
+            _mark(history, entrusted, Status.OPEN)
+            loss = _without(loss, entrusted)
             if loss.entries:
-                self._report(history, one, loss)
+                self._report(history, watched, loss)
             return
         if approved := self._approved(history, loss):
             notices.post(loss._replace(entries=approved), "agreed")
@@ -127,40 +147,47 @@ class LossReports:
             loss = _without(loss, approved)
             if not loss.entries:
                 return
-        for meant, entries in rejections.intended_entries(history, self._sessions, loss, listeners).items():
-            notices.post(loss._replace(entries=entries), meant)
-            _mark_deliberate(history, entries, meant)
+        for view, entries in rejections.intended_entries(history, self._sessions, loss, listeners).items():
+            notices.post(loss._replace(entries=entries), view)
+            _mark_deliberate(history, entries, view)
             loss = _without(loss, entries)
         if loss.entries and (listeners or self._hurts_the_person(loss)):
-            self._report_harm(history, one, loss, notices, has_listeners=bool(listeners))
+            self._report_harm(history, watched, loss, notices, has_listeners=bool(listeners))
         else:
             _mark(history, loss.entries, Status.OPEN)
 
     def _report_harm(
         self,
         history: RepositoryHistory,
-        one: WatchedCheckout | None,
+        watched: WatchedCheckout | None,
         loss: Loss,
         notices: LossNotices,
         *,
         has_listeners: bool,
     ) -> None:
-        """Tell both sides, put the work back if the policy says so, and log it. ``has_listeners``: a victim is live."""
+        """Notify the victims and the agent that caused the loss, restore the changes if the policy says so, and log the
+        loss.
+
+        ``has_listeners`` is true if a victim is still running.
+        """
         views: list[LossView] = ["taken"]
-        had_yes = any(call.has_persons_yes for call in self._approved_calls(loss.writer.agents, loss.at))
-        if loss.reason != REWIND and (has_listeners or not had_yes):
+        had_approval = any(call.has_persons_yes for call in self._approved_calls(loss.writer.agents, loss.at))
+        if loss.reason != REWIND and (has_listeners or not had_approval):
             views.append("caused")
         for view in views:
             notices.post(loss, view)
         _mark(history, loss.entries, Status.REPORTED)
-        restored = one is not None and has_listeners and self._restore(history, one, loss)
+        restored = watched is not None and has_listeners and self._restore(history, watched, loss)
         if restored:
             for view in views:
                 notices.post(loss, view, restored=True)
         self._log(loss, restored=restored)
 
     def _edits_of_handed_work(self, loss: Loss) -> list[Stored]:
-        """The entries in which a successor or a delegate has removed only lines that it may edit."""
+        """Return the entries in which an agent removed only lines that were entrusted to it.
+
+        That is the case if it has taken over the task of their writer, or was started by that writer.
+        """
         if len(loss.writer.agents) != 1:
             return []
         [agent] = loss.writer.agents
@@ -176,7 +203,10 @@ class LossReports:
         return entries
 
     def _approved(self, history: RepositoryHistory, loss: Loss) -> list[Stored]:
-        """The entries that the person has said yes to. `recover` and `log` list them, but they need nobody."""
+        """Return the entries that the user had approved.
+
+        `recover` and `log` list them, but they need nobody's attention.
+        """
         calls = self._approved_calls(loss.writer.agents, loss.at)
         if not calls:
             return []
@@ -191,7 +221,10 @@ class LossReports:
     def _is_approved(
         self, calls: Sequence[RunningCall], taken: ApprovalItem, stored: Stored, stash_ids: Sequence[str]
     ) -> bool:
-        """``stash_ids``: under which a question about the stash may have shown this work."""
+        """Return true if the user had approved the removal that ``taken`` describes.
+
+        ``stash_ids`` are the ids under which a request to drop a stash entry may have listed the same changes.
+        """
         env, at = self._sessions.env, stored.entry.at
         holder = "" if taken.holder == PERSON else taken.holder
         for shown_id in stash_ids:
@@ -201,48 +234,57 @@ class LossReports:
         return is_approved(env, calls, taken, at)
 
     def _taken(self, history: RepositoryHistory, stored: Stored, loss: Loss) -> list[ApprovalItem]:
-        """Whose work the entry has removed, as a question would name it. What no live agent holds is the person's."""
+        """Describe whose changes the entry removed, in the form that a request for approval uses.
+
+        Changes that do not belong to a running agent count as the user's.
+        """
         view = self._sessions.viewpoint()
 
         def holder_of(writer: Writer) -> str:
             others = set(view.writer(writer).agents).difference(loss.writer.agents)
             return session_of(next(filter(self._sessions.is_live, sorted(others)), PERSON))
 
-        def is_of(holder: str, writer: Writer) -> bool:
+        def belongs_to(holder: str, writer: Writer) -> bool:
             is_own = any(map(writer.may_be, loss.writer.agents)) and not writer.is_doubtful
             return not is_own and writer.how != "git" and holder_of(writer) == holder
 
         items = []
         for holder in set(map(holder_of, stored.entry.victims)):
             item = consent.about_work(holder, Degree.EDIT, loss.root, [stored.path])
-            content = shown_work.before_loss(history.store, stored, partial(is_of, holder))
+            content = shown_work.before_loss(history.store, stored, partial(belongs_to, holder))
             items.append(item._replace(contents=(content,) if content else ()))
         return items
 
     def _hurts_the_person(self, loss: Loss) -> bool:
-        """What an ended session has left, the person may throw away, and so may a session that began after it.
+        """Return true if a loss that affects no running agent must still be reported, for the user's sake.
 
-        Such a session must name the files. A script that resets or deletes them may not have been meant to.
+        The user may throw away what an ended session left behind. So may a session that began after that session ended,
+        but only by naming the files. If a script resets or deletes them, that may be an accident.
         """
-        if any(one.entry.unnamed for one in loss.entries):
+        if any(stored.entry.unnamed for stored in loss.entries):
             return True
         return any(not self._sessions.is_left_over(loss.victims, agent) for agent in loss.writer.agents)
 
-    def _restore(self, history: RepositoryHistory, one: WatchedCheckout, loss: Loss) -> bool:
-        """Put it all back, if the policy says so and an agent's command took it, and nothing has happened since."""
+    def _restore(self, history: RepositoryHistory, watched: WatchedCheckout, loss: Loss) -> bool:
+        """Put all lost changes back, and return true if that worked.
+
+        This is done only if the policy asks for it, an agent's command caused the loss, and nothing has happened to the
+        files since.
+        """
         entries = [stored.entry for stored in loss.entries]
         if not loss.writer.agents or any(
             entry.reason in (EDIT, REWIND) or entry.writer.seen or entry.rebased for entry in entries
         ):
             return False
         if loss.may_be_a_save and not any(entry.removal for entry in entries):
-            return False  # it looks like a correction, which is final
-        write = partial(automatic.put_back, history.store, one.recorder.tree.objects, loss)
+            # The user may have corrected these lines in an editor, and a correction must not be undone.
+            return False
+        write = partial(automatic.put_back, history.store, watched.recorder.tree.objects, loss)
         try:
             here = self._checkouts.at(loss.root)
             if guard_settings.read(here).policy.on_conflict != "restore":
                 return False
-            history.restore(one, loss.paths, write)
+            history.restore(watched, loss.paths, write)
         except (SynapseError, OSError) as error:
             log.warning("lost work in %s was not put back: %s", loss.root, error)
             return False
@@ -250,15 +292,17 @@ class LossReports:
 
     def _log(self, loss: Loss, *, restored: bool, approved: bool = False) -> None:
         state = self._hub.state
-        known = (
-            one for one in state.worktrees.values() if os.path.realpath(repo_paths.from_wire(one.root)) == loss.root
+        matching = (
+            worktree
+            for worktree in state.worktrees.values()
+            if os.path.realpath(repo_paths.from_wire(worktree.root)) == loss.root
         )
-        place = next(known, None)
+        known_worktree = next(matching, None)
         event = WorkLost(
             at=0.0,
             agent=" or ".join(loss.writer.agents),
-            namespace=place.namespace if place else "",
-            worktree=place.worktree if place else "",
+            namespace=known_worktree.namespace if known_worktree else "",
+            worktree=known_worktree.worktree if known_worktree else "",
             paths=tuple(repo_paths.paths_to_wire(loss.paths[:MAX_NAMED_CONFLICTS])),
             holders=(),
             paths_total=len(loss.paths),
@@ -280,7 +324,10 @@ def _mark(history: RepositoryHistory, entries: Collection[Stored], status: Statu
 
 
 def _mark_deliberate(history: RepositoryHistory, entries: Collection[Stored], view: LossView) -> None:
-    """They need nobody. `recover` still lists the files that were deleted, reset or overwritten."""
+    """Mark entries that the user intended as needing no attention.
+
+    `recover` still lists the files that were deleted, reset or overwritten.
+    """
     with history.store.transaction():
         for stored in entries:
             if view == "corrected" and not stored.entry.removal:

@@ -1,4 +1,8 @@
-"""Pass on what a checkout's history has recorded between calls: losses, edits of claimed files, and its own state."""
+"""Act on the changes that a checkout's edit history has recorded between agents' tool calls.
+
+`Publisher.publish` reports lost changes, updates the checkout's count of lost files, and reports edits of files that
+somebody else has claimed. The "holder" is the agent or user who has the claim.
+"""
 
 from __future__ import annotations
 
@@ -27,12 +31,15 @@ from synapse_hub.service.services import Services
 from synapse_hub.watch.repository_history import RepositoryHistory
 from synapse_hub.watch.watched_checkout import WatchedCheckout
 
-# Losses stop being news with age.
+# Count the recent losses again this often even if the history is unchanged, because old losses drop out of the count.
 _RECOUNT_LOSSES_S = 300.0
 
 
 class Publisher:
-    """``on_changes``: called with the changes of a checkout once they are judged."""
+    """The link from the edit histories to the rest of the hub.
+
+    ``on_changes`` is called with a checkout's changes after they have been checked against the claims.
+    """
 
     def __init__(
         self,
@@ -54,70 +61,92 @@ class Publisher:
         self._counted: WeakKeyDictionary[WatchedCheckout, tuple[int, float]] = WeakKeyDictionary()
 
     def publish(self, history: RepositoryHistory, one: WatchedCheckout) -> bool:
-        """False if something has to wait. Raises: SynapseError."""
+        """Process the new changes in the checkout ``one``. Return false if some must wait. Raises: SynapseError."""
         reported = self._reports.report(history)
         self._count_losses(history, one)
         return self._judge_edits(one) and reported
 
     def _count_losses(self, history: RepositoryHistory, watched: WatchedCheckout) -> None:
-        """That decodes a day's losses, so it is not repeated while they stay the same."""
+        """Update ``watched.lost_files``.
+
+        Counting decodes a day's losses, so it is skipped while the history is unchanged.
+        """
         stamp = history.store.revisions, time.monotonic() // _RECOUNT_LOSSES_S
         if self._counted.get(watched) != stamp:
             recent = losses.recent(history.store)
             watched.lost_files = sum(len(loss.paths) for loss in recent if loss.root == watched.root)
             self._counted[watched] = stamp
 
-    def _judge_edits(self, one: WatchedCheckout) -> bool:
-        taken_at = max((change.entry.at for change in [*one.edits.values()] if change.entry.is_open), default=0.0)
-        recent = taken_at > time.time() - LONGEST_HOOKS_S
-        if recent and running_hooks.are_running(one.root, one.recorder.tree.git_dir):
+    def _judge_edits(self, watched: WatchedCheckout) -> bool:
+        """Check the checkout's new edits against the claims. Return false if that must wait."""
+        last_removal_at = max(
+            (change.entry.at for change in [*watched.edits.values()] if change.entry.is_open), default=0.0
+        )
+        recent = last_removal_at > time.time() - LONGEST_HOOKS_S
+        # A commit's hooks may remove changes temporarily. If something was just removed, wait until the hooks have
+        # finished.
+        if recent and running_hooks.are_running(watched.root, watched.recorder.tree.git_dir):
             return False
-        with one.lock:
-            changes, one.edits = [*one.edits.values()], {}
-        if changes and one.recorder.tree.exists():
-            here = self._checkouts.at(one.root)
+        with watched.lock:
+            changes, watched.edits = [*watched.edits.values()], {}
+        if changes and watched.recorder.tree.exists():
+            here = self._checkouts.at(watched.root)
             if edits := [change for change in changes if _is_an_edit(change)]:
-                trespasses = (change for change in edits if not self._is_allowed(here, one.recorder, change))
+                trespasses = (change for change in edits if not self._is_allowed(here, watched.recorder, change))
                 seen = [self._seen(here, change) for change in trespasses]
                 self._loop.wait(claimed_files.judge(self._services, here.namespace(), here.tree(), seen))
             self._on_changes(here, changes)
         return True
 
     def _seen(self, here: Checkout, change: RecordedChange) -> SeenChange:
-        """Where the person works under their claim with an agent, the edits of both count as the holder's."""
+        """Convert a change to the form in which it is checked against the claims."""
         entry, path, persons = change.entry, here.spell(change.path), self._lines.persons
         writers = entry.writer.agents
         agents = writers or self._lines.sessions.in_checkout(here.outer.root)
+        # If the user has claimed the file and has let an agent work on it, the edits of both count as the user's.
         if any(persons.admits(agent, here, path) for agent in agents):
             writers = (persons.name,)
         return SeenChange(path, change.at, writers, restored=entry.clean and bool(entry.after.mode))
 
     def _is_allowed(self, here: Checkout, recorder: Recorder, change: RecordedChange) -> bool:
-        """Has an agent written with a yes or beside the holder's lines, or only formatted what edits have claimed?"""
+        """Return true if an agent was allowed to make this change to a file that somebody else has claimed."""
         agents, claims = change.entry.writer.agents, self._lines.claims_on(here, change.path)
         if not agents or not claims or any(change.entry.writer.may_be(claim.owner) for claim in claims):
             return False
         calls = self._approved_calls(agents, change.entry.at)
         holders = [session_of(claim.owner) for claim in claims]
         written = [consent.about_work(holder, Degree.KEEP, here.root, [change.path]) for holder in holders]
+        # The user has approved the change.
         if all(is_approved(self._lines.sessions.env, calls, item, change.entry.at) for item in written):
             return True
+        # The holder is the agent or run that started this agent.
         if any(self._lines.lent_for_edit(agent, here, [here.spell(change.path)]) for agent in agents):
             return True
+        # The file is shared line by line, and the agent wrote beside the holder's lines.
         if all(self._lines.exempt_paths(agent, here, recorder, [change.path]) for agent in agents):
             return True
-        return all(self._lines.is_by_an_edit_here(claim, here) for claim in claims) and _is_layout(recorder, change)
+        # The holders got their claims only by editing the file, and the agent has only reformatted it.
+        return all(self._lines.is_by_an_edit_here(claim, here) for claim in claims) and _changes_only_layout(
+            recorder, change
+        )
 
 
-def _is_layout(recorder: Recorder, change: RecordedChange) -> bool:
+def _changes_only_layout(recorder: Recorder, change: RecordedChange) -> bool:
     copies = change.entry.before, change.entry.after
     before, after = (recorder.store.blobs.get(copy.blob) if copy and copy.blob else None for copy in copies)
     return before is not None and after is not None and unwrapped(before) == unwrapped(after)
 
 
 def _is_an_edit(change: RecordedChange) -> bool:
-    """Not what Git did, such as a checkout in a submodule, nor a file that has an earlier content again."""
+    """Return true if the change counts as somebody's edit.
+
+    Changes that Git made do not count, such as a checkout in a submodule. Neither does the return of a file to content
+    that it had before.
+    """
     entry = change.entry
     if entry.ignored or entry.writer.how == "git" or entry.after.mode == GITLINK:
         return False
-    return (entry.is_open and not entry.was_by_git) if entry.clean else not change.known
+    if entry.clean:
+        # The file matches HEAD again. That is an edit only if it has removed changes that Git did not make.
+        return entry.is_open and not entry.was_by_git
+    return not change.known

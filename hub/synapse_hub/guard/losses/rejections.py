@@ -1,7 +1,8 @@
-"""Tell a change that the person has rejected or corrected from a loss.
+"""Distinguish an accidental loss of an agent's changes from the user rejecting or correcting them on purpose.
 
-People reject a change with ``git restore``, and telling the agent to bring it back would work against them. A stale
-editor buffer almost never equals HEAD. It is still a guess, so `recover` lists the file.
+Users reject a change with ``git restore``. Telling the agent to bring the change back would then work against the user.
+The typical accident is a save from a stale editor buffer, and such a buffer almost never equals HEAD. This is still a
+guess, so ``synapse-git recover`` lists the file in either case.
 """
 
 from __future__ import annotations
@@ -25,27 +26,29 @@ from synapse_hub.watch.repository_history import RepositoryHistory
 def intended_entries(
     history: RepositoryHistory, sessions: Sessions, loss: Loss, listeners: Sequence[str]
 ) -> dict[LossView, list[Stored]]:
-    """The entries of ``loss`` that the person has meant: ``rejected`` files, and ``corrected`` lines.
+    """Return the entries of ``loss`` that the user intended, grouped into ``rejected`` files and ``corrected`` lines.
 
-    The others may be accidents: a discard during a turn, or a save from a stale buffer.
-    ``listeners``: the live agents whose work it was. Raises: CheckoutError.
+    The other entries may be accidents, such as a discard while an agent is working, or a save from a stale buffer.
+    ``listeners`` are the running agents whose changes were lost.
+
+    Raises: CheckoutError.
     """
-    found = defaultdict[LossView, list[Stored]](list)
+    intended = defaultdict[LossView, list[Stored]](list)
     if loss.writer.agents or loss.reason == STASH_DROP:
-        return found
-    reset = {stored.id for stored in _put_back(loss.root, loss.entries)}
+        return intended
+    reset_ids = {stored.id for stored in _resets_to_head_or_index(loss.root, loss.entries)}
     was_idle = _was_idle(history, sessions, loss, listeners)
     for stored in loss.entries:
-        if stored.id in reset or not stored.entry.after.size:
+        if stored.id in reset_ids or not stored.entry.after.size:
             if was_idle:
-                found["rejected"].append(stored)
+                intended["rejected"].append(stored)
         elif not stale_saves.may_be_stale(history.store, stored):
-            found["corrected"].append(stored)
-    return found
+            intended["corrected"].append(stored)
+    return intended
 
 
 def _was_idle(history: RepositoryHistory, sessions: Sessions, loss: Loss, listeners: Sequence[str]) -> bool:
-    """Were ``listeners`` between turns at the time of ``loss``, and did no agent's call run?"""
+    """Return true if all ``listeners`` were idle at the time of ``loss``, and no agent's tool call was running."""
     began = min(stored.entry.at for stored in loss.entries)
     for name in listeners:
         task = agent_tasks.of(sessions.env, name)
@@ -55,22 +58,24 @@ def _was_idle(history: RepositoryHistory, sessions: Sessions, loss: Loss, listen
 
 
 def rewound(root: str, agent: str, entries: Sequence[Stored]) -> list[str]:
-    """The files whose last change among ``entries`` is a rewind of ``agent``'s work exactly to HEAD or the index.
+    """Return the files whose last change in ``entries`` is a rewind of the agent's work exactly to HEAD or the index.
 
-    That is no loss, but a discard by hand looks the same, and the agent still remembers its changes then.
+    In a rewind, the agent program restores files to a checkpoint, as for ``/rewind``. That is not a loss. But a manual
+    discard by the user looks the same, and after a discard the agent still believes that its changes exist.
     """
     latest = {stored.path: stored for stored in entries}.values()
     rewinds = [stored for stored in latest if stored.entry.reason == REWIND and stored.entry.writer.agents == (agent,)]
-    return sorted(stored.path for stored in _put_back(root, rewinds))
+    return sorted(stored.path for stored in _resets_to_head_or_index(root, rewinds))
 
 
-def _put_back(root: str, entries: Sequence[Stored]) -> list[Stored]:
+def _resets_to_head_or_index(root: str, entries: Sequence[Stored]) -> list[Stored]:
+    """Return the entries that left their file equal to its version in HEAD or in the index."""
     staged = _staged_blobs(root, [stored.path for stored in entries if not stored.entry.clean])
     return [stored for stored in entries if stored.entry.clean or (stored.path, stored.entry.after.blob) in staged]
 
 
 def _staged_blobs(root: str, paths: Sequence[str]) -> set[tuple[str, str]]:
-    """Each of these paths that the index has, with its blob."""
+    """Return a ``(path, blob id)`` pair for each of the paths that is in the index."""
     if not paths:
         return set()
     try:

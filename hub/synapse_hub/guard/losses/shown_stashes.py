@@ -1,4 +1,8 @@
-"""Match the work that a dropped stash entry has taken with what a question has shown."""
+"""Match changes that were lost with a dropped stash entry to what the user was shown when asked to approve the drop.
+
+The request for approval lists either file names or the ids of stash entries. If it covered the lost file, the loss
+counts as approved.
+"""
 
 from __future__ import annotations
 
@@ -19,15 +23,18 @@ _OBJECT_ID = re.compile(r"[0-9a-f]{40}|[0-9a-f]{64}")
 
 
 def ids_for(history: RepositoryHistory, calls: Sequence[RunningCall], lost: Stored) -> list[str]:
-    """List the ids that stand for ``lost`` in the questions of ``calls``; none unless it went with a stash entry.
+    """Return the ids under which the approval requests of ``calls`` may have listed the lost file.
+
+    The list is empty unless the file was lost because a stash entry was dropped.
 
     Raises: CheckoutError.
     """
     if lost.entry.reason != STASH_DROP:
         return []
-    if not lost.entry.late:  # the history saw the file go into the stash, so a question has its name
+    # The edit history saw the file go into the stash, so a request lists the file by its name.
+    if not lost.entry.late:
         return [lost.path]
-    # The question could name only the entry. That must have exactly this version of the file.
+    # Otherwise the request could list only the stash entry. That entry must contain exactly this version of the file.
     for watched in history.checkouts():
         if watched.recorder.id == lost.worktree:
             objects = watched.recorder.tree.objects
@@ -36,6 +43,7 @@ def ids_for(history: RepositoryHistory, calls: Sequence[RunningCall], lost: Stor
 
 
 def _shown_entries(calls: Sequence[RunningCall]) -> set[str]:
+    """Return the object ids that the user was shown when approving ``calls``."""
     entries: set[str] = set()
     for call in calls:
         for item in call.stakes:
@@ -45,6 +53,7 @@ def _shown_entries(calls: Sequence[RunningCall]) -> set[str]:
 
 
 def _has_version(objects: GitObjects, entry: str, lost: Stored) -> bool:
+    """Return true if the stash entry with the id ``entry`` contains the version of the file that was lost."""
     commit = read_commit(objects, entry)
     if commit is None or lost.entry.before is None:
         return False

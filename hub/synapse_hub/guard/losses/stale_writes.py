@@ -1,4 +1,9 @@
-"""Tell agents when a write has taken landed lines out of a file. The person finds that in `status`."""
+"""Tell agents when a write from an outdated copy has removed lines that ``synapse-git land`` merged into a file.
+
+A landing puts finished commits on a branch, and merges their lines into files that have uncommitted edits. An editor
+that still shows the older content removes those lines on its next save. This file calls that a "revert". The user sees
+reverts in ``synapse-git status``.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +21,7 @@ from synapse_hub.guard.sessions.notices import Notices
 
 
 def find_ways_back(store: Store) -> None:
-    """Try whether the landing's patch mends each new revert. Raises: CheckoutError."""
+    """Record for each new revert whether reapplying the landing's patch repairs it. Raises: CheckoutError."""
     for revert in landed_files.reverts(store):
         if revert.applies is None:
             applies = _patch_applies(store.root_of(revert.landed.worktree), revert.landed)
@@ -24,7 +29,11 @@ def find_ways_back(store: Store) -> None:
 
 
 def notify(store: Store, notices: Notices, agent: str, home: str) -> None:
-    """Tell ``agent`` once of its own reverts, and of the person's in the checkout ``home``. Raises: CheckoutError."""
+    """Tell ``agent`` once about each revert that it made, and each that the user may have made in the checkout
+    ``home``.
+
+    Raises: CheckoutError.
+    """
     for revert in landed_files.reverts(store):
         root, key = store.root_of(revert.landed.worktree), f"reverted landing {revert.landed.key} {revert.at}"
         if notices.has_told(agent, key):

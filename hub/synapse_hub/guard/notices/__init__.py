@@ -1,1 +1,1 @@
-"""What an agent is told at its start and after a call."""
+"""Compose the notices that an agent gets when its session starts and after its tool calls."""

@@ -1,4 +1,9 @@
-"""Tell other agents what a call has done to their work, as far as it has really done that."""
+"""Tell other agents what a tool call has done to their work, but only as far as it has really happened.
+
+Before the call, the rules predict whose work it will affect. Those agents are the "holders". The call may then fail or
+do only part of that. So `AffectedHolders.expect` notes the state before the call, and `AffectedHolders.tell` compares
+it with the state afterwards.
+"""
 
 from __future__ import annotations
 
@@ -19,32 +24,36 @@ _APPROVED = "synapse-git: The user has approved this call. The idle agent will b
 
 
 class AffectedHolders:
-    """Belongs to one `ToolCall`. Compares the state before the call with the state after it."""
+    """The notices that one `ToolCall` may cause, with the state needed to verify them."""
 
     def __init__(self, checkouts: Checkouts, sessions: Sessions) -> None:
         self._checkouts = checkouts
         self._sessions = sessions
-        # Each with what tells whether it has come true, as that was before the call.
+        # Each notice, with the result of `_evidence` from before the call.
         self._carried: dict[CarriedNotice, object] = {}
         self._approved: list[tuple[ApprovedNotice, taken_work.FindTaken]] = []
 
     def expect(self, expected: Sequence[HolderNotice]) -> None:
-        """Note the present state of all that these notices are about, and forget earlier ones."""
+        """Replace the expected notices, and note the current state of everything that they are about."""
         self._carried, self._approved = {}, []
         for notice in expected:
             if isinstance(notice, CarriedNotice):
                 self._carried[notice] = self._evidence(notice)
                 continue
-            with suppress(CheckoutError):  # the question must still be asked
+            # A failure here must not prevent the user from being asked for approval.
+            with suppress(CheckoutError):
                 self._approved.append((notice, taken_work.watch(self._checkouts, notice.finding.fact)))
 
     def tell_caller(self, call: RunningCall) -> None:
-        """If the person has approved the call at a prompt, tell its agent that the idle holder will hear of it."""
+        """If the user approved the call in a dialog, tell the calling agent that the idle holder will be notified."""
         if call.was_prompted and any(item.is_about_agent for item in call.stakes):
             self._sessions.notices.add(call.agent, _APPROVED)
 
     def tell(self, *, has_failed: bool, goes_on: bool) -> None:
-        """Tell the agents whose work the call has touched. ``goes_on``: a part of it may still run."""
+        """Notify the agents whose work the call has affected.
+
+        ``goes_on`` is true if part of the call may still be running.
+        """
         for holder, text in dict.fromkeys(self._true_notices(has_failed=has_failed, goes_on=goes_on)):
             self._sessions.notices.add(self._sessions.listener(holder), text)
         self.expect([])
@@ -66,6 +75,10 @@ class AffectedHolders:
                 yield approved.holder, approved.as_pending()
 
     def _evidence(self, notice: CarriedNotice) -> object:
+        """Return a snapshot that differs after the call if the notice has come true.
+
+        The snapshot says whether the notice's paths exist, or else has the checkout's HEAD, stash and branch.
+        """
         if notice.paths:
             return list(map(os.path.lexists, notice.paths))
         if not notice.root or not os.path.lexists(f"{notice.root}/.git"):

@@ -1,4 +1,8 @@
-"""What an agent is told without asking: what others have claimed, worktrees, and gaps in the protection."""
+"""Give an agent background information that it has not asked for.
+
+This covers the files that others have claimed, what to know about a worktree, and gaps in the protection of its work.
+Most notices are stored with a key, so that the agent gets each only once.
+"""
 
 from __future__ import annotations
 
@@ -24,14 +28,15 @@ from synapse_hub.guard.notices import introduction, worktree_notices
 from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.service.services import Services
 
-# What a session hears of at its start.
+# The most agents, and the most paths for each agent, that a list of claims shows.
 _MOST_OTHERS, _MOST_PATHS = 3, 3
 
 
 class Briefing:
-    """Tells an agent about its checkout.
+    """The source of notices that tell an agent about its checkout.
 
-    Except for `others_at_work`, methods add to the agent's notices. They may raise `CheckoutError`.
+    `others_at_work` returns its text. The other methods add theirs to the agent's notices. Methods may raise
+    `CheckoutError`.
     """
 
     def __init__(self, services: Services, sessions: Sessions, work: WorkOwners, claims: ClaimChecks) -> None:
@@ -42,23 +47,28 @@ class Briefing:
         self._work = work
 
     def after_call(self, run: HookRun, edits: Sequence[str], named: Sequence[str]) -> None:
-        """Brief the agent on where a call has worked. ``edits``, ``named``: absolute paths, changed and named."""
+        """Brief the agent on the checkouts in which its tool call has worked.
+
+        Args:
+            edits: the absolute paths that the call changed.
+            named: the absolute paths that the call named.
+        """
         for here, _ in run.checkouts.locate(edits):
             if here is not run.home:
                 introduction.add_to_answer(self._sessions, self._work, self._claims, run, here)
                 self.worktrees(run, here)
         for here, _ in run.checkouts.locate(named):
-            self._uncopied(run.agent, here, named)
+            self._warn_of_large_files(run.agent, here, named)
             worktree_notices.note_edit(self._notices, run.agent, here)
 
     def worktrees(self, run: HookRun, here: Checkout) -> None:
-        """Say once what the worktree lacks, how far it is behind, and how to finish there."""
+        """Tell the agent once what its worktree lacks, how far behind it is, and how to finish there."""
         self._environment(run.agent, here.outer)
         worktree_notices.tell_of_base(self._sessions, run, here)
         worktree_notices.mention_land(self._notices, run.agent, here)
 
     def problems(self, agent: str, here: Checkout) -> None:
-        """Say once what makes the guard protect less than it should."""
+        """Tell the agent once about each problem that weakens the protection of uncommitted work."""
         problems = [f"a setting is wrong, so its default applies. {one}" for one in guard_settings.read(here).problems]
         if problem := self._work.checkout(here).recorder.problem:
             problems.append(f"work that is lost now cannot be recovered: {problem}")
@@ -67,7 +77,11 @@ class Briefing:
                 self._notices.say(agent, f"synapse-git: {problem}", [problem])
 
     def others_at_work(self, agent: str, home: Checkout, introduced: Collection[str]) -> list[str]:
-        """List what others have claimed in ``home``, except by the edits of agents that were ``introduced``."""
+        """Return lines of text that list what others have claimed in ``home``.
+
+        The agent already knows about the ``introduced`` agents. Claims that they got just by editing files are left
+        out.
+        """
         claims = []
         for claim in self._claims_of_others(agent, home):
             is_known = claim.owner in introduced and claim.kind is ClaimKind.AUTOMATIC
@@ -75,6 +89,7 @@ class Briefing:
                 claims.append(claim)
         if not claims:
             return []
+        # An empty text only marks these claims as reported. The caller delivers the lines.
         self._notices.say(agent, "", [*map(_key, claims)])
         heading = (
             f"{introduction.address(self._notices, agent)} Others work in this checkout, and have claimed these files:"
@@ -82,11 +97,11 @@ class Briefing:
         return [heading, *self._listing(agent, home, claims)]
 
     def new_claims(self, agent: str, home: Checkout) -> None:
-        """Say once what others have taken with `claim` since the session began."""
+        """Tell the agent once about each explicit claim that others have made since its session began."""
         claims = []
         for claim in self._claims_of_others(agent, home):
-            is_typed = claim.kind not in (ClaimKind.AUTOMATIC, ClaimKind.LANDING)
-            if is_typed and not self._notices.has_told(agent, _key(claim)):
+            is_explicit = claim.kind not in (ClaimKind.AUTOMATIC, ClaimKind.LANDING)
+            if is_explicit and not self._notices.has_told(agent, _key(claim)):
                 claims.append(claim)
         if claims:
             heading = "synapse-git: For your information, others have claimed files here:"
@@ -94,26 +109,33 @@ class Briefing:
             self._notices.say(agent, "\n".join(lines), [*map(_key, claims)])
 
     def _claims_of_others(self, agent: str, home: Checkout) -> Iterator[Claim]:
-        """Without the person's, which only ask."""
+        """Yield other agents' claims in ``home``.
+
+        The user's claims are left out, because they do not block an edit but only require approval.
+        """
         for claim in self._services.claims.in_worktree(home.tree()):
             if not self._sessions.is_held_for(agent, claim) and not self._claims.persons.is_persons(claim):
                 yield claim
 
     def _listing(self, agent: str, home: Checkout, held: Sequence[Claim]) -> list[str]:
-        others = defaultdict[str, list[Claim]](list)
+        """Return one line for each holder of the claims in ``held``, up to a limit."""
+        by_holder = defaultdict[str, list[Claim]](list)
         for claim in held:
-            others[claim.owner].append(claim)
+            by_holder[claim.owner].append(claim)
         now = self._services.hub.now()
         spelling = Spelling(home)
-        told = [f"  {_holding(claims, now, spelling)}" for claims in list(others.values())[:_MOST_OTHERS]]
-        if len(others) > _MOST_OTHERS:
-            told.append(f"  and {len(others) - _MOST_OTHERS} more: synapse-git status")
+        lines = [f"  {_describe_claims(claims, now, spelling)}" for claims in list(by_holder.values())[:_MOST_OTHERS]]
+        if len(by_holder) > _MOST_OTHERS:
+            lines.append(f"  and {len(by_holder) - _MOST_OTHERS} more: synapse-git status")
         if self._sessions.is_woken(agent):
-            told.append(background_waits.TRY_IT)
-        return told
+            lines.append(background_waits.TRY_IT)
+        return lines
 
     def _environment(self, agent: str, here: Checkout) -> None:
-        """The hub only looks. It copies and runs nothing, since it is outside the agent's sandbox."""
+        """Tell the agent once what a linked worktree lacks for building, and how to get a port for its server.
+
+        The hub only suggests commands. It copies and runs nothing itself, because it is outside the agent's sandbox.
+        """
         key = f"environment {here.root}"
         if here.git_dir == here.common_dir or self._notices.has_told(agent, key):
             return
@@ -124,12 +146,14 @@ class Briefing:
                 text = f"synapse-git: This worktree lacks {texts.few(lacking)}. Before you build or test, get that "
                 lines.append(f"{text}from the main checkout, without an install:  {command}")
             if servers.has_server(here.root):
-                ports.port_of(here.git_dir, "", os.environ)  # a sandbox can read a port, but cannot record a new one
+                # Assign the port now. In a sandbox, the agent can read a recorded port but cannot record a new one.
+                ports.port_of(here.git_dir, "", os.environ)
                 text = "synapse-git: Other worktrees may run this project's server too. If you start it, use the "
                 lines.append(f"{text}port of this worktree, which this prints:  synapse-git port")
         self._notices.say(agent, "\n".join(lines), [key])
 
-    def _uncopied(self, agent: str, here: Checkout, paths: Sequence[str]) -> None:
+    def _warn_of_large_files(self, agent: str, here: Checkout, paths: Sequence[str]) -> None:
+        """Warn once about each of ``paths`` that is too large for the edit history to keep a copy."""
         recorder = self._work.checkout(here).recorder
         for path in self._work.files(here, paths):
             state = recorder.store.file(recorder.id, path)
@@ -142,7 +166,8 @@ def _key(claim: Claim) -> str:
     return f"claim {claim.owner} {claim.task_id}"
 
 
-def _holding(claims: Sequence[Claim], now: float, spelling: Spelling) -> str:
+def _describe_claims(claims: Sequence[Claim], now: float, spelling: Spelling) -> str:
+    """Describe one agent's claims: its name, the files, and how long it may hold them."""
     paths = [repo_paths.show(path) for claim in claims for path in spelling.all(claim.paths or ("",))]
     held = f"{texts.safe(claims[0].owner)}: {texts.few(paths, _MOST_PATHS)}"
     if any(claim.process for claim in claims):

@@ -1,4 +1,9 @@
-"""Tell an agent where somebody else has changed a file in which it has uncommitted lines."""
+"""Tell an agent where somebody else has changed a file in which it has uncommitted lines.
+
+The caller filters new entries of the edit history with `ChangedFiles.relevant_entries`, and gets the text from
+`ChangedFiles.news`. To avoid flooding the agent, notices are limited per "period". A period ends when the agent
+finishes its work on a prompt, or after `NOTICE_COALESCE_SECONDS`.
+"""
 
 from __future__ import annotations
 
@@ -17,17 +22,22 @@ from synapse_hub.guard.notices.others_edits import OthersEdits
 from synapse_hub.guard.sessions.notice_files import Bookmark
 from synapse_hub.guard.sessions.registry import Sessions
 
-# In one period an agent hears of each file once, and of this many files. The person's changes may be corrections.
+# In one period, each file is reported once, and at most this many files are reported. The limit is higher for the
+# user's changes, because they may be corrections of the agent's work.
 _MAX_FILES = 4
 _MAX_FILES_OF_PERSON = 20
-# A deletion, or a change next to the agent's lines, is told each time. One hook looks for them in this many files.
+# A deletion, or a change next to the agent's lines, is reported regardless of those limits. One run of a hook looks for
+# such changes in at most this many files.
 _MAX_COMPARED_FILES = 10
-# An edit quotes about this many lines around those that it changes.
+# A change counts as near within this many lines. An agent's edit quotes about that much context around what it changes.
 _NEAR_LINES = 3
 
 
 class ChangedFiles:
-    """For one agent in one checkout. A period ends with the agent's turn, or after `NOTICE_COALESCE_SECONDS`."""
+    """The source of these notices for one agent in one checkout.
+
+    ``bookmark`` stores what the agent has been told in the current period.
+    """
 
     def __init__(self, agent: str, sessions: Sessions, bookmark: Bookmark) -> None:
         self._agent = agent
@@ -35,7 +45,7 @@ class ChangedFiles:
         self._bookmark = bookmark
 
     def relevant_entries(self, entries: Iterable[Stored]) -> dict[str, list[Stored]]:
-        """By path, those of ``entries`` that concern the agent."""
+        """Return the ``entries`` that concern the agent, grouped by path."""
         by_path: dict[str, list[Stored]] = {}
         for stored in entries:
             if self._concerns_agent(stored.entry):
@@ -43,7 +53,12 @@ class ChangedFiles:
         return by_path
 
     def news(self, recorder: Recorder, by_path: dict[str, list[Stored]]) -> list[str]:
-        """The notice on these changes, if there is one. The bookmark gets its files. Raises: CheckoutError."""
+        """Return a list with one notice about these changes, or an empty list if there is nothing to report.
+
+        The reported files are added to the bookmark.
+
+        Raises: CheckoutError.
+        """
         if not by_path:
             return []
         self._begin_period_if_due()
@@ -61,14 +76,15 @@ class ChangedFiles:
             is_urgent = number < _MAX_COMPARED_FILES and (file.is_deletion or self._is_near(recorder, file))
             if not (has_room or is_urgent):
                 continue
-            if clause := file.describe_deletion(self._agent) if file.is_deletion else _describe(recorder, file):
+            clause = file.describe_deletion(self._agent) if file.is_deletion else _describe(recorder, file)
+            if clause:
                 clauses.append(clause)
                 has_persons_change |= is_by_person
                 bookmark.changed_files |= {path}
                 if is_urgent and not file.is_deletion:
                     to_read.append(repo_paths.show(path))
-        known = bookmark.changed_files.intersection(by_path)
-        self._sessions.notices.mark_reported(self._agent, "change", recorder.store, recorder.tree.root, known)
+        reported = bookmark.changed_files.intersection(by_path)
+        self._sessions.notices.mark_reported(self._agent, "change", recorder.store, recorder.tree.root, reported)
         advice = ""
         if to_read:
             advice = f" That is next to your lines in {texts.few(to_read)}: read it again if you edit there."
@@ -77,14 +93,18 @@ class ChangedFiles:
         return [f"synapse-git: {'; '.join(clauses)}.{advice}"] if clauses else []
 
     def _is_needless(self, recorder: Recorder, file: OthersEdits) -> bool:
-        """Has a failed edit shown the change, or has the agent no uncommitted work left in the file?"""
+        """Return true if the agent need not hear of this change.
+
+        That is so if the notice after a failed edit has already shown it, or if the agent has no uncommitted changes
+        left in the file.
+        """
         if self._sessions.notices.has_told(self._agent, file.key):
             return True
         state = recorder.store.file(recorder.id, file.path)
-        return not file.is_deletion and not (state and self._is_among(state.ownership.owners))
+        return not file.is_deletion and not (state and self._includes_agent(state.ownership.owners))
 
     def _is_near(self, recorder: Recorder, file: OthersEdits) -> bool:
-        """Is one of the changes within `_NEAR_LINES` of the agent's own?"""
+        """Return true if one of the changes is within `_NEAR_LINES` of a line that the agent changed."""
         state = recorder.store.file(recorder.id, file.path)
         if state is None:
             return False
@@ -92,20 +112,28 @@ class ChangedFiles:
         index = 0
         for line in recorder.owned(state).lines or ():
             writers = line.added_by | line.removed_by
-            if writers and self._is_among(writers):
-                near.update(range(index - _NEAR_LINES + 1, index + _NEAR_LINES))  # a block has one line of context
+            if writers and self._includes_agent(writers):
+                # The range is one line shorter on each side, because a block already includes one line of context.
+                near.update(range(index - _NEAR_LINES + 1, index + _NEAR_LINES))
             index += not line.removed_by
         return any(not near.isdisjoint(block.now) for block in file.blocks())
 
     def _concerns_agent(self, entry: Entry) -> bool:
-        """A loss and an undo have notices of their own. A change waits until its writer is settled."""
+        """Return true if the entry is somebody else's change to a file in which the agent has uncommitted lines.
+
+        A loss of the agent's lines and an undo are left out, because they have separate notices.
+        """
         writer = entry.writer
+        # While `writer.seen` is set, the tool call is still open and the writer may yet be corrected. Wait until then.
         if writer.seen or writer.how == "git" or writer.may_be(self._agent) or entry.ignored or entry.undone:
             return False
-        return self._is_among(entry.owners) and not self._is_among(entry.victims | entry.displaced)
+        return self._includes_agent(entry.owners) and not self._includes_agent(entry.victims | entry.displaced)
 
-    def _is_among(self, writers: Writers) -> bool:
-        """A session answers for its subagents' files, but not the other way round."""
+    def _includes_agent(self, writers: Writers) -> bool:
+        """Return true if the agent or one of its subagents is among ``writers``.
+
+        For a subagent, its session does not count.
+        """
         return any(name == self._agent or agent_names.acts_for(self._agent, name) for name in names(writers))
 
     def _begin_period_if_due(self) -> None:
@@ -116,7 +144,10 @@ class ChangedFiles:
 
 
 def _describe(recorder: Recorder, file: OthersEdits) -> str:
-    """``ana changed a.py (lines 3-5, 9)``; '' if nothing in the file is theirs, as after a touch-up."""
+    """Return a clause such as ``ana changed a.py (lines 3-5, 9)``.
+
+    The result is '' if none of the file's lines belong to those who changed it, as after mere reformatting.
+    """
     path, changes = file.path, [stored.entry for stored in file.changes]
     state = recorder.store.file(recorder.id, path)
     if state is None:
@@ -131,25 +162,29 @@ def _describe(recorder: Recorder, file: OthersEdits) -> str:
     is_one_line = len(ranges) == 1 and ranges[0][0] == ranges[0][1]
     where = f" ({'line' if is_one_line else 'lines'} {texts.few(spans)})" if spans else ""
     without_lines = set(names(frozenset(writers))).difference(names(state.ownership.owners))
-    if without_lines and is_committed:  # the numbers would lack what those writers have changed
+    # Some writers' changes are already committed, so the line numbers would be incomplete.
+    if without_lines and is_committed:
         where = ""
     return f"{file.who} changed {repo_paths.show(path)}{where}"
 
 
 def _ranges(lines: Sequence[Line], writers: set[Writer], earlier: bytes) -> Iterator[tuple[int, int]]:
-    """The first and last number of each block of the writers' lines that has changed since the content ``earlier``.
+    """Yield the first and last line number of each block of the writers' lines that has changed since ``earlier``.
 
-    A removal counts as the line that follows it.
+    ``earlier`` is a previous content of the file. ``lines`` includes removed lines, and a removal gets the number of
+    the line that follows it.
     """
-    known = set(earlier.splitlines())
-    count = first = last = 0
+    earlier_lines = set(earlier.splitlines())
+    line_number = first = last = 0
     is_changed = False
+    # The extra empty line closes the last block.
     for line in (*lines, Line(b"")):
-        count += not line.removed_by
+        line_number += not line.removed_by
         if not writers.isdisjoint(line.removed_by or line.added_by):
-            first = first or count + bool(line.removed_by)
-            last = max(first, count)
-            is_changed |= (line.text.rstrip(b"\r\n") in known) == bool(line.removed_by)
+            first = first or line_number + bool(line.removed_by)
+            last = max(first, line_number)
+            # The change is new if an added line was not in the earlier content, or a removed line still was.
+            is_changed |= (line.text.rstrip(b"\r\n") in earlier_lines) == bool(line.removed_by)
         elif not line.removed_by:
             if is_changed:
                 yield first, last

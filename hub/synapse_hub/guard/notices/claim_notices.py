@@ -1,4 +1,8 @@
-"""Check the journal's notices about claims against the present, before a hook shows them."""
+"""Filter out queued notices about claimed files that are no longer useful, before a hook shows them to an agent.
+
+For example, the hub queues a notice when somebody edits a file that the agent has claimed. By the time the agent's next
+hook runs, the edit may have been undone, or another notice may have reported it already.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +24,7 @@ _MAX_ENTRIES = 50
 
 
 class ClaimNotices:
-    """For the answer to one hook."""
+    """The filter for the answer to one hook."""
 
     def __init__(self, services: Services, notices: Notices, work: WorkOwners, run: HookRun) -> None:
         self._services = services
@@ -29,19 +33,24 @@ class ClaimNotices:
         self._run = run
 
     def is_needless(self, message: Message) -> bool:
-        """Is it a notice of this hub that is out of date, or repeats one of the guard's? Raises: CheckoutError."""
+        """Return true if the message is a notice from this hub that is out of date, or that repeats another notice.
+
+        Raises: CheckoutError.
+        """
         hub, sent = self._services.hub, message.sent
         if not message.notice or sent.origin or not sent.to:
             return False
         if edit := notices.foreign_edit_of(hub.state, sent):
             return self._is_old_edit(edit, sent.to)
         state = self._services.claims.state()
+        # The notice says that a merge, checkout or reset has changed claimed files.
         if notices.is_about_a_move(sent):
             claims = [claim for claim in state.owned(sent.to, hub.now()) if notices.is_about(sent, claim)]
             return all(self._is_as_left(claim.worktree, path) for claim in claims for path in claim.scope())
         return notices.is_outdated(state, sent, hub.now())
 
     def _is_old_edit(self, edit: ForeignEditSeen, recipient: str) -> bool:
+        """Return true if somebody's edit of the recipient's files has been undone, or was already reported."""
         paths = list(map(from_wire, edit.paths))
         tasks = [holder.task_id for holder in edit.holders if holder.owner == recipient]
         if tasks and len(paths) == edit.paths_total and all(self._is_as_left(edit.worktree, path) for path in paths):
@@ -49,14 +58,15 @@ class ClaimNotices:
         recorder = self._recorder(edit.worktree)
         if recorder is None:
             return False
-        told, root = self._notices, recorder.tree.root
-        # The holder of an explicit claim hears that it was breached, also if it knows which lines have changed.
+        agent_notices, root = self._notices, recorder.tree.root
+        # A notice about changed lines is enough for a claim that the agent got by editing the file. The holder of an
+        # explicit claim must still be told that the claim was violated.
         is_held_by_edits = bool(tasks) and all(ClaimKind.of(task) is ClaimKind.AUTOMATIC for task in tasks)
         for path in paths:
-            covered = told.last_reported(recipient, "loss", root, path)
+            last_reported_id = agent_notices.last_reported(recipient, "loss", root, path)
             if is_held_by_edits:
-                covered = max(covered, told.last_reported(recipient, "change", root, path))
-            if not covered or _has_edited(recorder, path, edit.agent, after=covered):
+                last_reported_id = max(last_reported_id, agent_notices.last_reported(recipient, "change", root, path))
+            if not last_reported_id or _has_edited(recorder, path, edit.agent, after=last_reported_id):
                 return False
         return True
 
@@ -66,12 +76,12 @@ class ClaimNotices:
             return work.checkout(home).recorder
         if known := self._services.hub.state.worktrees.get(worktree):
             with suppress(CheckoutError):
-                if there := self._run.checkouts.around(from_wire(known.root)):
-                    return work.checkout(there).recorder
+                if other_checkout := self._run.checkouts.around(from_wire(known.root)):
+                    return work.checkout(other_checkout).recorder
         return None
 
     def _is_as_left(self, worktree: str, path: str) -> bool:
-        """Does the file have the content that the agent last gave it, whatever has happened in between?"""
+        """Return true if the file has the content that the agent last gave it, whatever happened in between."""
         run = self._run
         if not run.home or run.home.tree() != worktree:
             return False
@@ -83,7 +93,10 @@ class ClaimNotices:
 
 
 def _has_edited(recorder: Recorder, path: str, agent: str, *, after: int) -> bool:
-    """Has ``agent`` edited the file since the entry ``after``? '' stands for the person, or one of several agents."""
+    """Return true if ``agent`` has edited the file since the history entry with the id ``after``.
+
+    An empty ``agent`` stands for the user, or for a writer that could be any of several agents.
+    """
     for stored in recorder.store.latest_entries_of(recorder.id, path, _MAX_ENTRIES):
         entry, writer = stored.entry, stored.entry.writer
         if stored.id <= after:

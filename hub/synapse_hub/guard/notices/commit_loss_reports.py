@@ -1,4 +1,8 @@
-"""Report dropped commits once: to the agent whose call dropped them, to their makers, and to the person."""
+"""Report commits that were dropped when a branch or tag was moved or deleted.
+
+Each loss is reported once: to the agent whose tool call dropped the commits, to the agents that made them, and to the
+user through the hub's log.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +24,12 @@ from synapse_hub.writer import Hub
 def report(
     hub: Hub, sessions: Sessions, histories: Histories, here: Checkout, loss: LostCommits, *, since: float
 ) -> None:
-    """``since``: when the call began, in Unix seconds. Raises: CheckoutError."""
+    """Record and report the loss, unless a parallel tool call has already done so.
+
+    ``since`` is the Unix time at which the tool call began.
+
+    Raises: CheckoutError.
+    """
     if not lost_commits.record(histories.of(here).store, loss, since=since):
         return
     if not loss.approved:
@@ -43,6 +52,7 @@ def report(
 
 
 def report_unchecked(notices: Notices, agent: str, branch: str, tip: str) -> None:
+    """Tell the agent that a branch has changed, but could not be checked for dropped commits."""
     notices.add(
         agent,
         f"synapse-git: The branch {texts.safe(branch)} changed during this call, and could not be checked for "
@@ -51,7 +61,7 @@ def report_unchecked(notices: Notices, agent: str, branch: str, tip: str) -> Non
 
 
 def render(notice: CommitsDropped) -> str:
-    """The text of ``notice``, '' if the commits are back. Raises: CheckoutError."""
+    """Return the text of ``notice``, or '' if the commits are back. Raises: CheckoutError."""
     loss = notice.loss
     if not os.path.isdir(loss.raw_repository) or not loss.is_open():
         return ""
@@ -71,6 +81,7 @@ def render(notice: CommitsDropped) -> str:
 
 
 def _way_back(loss: LostCommits) -> str:
+    """Return the advice on how to restore the commits."""
     # A deleted branch can be made again from any worktree.
     return loss.way_back() if loss.target else loss.way_back(loss.root)
 

@@ -1,4 +1,9 @@
-"""Tell an agent that another's commit waits for its own, and what has become of a commit that it had to put off."""
+"""Notify agents about commits that wait for each other.
+
+If Ben's uncommitted changes depend on Ana's, his ``synapse-git commit`` has to wait until she has committed. The hub
+keeps a `CommitRequest` for him meanwhile. Ana is told that Ben is waiting. If Ben's command is no longer running, he is
+told later what became of his request.
+"""
 
 from __future__ import annotations
 
@@ -15,23 +20,23 @@ from synapse_hub.service.services import Services
 
 
 def add_notices(services: Services, sessions: Sessions, work_owners: WorkOwners, agent: str, here: Checkout) -> None:
-    """Add what is due to this hook's answer. Raises: CheckoutError."""
+    """Add any due notices about waiting commits to this hook's answer. Raises: CheckoutError."""
     requests = services.waiters.commits.in_checkout(here.root)
     if not requests:
         return
     work = Work.of(work_owners.checkout(here).recorder)
     work.set_viewpoint(sessions.viewpoint(agent))
-    own = requests.pop(agent, None)
-    if own and not own.process:
-        _tell_of_own(services, sessions.notices, work_owners, work, own, here)
+    own_request = requests.pop(agent, None)
+    if own_request and not own_request.process:
+        _report_own_request(services, sessions.notices, work_owners, work, own_request, here)
     for request in requests.values():
         is_open = request.phase != "refused" and not request.result and not request.is_called_off(sessions.env)
         is_awaited = any(agent_names.related(agent, name) for name in request.waits_for)
         if not is_open or not is_awaited:
             continue
         text = _about_uncertain_lines(work, agent, request)
-        has_asked = own is not None and own.phase != "refused"
-        if not text and not has_asked and request.head == refs.head(here.git_dir):
+        has_requested_commit = own_request is not None and own_request.phase != "refused"
+        if not text and not has_requested_commit and request.head == refs.head(here.git_dir):
             text = (
                 f"The work of {texts.safe(request.agent)} is tied to yours, so its commit waits for yours. "
                 "If your task includes a commit, use `synapse-git commit` when you are ready."
@@ -41,10 +46,13 @@ def add_notices(services: Services, sessions: Sessions, work_owners: WorkOwners,
             sessions.notices.say(agent, f"synapse-git: {text}", [key])
 
 
-def _tell_of_own(
+def _report_own_request(
     services: Services, notices: Notices, work_owners: WorkOwners, work: Work, request: CommitRequest, here: Checkout
 ) -> None:
-    """No command waits for this request, so the agent would not hear of it otherwise."""
+    """Tell the agent the outcome of its own request, and end the request, unless it still has to wait.
+
+    No command is waiting for this request any more, so the agent would not learn the outcome otherwise.
+    """
     if request.result:
         notices.add(request.agent, f"synapse-git: {request.result.report}")
     elif request.head == refs.head(here.git_dir):
@@ -63,7 +71,10 @@ def _tell_of_own(
 
 
 def _about_uncertain_lines(work: Work, agent: str, request: CommitRequest) -> str:
-    """The agent's own commit would leave such lines out, and so not end the wait."""
+    """Return advice if the request waits for lines whose writer may be this agent or another. Otherwise return ''.
+
+    The agent's commit would leave such lines out, and so would not end the wait.
+    """
     path = repo_paths.from_wire(request.path)
     for writer, paths in work.uncertain([agent]).items():
         if path in paths and not writer.endswith(" or you"):

@@ -1,6 +1,12 @@
-"""Tell an agent that its lines conflict with another branch, or break with it.
+"""Warn an agent that its changes will conflict with another branch, or will break once the two are merged.
 
-Nothing is queued: each hook asks for the conflicts as they are, so one that has ended is never told.
+A `Conflict` is between the agent's worktree and one other "side": a worktree, a branch, or a "base" branch such as
+main. It has items of one of two types. A `Clash` is a file that Git cannot merge. A `Break` merges cleanly and then
+fails, such as a call of a function that the other side has removed.
+
+Start at `ConflictNotices.tell`. Nothing is queued: each hook asks for the current conflicts, so a conflict that has
+ended is never reported. Each reported item has a key that is stored for the agent (it is then "told"), which prevents
+repeats.
 """
 
 from __future__ import annotations
@@ -32,7 +38,8 @@ _KEY = "conflict "
 _MAX_SIDES = 3
 _MAX_FILES = 3
 _MAX_BREAKS = 10
-# Fewer than the keys that are remembered for an agent, or the forgotten ones would be told again at every call.
+# This must be below the number of keys that are stored for an agent. Otherwise some keys would be forgotten, and their
+# conflicts reported again after every tool call.
 _MAX_KEYS = 2000
 _MAX_AGENTS = 1000
 _MAX_PLACES = 3
@@ -42,9 +49,10 @@ _NOT_COMMITTED = "An update brings those edits only after they are committed."
 
 
 class ConflictNotices:
-    """Give the details of a conflict once for each file and other branch, while that conflict lasts.
+    """The source of conflict warnings for all agents.
 
-    A commit or a push brings a reminder of one line. Methods may raise `CheckoutError`.
+    While a conflict lasts, its details are given once for each file and other branch. When the agent commits or pushes,
+    it gets a one-line reminder. Methods may raise `CheckoutError`.
     """
 
     def __init__(self, sessions: Sessions, work: WorkOwners, watch: ConflictWatch) -> None:
@@ -54,12 +62,13 @@ class ConflictNotices:
         self._watch = watch
         # By agent: the roots of the worktrees in which it last wrote.
         self._places: dict[str, dict[str, None]] = {}
-        # The agents that have just committed or pushed, and have not heard of their conflicts since.
+        # The agents that have just committed or pushed, and have not been reminded of their conflicts yet.
         self._publishing: dict[str, None] = {}
-        # By agent and worktree: the conflicts in files at its previous hook, by their keys.
+        # By agent and worktree: the clashes that existed at the agent's previous hook, by key.
         self._previous: dict[tuple[str, str], dict[str, Clash]] = {}
 
     def note_writes(self, agent: str, checkouts: Iterable[Checkout]) -> None:
+        """Remember the worktrees in which the agent has written, so that `tell` covers them too."""
         for here in checkouts:
             places = self._places.setdefault(agent, {})
             places[here.outer.root] = None
@@ -67,13 +76,14 @@ class ConflictNotices:
         trim(self._places, _MAX_AGENTS)
 
     def tell_again(self, agent: str) -> None:
-        """The agent commits or pushes."""
+        """Note that the agent is committing or pushing, so that `tell` reminds it of its conflicts."""
         self._publishing[agent] = None
         trim(self._publishing, _MAX_AGENTS)
 
     def tell(self, run: HookRun) -> None:
-        """Put what is new into the answer to this hook."""
-        if run.event.moment is Moment.START:  # perhaps under the name of an earlier session
+        """Add the agent's new conflicts, and any reminders, to the answer to this hook."""
+        # A new session may reuse the name of an earlier one, so forget that session's worktrees.
+        if run.event.moment is Moment.START:
             self._places.pop(run.agent, None)
         home = run.home.outer if run.home else None
         if home and not self._tell_of(run.agent, home, ""):
@@ -86,7 +96,10 @@ class ConflictNotices:
         self._publishing.pop(run.agent, None)
 
     def _tell_of(self, agent: str, here: Checkout, directory: str) -> bool:
-        """False if the comparison is not ready. ``directory``: the root of ``here``, '' if the agent is in it."""
+        """Report the conflicts of the worktree ``here``. Return false if they have not been computed yet.
+
+        ``directory`` is the root of ``here``, or '' if the agent is working in it.
+        """
         conflicts = self._watch.of(here.common_dir).conflicts_of(here)
         if conflicts is None:
             return False
@@ -96,53 +109,65 @@ class ConflictNotices:
         inherited = _taken_over_by_base(conflicts, ended, prefix)
         self._notices.remember(agent, inherited)
         told |= inherited
-        settled = set[str]()
-        for found in conflicts:
-            for item in _items(found):
-                # A commit or a push is a reminder only for the side that is to act.
-                if agent not in self._publishing or _leaves_it_to_them(found, item):
-                    settled.add(prefix + _key(found, item))
-        self._notices.forget_key(agent, *(told - settled))
-        told_earlier, told = told, told & settled
+        # Keep the keys of conflicts that still exist and need no reminder. Forget all other keys, so that those
+        # conflicts can be reported again.
+        keys_to_keep = set[str]()
+        for conflict in conflicts:
+            for item in _items(conflict):
+                # After a commit or push, remind the agent only of conflicts that its side has to resolve.
+                if agent not in self._publishing or _leaves_it_to_them(conflict, item):
+                    keys_to_keep.add(prefix + _key(conflict, item))
+        self._notices.forget_key(agent, *(told - keys_to_keep))
+        told_earlier, told = told, told & keys_to_keep
         if len(told) >= _MAX_KEYS:
             return True
-        news, reminders, keys = [], [], list[str]()
-        for found in conflicts:
-            untold = [item for item in _items(found) if prefix + _key(found, item) not in told]
-            if own := [item for item in untold if self._is_own(agent, here, item, found.theirs)]:
-                known = [item for item in own if isinstance(item, Clash) and prefix + _key(found, item) in told_earlier]
-                if known:
-                    reminders.append(_narrowed(found, known))
-                if unknown := [item for item in own if item not in known]:
-                    news.append(_narrowed(found, unknown))
-                keys += [prefix + _key(found, item) for item in own]
+        new_conflicts, reminders, keys = [], [], list[str]()
+        for conflict in conflicts:
+            untold = [item for item in _items(conflict) if prefix + _key(conflict, item) not in told]
+            if own_items := [item for item in untold if self._is_own(agent, here, item, conflict.theirs)]:
+                reported_before = [
+                    item
+                    for item in own_items
+                    if isinstance(item, Clash) and prefix + _key(conflict, item) in told_earlier
+                ]
+                if reported_before:
+                    reminders.append(_narrowed(conflict, reported_before))
+                if new_items := [item for item in own_items if item not in reported_before]:
+                    new_conflicts.append(_narrowed(conflict, new_items))
+                keys += [prefix + _key(conflict, item) for item in own_items]
         if keys:
-            self._notices.say(agent, self._text(agent, here, directory, news, reminders), keys[:_MAX_KEYS])
+            self._notices.say(agent, self._text(agent, here, directory, new_conflicts, reminders), keys[:_MAX_KEYS])
         return True
 
     def _just_ended(self, agent: str, prefix: str, conflicts: Sequence[Conflict], told: Collection[str]) -> list[Clash]:
-        """Remember the current conflicts, and return the told ones that have gone since the previous hook."""
-        current = {prefix + _key(found, clash): clash for found in conflicts for clash in found.files}
+        """Remember the current clashes, and return the reported ones that have gone since the previous hook."""
+        current = {prefix + _key(conflict, clash): clash for conflict in conflicts for clash in conflict.files}
         previous = self._previous.pop((agent, prefix), {})
         self._previous[agent, prefix] = current
         trim(self._previous, _MAX_AGENTS)
         return [clash for key, clash in previous.items() if key in told and key not in current]
 
     def _is_own(self, agent: str, here: Checkout, item: Clash | Break, theirs: Party) -> bool:
-        """A file concerns those who wrote to it. A committed one also concerns whoever commits or pushes here."""
+        """Return true if the item concerns this agent.
+
+        A file concerns every agent that wrote to it. A file without uncommitted changes also concerns an agent that
+        commits or pushes here.
+        """
         recorder = self._work.checkout(here).recorder
         path = from_wire(item.our_path if isinstance(item, Break) else item.path)
         state = recorder.store.file(recorder.id, path)
         if state and any(owner.may_be(agent) for owner in state.ownership.owners):
             return True
-        # After a split it commits on the other side, although its session stays here.
+        # After `synapse-git split` has moved the agent's changes to another worktree, the agent commits there, although
+        # its session stays here. That worktree may be the other side of this conflict.
         works_there = bool(theirs.worktree) and self._sessions.may_work(agent, from_wire(theirs.worktree))
         if agent in self._publishing and state is None and (theirs.is_base or not works_there):
             return True
         for stored in recorder.store.latest_entries_of(recorder.id, path, _MAX_ENTRIES):
             entry = stored.entry
             if entry.undone and works_there and any(owner.may_be(agent) for owner in entry.owners):
-                return False  # the split has taken its lines out of this file
+                # The split has taken the agent's lines out of this file.
+                return False
             if entry.writer.may_be(agent) and not entry.moved:
                 return True
         return False
@@ -150,46 +175,50 @@ class ConflictNotices:
     def _text(
         self, agent: str, here: Checkout, directory: str, conflicts: Sequence[Conflict], reminders: Sequence[Conflict]
     ) -> str:
-        """Word the new ``conflicts``, beginning with those that the agent can act on, and then the ``reminders``."""
+        """Return the notice's text: first the new ``conflicts`` that the agent can act on, then the others, then the
+        ``reminders``.
+        """
         quotes = ConflictQuotes(here, excerpts.MAX_LINES)
-        conflicts = sorted(conflicts, key=lambda found: not (found.breaks or _to_act_on(found)))
+        conflicts = sorted(conflicts, key=lambda conflict: not (conflict.breaks or _to_act_on(conflict)))
         subject = f"Your work in {show(directory)}" if directory else "Your work"
         landing_failed = self._landing_failed(agent, here)
         lines, advice = [], []
-        for found in conflicts[:_MAX_SIDES]:
-            other = self._other_side(agent, here, found)
-            own_advice = _advice(here, found, directory, landing_failed=landing_failed)
+        for conflict in conflicts[:_MAX_SIDES]:
+            other = self._other_side(agent, here, conflict)
+            own_advice = _advice(here, conflict, directory, landing_failed=landing_failed)
             if not own_advice:
-                lines.append(self._in_brief(subject, other, found))
+                lines.append(self._in_brief(subject, other, conflict))
                 continue
             advice += own_advice
-            lines += self._describe(subject, other, found, quotes)
-            if look := wording.log_advice(found, directory):
-                lines.append(f"  {look}")
+            lines += self._describe(subject, other, conflict, quotes)
+            if log_hint := wording.log_advice(conflict, directory):
+                lines.append(f"  {log_hint}")
         if len(conflicts) > _MAX_SIDES:
             lines.append(f"For {len(conflicts) - _MAX_SIDES} more:  synapse-git conflicts")
         lines += dict.fromkeys(advice)
         if reminders:
-            sides = [f"with {self._other_side(agent, here, found)} in {_places(found.files)}" for found in reminders]
-            verb = "will" if all(found.certain for found in reminders) else "may"
+            sides = [
+                f"with {self._other_side(agent, here, conflict)} in {_places(conflict.files)}" for conflict in reminders
+            ]
+            verb = "will" if all(conflict.certain for conflict in reminders) else "may"
             lines.append(f"synapse-git: A reminder: {subject} {verb} conflict {texts.few(sides, _MAX_SIDES)}. Go on.")
         return "\n".join(lines)
 
-    def _in_brief(self, subject: str, other: str, found: Conflict) -> str:
-        """One line for a conflict that is left to the other side, or is not certain yet."""
-        if found.breaks:
-            first = break_wording.describe(found.breaks[0], "your work", "that branch").removesuffix(".")
-            what = texts.few([first], 1, len(found.breaks))
+    def _in_brief(self, subject: str, other: str, conflict: Conflict) -> str:
+        """Return a single line for a conflict that the other side has to resolve, or that is not certain yet."""
+        if conflict.breaks:
+            first = break_wording.describe(conflict.breaks[0], "your work", "that branch").removesuffix(".")
+            what = texts.few([first], 1, len(conflict.breaks))
             fact = f"{subject} will break when it is merged with {other}: {what}."
-        elif found.certain:
-            fact = f"{subject} will conflict with {other} in {_places(found.certain)}. Yours came first."
+        elif conflict.certain:
+            fact = f"{subject} will conflict with {other} in {_places(conflict.certain)}. Yours came first."
             return f"synapse-git: {fact} Go on: whoever merges second resolves it."
         else:
-            fact = _also_changes(other, found)
+            fact = _also_changes(other, conflict)
         return f"synapse-git: {fact} You need not do anything."
 
     def _landing_failed(self, agent: str, here: Checkout) -> bool:
-        """Has the present commit failed to land during this agent's session?"""
+        """Return true if ``synapse-git land`` has failed for the current commit during this agent's session."""
         session = self._sessions.get(session_of(agent))
         if session is None:
             return False
@@ -197,93 +226,101 @@ class ConflictNotices:
         failures = landing_state.read(here).failures.values()
         return any(failure.commit == head and failure.at > session.began for failure in failures)
 
-    def _other_side(self, agent: str, here: Checkout, found: Conflict) -> str:
-        """With its agents, by the names under which `send` reaches them."""
-        theirs = found.theirs
+    def _other_side(self, agent: str, here: Checkout, conflict: Conflict) -> str:
+        """Describe the conflict's other side. Its agents are listed by the names that ``synapse-git send`` accepts."""
+        theirs = conflict.theirs
         other = wording.name(msgspec.structs.replace(theirs, machine=""))
         if theirs.branch:
             other = f"branch {other}"
-        if _is_uncommitted_on_base(here, found):
+        if _is_uncommitted_on_base(here, conflict):
             other = f"uncommitted edits on {other}"
-        there = []
+        agents_there = []
         if theirs.machine:
             other += " on another machine"
-            there = [f"{theirs.machine}/{name}" for name in theirs.agents] or [theirs.machine]
+            agents_there = [f"{theirs.machine}/{name}" for name in theirs.agents] or [theirs.machine]
         elif theirs.worktree:
             present = self._sessions.present_in(from_wire(theirs.worktree))
-            there = [name for name in present if not agent_names.related(name, agent)]
-        if there:
-            other += f" ({texts.few([texts.safe(name, most=80) for name in there], 2)})"
+            agents_there = [name for name in present if not agent_names.related(name, agent)]
+        if agents_there:
+            other += f" ({texts.few([texts.safe(name, most=80) for name in agents_there], 2)})"
         return other
 
-    def _describe(self, subject: str, other: str, found: Conflict, quotes: ConflictQuotes) -> list[str]:
-        if found.breaks:
-            return _describe_breaks(subject, other, found)
-        if not found.certain and not found.with_driver:
-            return [f"synapse-git: {_also_changes(other, found)}"]
-        verb = "will" if found.certain else "may"
+    def _describe(self, subject: str, other: str, conflict: Conflict, quotes: ConflictQuotes) -> list[str]:
+        if conflict.breaks:
+            return _describe_breaks(subject, other, conflict)
+        if not conflict.certain and not conflict.with_driver:
+            return [f"synapse-git: {_also_changes(other, conflict)}"]
+        verb = "will" if conflict.certain else "may"
         lines = [f"synapse-git: {subject} {verb} conflict with {other} when they are merged:"]
-        to_act_on = _to_act_on(found)
-        for clash in sorted(found.files, key=lambda clash: clash not in to_act_on)[:_MAX_FILES]:
+        to_act_on = _to_act_on(conflict)
+        for clash in sorted(conflict.files, key=lambda clash: clash not in to_act_on)[:_MAX_FILES]:
             line = f"  {wording.place(clash)}: {wording.describe_clash(clash)}"
             if clash.is_certain and clash not in to_act_on:
                 line += ". Yours came first"
             lines.append(line)
-            lines += [f"    {row}" for row in quotes.of(found.change, clash)]
-        if len(found.files) > _MAX_FILES:
-            lines.append(f"  and {len(found.files) - _MAX_FILES} more:  synapse-git conflicts")
+            lines += [f"    {row}" for row in quotes.of(conflict.change, clash)]
+        if len(conflict.files) > _MAX_FILES:
+            lines.append(f"  and {len(conflict.files) - _MAX_FILES} more:  synapse-git conflicts")
         return lines
 
 
-def _is_uncommitted_on_base(here: Checkout, found: Conflict) -> bool:
-    """Is the other side a checkout of a base such as main, with only uncommitted work?"""
-    change = found.change
+def _is_uncommitted_on_base(here: Checkout, conflict: Conflict) -> bool:
+    """Return true if the other side is a checkout of a base branch such as main, and has only uncommitted changes."""
+    change = conflict.change
     if change is None or not change.worktree or change.tip != change.base:
         return False
-    return mainlines.read(here.common_dir).is_long_lived(found.theirs.branch)
+    return mainlines.read(here.common_dir).is_long_lived(conflict.theirs.branch)
 
 
 def _places(clashes: Sequence[Clash]) -> str:
     return texts.few([*map(wording.place, clashes)], _MAX_FILES)
 
 
-def _also_changes(other: str, found: Conflict) -> str:
-    paths = texts.few([*map(wording.path_of, found.files)])
+def _also_changes(other: str, conflict: Conflict) -> str:
+    paths = texts.few([*map(wording.path_of, conflict.files)])
     return f"The work of {other} also changes {paths}. The lines cannot be compared yet."
 
 
-def _describe_breaks(subject: str, other: str, found: Conflict) -> list[str]:
+def _describe_breaks(subject: str, other: str, conflict: Conflict) -> list[str]:
     lines = [f"synapse-git: {subject} will break when it is merged with {other}. Git will not notice this:"]
-    theirs = wording.name(found.theirs) if found.theirs.is_base else "that branch"
-    lines += [f"  {break_wording.describe(one, 'your work', theirs)}" for one in found.breaks[:_MAX_BREAKS]]
-    if len(found.breaks) > _MAX_BREAKS:
-        lines.append(f"  and {len(found.breaks) - _MAX_BREAKS} more:  synapse-git conflicts")
+    theirs = wording.name(conflict.theirs) if conflict.theirs.is_base else "that branch"
+    lines += [f"  {break_wording.describe(item, 'your work', theirs)}" for item in conflict.breaks[:_MAX_BREAKS]]
+    if len(conflict.breaks) > _MAX_BREAKS:
+        lines.append(f"  and {len(conflict.breaks) - _MAX_BREAKS} more:  synapse-git conflicts")
     return lines
 
 
-def _narrowed(found: Conflict, items: Sequence[Clash | Break]) -> Conflict:
-    """Reduce a conflict to ``items``. Its diff leaves out the files of the breaks that were told before."""
+def _narrowed(conflict: Conflict, items: Sequence[Clash | Break]) -> Conflict:
+    """Return a copy of the conflict that has only ``items``.
+
+    The files of the breaks that were reported earlier are also removed from ``change``, which selects the diff to show.
+    """
     files = tuple(item for item in items if isinstance(item, Clash))
     breaks = tuple(item for item in items if isinstance(item, Break))
-    change = found.change
+    change = conflict.change
     if change and breaks:
-        earlier = {path for one in found.breaks for path in (one.their_path, one.new_path)}
-        earlier -= {path for one in breaks for path in (one.their_path, one.new_path)}
+        earlier = {path for breakage in conflict.breaks for path in (breakage.their_path, breakage.new_path)}
+        earlier -= {path for breakage in breaks for path in (breakage.their_path, breakage.new_path)}
         paths = tuple(path for path in change.paths if path not in earlier)
         change = msgspec.structs.replace(change, paths=paths)
-    return msgspec.structs.replace(found, files=files, breaks=breaks, change=change)
+    return msgspec.structs.replace(conflict, files=files, breaks=breaks, change=change)
 
 
-def _items(found: Conflict) -> Sequence[Clash | Break]:
-    return found.files or found.breaks
+def _items(conflict: Conflict) -> Sequence[Clash | Break]:
+    return conflict.files or conflict.breaks
 
 
-def _key(found: Conflict, item: Clash | Break) -> str:
-    """A file is news again if its conflict is of another kind: after "also changes", or once it is deleted."""
+def _key(conflict: Conflict, item: Clash | Break) -> str:
+    """Return the key under which an item is remembered as reported.
+
+    The key includes the kind of conflict. So a file is reported again if the kind changes, as when a possible conflict
+    becomes certain, or when the file is deleted.
+    """
     if isinstance(item, Break):
-        return f"{found.theirs.id} {item.kind} {item.name} {show(from_wire(item.path))}"
-    theirs = found.theirs
-    if theirs.branch and not theirs.is_base:  # its id changes when its worktree is removed
+        return f"{conflict.theirs.id} {item.kind} {item.name} {show(from_wire(item.path))}"
+    theirs = conflict.theirs
+    # Use the branch name, because the side's id changes when its worktree is removed.
+    if theirs.branch and not theirs.is_base:
         return f"{theirs.machine}/{theirs.branch} {_file_key(item)}"
     return f"{theirs.id} {_file_key(item)}"
 
@@ -294,66 +331,77 @@ def _file_key(clash: Clash) -> str:
 
 
 def _taken_over_by_base(conflicts: Sequence[Conflict], ended: Collection[Clash], prefix: str) -> set[str]:
-    """Find the keys of the conflicts with a base that the agent already knows from a side that has just gone.
+    """Return the keys of clashes with a base branch that the agent already knows from a side that has just disappeared.
 
-    That side was merged, or the base has another name now. A break or a number is news again: it can be mended now.
+    Say the agent was warned of a clash with Ana's branch, and that branch is then merged into main. The same clash now
+    exists with main, and need not be reported again. The same applies if the base has been renamed.
+
+    A break is reported again, and so are two files with the same sequence number (``numbered``), because the agent can
+    fix those now.
     """
     keys = set()
-    for found in conflicts:
-        if not found.theirs.is_base:
+    for conflict in conflicts:
+        if not conflict.theirs.is_base:
             continue
-        for clash in found.files:
-            known = [told for told in ended if _file_key(told) == _file_key(clash)]
-            known_lines = {lines for told in known for lines in told.lines}
+        for clash in conflict.files:
+            known = [old_clash for old_clash in ended if _file_key(old_clash) == _file_key(clash)]
+            known_lines = {lines for old_clash in known for lines in old_clash.lines}
             if known and known_lines.issuperset(clash.lines) and clash.kind != "numbered":
-                keys.add(prefix + _key(found, clash))
+                keys.add(prefix + _key(conflict, clash))
     return keys
 
 
-def _leaves_it_to_them(found: Conflict, item: Clash | Break) -> bool:
-    """Of two writers who are both told, only the later one acts. If both took a new number, they might meet again."""
+def _leaves_it_to_them(conflict: Conflict, item: Clash | Break) -> bool:
+    """Return true if the other side, and not this agent, is expected to resolve the item.
+
+    If the agents on both sides are warned, only the later writer should act. If both renumbered their files, for
+    example, they might pick the same number again.
+    """
     if isinstance(item, Break) and item.is_ours:
-        return not found.theirs.is_base
-    return found.theirs.kind in ("worktree", "outline") and item.ours_first
+        return not conflict.theirs.is_base
+    return conflict.theirs.kind in ("worktree", "outline") and item.ours_first
 
 
-def _to_act_on(found: Conflict) -> list[Clash]:
-    return [clash for clash in found.certain if not _leaves_it_to_them(found, clash)]
+def _to_act_on(conflict: Conflict) -> list[Clash]:
+    """Return the certain clashes that this side has to resolve."""
+    return [clash for clash in conflict.certain if not _leaves_it_to_them(conflict, clash)]
 
 
-def _advice(here: Checkout, found: Conflict, directory: str, *, landing_failed: bool) -> list[str]:
-    if landing_failed and found.theirs.is_base:  # `land` has chosen between a rebase and a merge
+def _advice(here: Checkout, conflict: Conflict, directory: str, *, landing_failed: bool) -> list[str]:
+    """Return sentences that tell the agent what to do about a conflict, or none if it need not act."""
+    # `land` has already chosen between a rebase and a merge, and has given its advice.
+    if landing_failed and conflict.theirs.is_base:
         return ["Update the branch as the failed landing has advised, and resolve this there."]
-    go_on = f"{_GO_ON} {_NOT_COMMITTED}" if _is_uncommitted_on_base(here, found) else _GO_ON
-    sentences = [_for_break(found, one, directory) for one in found.breaks if not one.ours_first]
-    distance = base_distance.measure(here.git_dir) if sentences and found.theirs.is_base else None
-    if distance and distance.is_base_unpushed and distance.base.short == found.theirs.branch:
+    go_on = f"{_GO_ON} {_NOT_COMMITTED}" if _is_uncommitted_on_base(here, conflict) else _GO_ON
+    sentences = [_advice_for_break(conflict, item, directory) for item in conflict.breaks if not item.ours_first]
+    distance = base_distance.measure(here.git_dir) if sentences and conflict.theirs.is_base else None
+    if distance and distance.is_base_unpushed and distance.base.short == conflict.theirs.branch:
         sentences = [f"{show(distance.base.short)} has unpushed commits. Tell the user, and merge it only if asked."]
-    if found.with_driver and not found.certain:
+    if conflict.with_driver and not conflict.certain:
         sentences.append(go_on)
-    for clash in _to_act_on(found):
-        if found.caveat == "unfetched":
+    for clash in _to_act_on(conflict):
+        if conflict.caveat == "unfetched":
             sentences.append(wording.MAY_BE_MERGED)
         elif clash.kind == "numbered":
             sentences.append(wording.RENUMBER)
-        elif found.theirs.is_base and found.caveat == "unclear_base":
-            sentences.append(wording.update_from_base(found))
+        elif conflict.theirs.is_base and conflict.caveat == "unclear_base":
+            sentences.append(wording.update_from_base(conflict))
         else:
             sentences.append(go_on)
     return sentences
 
 
-def _for_break(found: Conflict, one: Break, directory: str) -> str:
-    if found.caveat == "unfetched":
+def _advice_for_break(conflict: Conflict, item: Break, directory: str) -> str:
+    if conflict.caveat == "unfetched":
         return f"Tell the user. {wording.MAY_BE_MERGED}"
-    if one.kind == "number":
+    if item.kind == "number":
         return wording.RENUMBER
-    if found.theirs.is_base:
-        return break_wording.update_from_base(found, directory)
-    if one.kind == "twice":
+    if conflict.theirs.is_base:
+        return break_wording.update_from_base(conflict, directory)
+    if item.kind == "twice":
         return "Give yours another name if it does something else. Otherwise go on, and tell the user."
-    if not one.is_ours:
+    if not item.is_ours:
         return "That change is not merged yet, so keep your code working as it is. Go on, and tell the user about this."
-    if one.is_removal:
+    if item.is_removal:
         return "Go on, and tell the user. If your task allows it, keep the old name as an alias."
     return "Go on, and tell the user. If your task allows it, keep the old calls working, such as by a default value."

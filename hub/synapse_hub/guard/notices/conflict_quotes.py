@@ -1,4 +1,4 @@
-"""Quote the other side's lines of a conflict, so that an agent needs no call to see them."""
+"""Quote the other branch's lines in a conflict warning, so that the agent needs no tool call to see them."""
 
 from __future__ import annotations
 
@@ -17,12 +17,15 @@ from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.git_objects import GitObjects
 from synapse_hub.guard.notices import excerpts
 
-# A longer notice would be cut before its advice.
+# The size limit for all quotes in one notice. A longer notice would be cut off before the advice at its end.
 _MAX_BYTES = 2400
 
 
 class ConflictQuotes:
-    """The quotes of one notice, which share its room. ``here``: the reader's worktree."""
+    """The source of quotes for one notice. All its quotes share one budget of lines and bytes.
+
+    ``here`` is the worktree of the agent that reads the notice.
+    """
 
     def __init__(self, here: Checkout, max_lines: int) -> None:
         self._here = here
@@ -30,12 +33,16 @@ class ConflictQuotes:
         self._bytes_left = _MAX_BYTES
 
     def of(self, change: ChangeLocation | None, clash: Clash) -> list[str]:
-        """Word the other side's lines in one file. Empty if they are not on this machine, or may not be shown."""
+        """Return the lines of text that quote the other side's version of one conflicting file.
+
+        The list is empty if that version is not on this machine, or must not be shown.
+        """
         if not self._lines_left or change is None or clash.path not in change.paths or not clash.is_certain:
             return []
         path = from_wire(clash.path)
         rows = []
-        with suppress(CheckoutError):  # the warning stands without them
+        # The warning is still useful without a quote.
+        with suppress(CheckoutError):
             rows = [*_rows(self._their_hunks(change, path))]
         shown = self._fitting(rows)
         if not shown:
@@ -48,6 +55,7 @@ class ConflictQuotes:
         return lines
 
     def _fitting(self, rows: Sequence[str]) -> list[str]:
+        """Return the leading rows that fit into the remaining budget, and deduct them from it."""
         shown = []
         for row in rows[: self._lines_left]:
             self._bytes_left -= len(row.encode())
@@ -76,7 +84,10 @@ class ConflictQuotes:
 
 
 def _rows(changes: Sequence[Hunk]) -> Iterator[str]:
-    """Each line begins with its number, so none can pass for a line of the notice."""
+    """Yield the rows of a quote.
+
+    Each quoted line starts with its number, so it cannot be mistaken for the notice's own text.
+    """
     for hunk in changes:
         if not hunk.text:
             yield f"(deletes {texts.count(hunk.after - hunk.first, 'line')} before line {hunk.starts + 1})"

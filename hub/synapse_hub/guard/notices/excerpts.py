@@ -1,4 +1,8 @@
-"""Choose and print the changed lines that explain why an edit has missed its text. Pure."""
+"""Choose and format the changed lines that explain why an agent's edit did not find its text. Pure.
+
+An edit tool quotes the text that it wants to replace. If somebody else has just changed that text, the edit "misses".
+`changed_blocks` finds their changes, `missed_by` picks the changes that the edit ran into, and `numbered` formats them.
+"""
 
 from __future__ import annotations
 
@@ -17,14 +21,19 @@ _TOKEN = re.compile(rb"\w+|\S")
 
 
 class ChangedBlock(NamedTuple):
-    """A change with one line of context on each side. ``now``: indexes in the present file. ``was``: its old text."""
+    """A change with one line of context on each side.
+
+    Attributes:
+        now: the indexes of the block's lines in the current file.
+        was: the block's text before the change.
+    """
 
     now: range
     was: bytes
 
 
 def changed_blocks(old: Sequence[bytes], new: Sequence[bytes], among: Collection[bytes]) -> list[ChangedBlock]:
-    """List the changes from ``old`` to ``new`` that add or remove one of the lines ``among``."""
+    """List the changes from ``old`` to ``new`` that add or remove at least one of the lines in ``among``."""
     blocks = []
     shift = 0
     for hunk in line_matching.hunks(old, new):
@@ -37,18 +46,22 @@ def changed_blocks(old: Sequence[bytes], new: Sequence[bytes], among: Collection
 
 
 def missed_by(call_text: str, blocks: Sequence[ChangedBlock], lines: Sequence[bytes]) -> list[ChangedBlock]:
-    """Find the blocks of which the call quotes text that is no longer there. The best match comes first."""
+    """Return the blocks from which the tool call quotes text that is no longer there, best match first.
+
+    ``lines`` is the current content of the file.
+    """
     quoted = _trigrams(call_text.encode(errors="replace"))
     scores = {}
     for block in blocks:
-        was = quoted & _trigrams(block.was)
-        if was - _trigrams(b"".join(lines[block.now.start : block.now.stop])):
-            scores[block] = len(was) / max(len(block.now), 1)  # a large block would win by its size alone
+        quoted_from_old = quoted & _trigrams(block.was)
+        if quoted_from_old - _trigrams(b"".join(lines[block.now.start : block.now.stop])):
+            # Divide by the block's size, or a large block would win just by being large.
+            scores[block] = len(quoted_from_old) / max(len(block.now), 1)
     return sorted(scores, key=lambda block: -scores[block])
 
 
 def numbered(blocks: Sequence[ChangedBlock], lines: Sequence[bytes], most: int) -> list[str]:
-    """Print up to ``most`` lines in the file's order. Earlier ``blocks`` have priority."""
+    """Return up to ``most`` of the blocks' lines, numbered and in file order. Earlier ``blocks`` have priority."""
     wanted = _indexes(blocks)
     shown, rows = sorted(wanted[:most]), list[str]()
     for index in shown:
@@ -61,7 +74,11 @@ def numbered(blocks: Sequence[ChangedBlock], lines: Sequence[bytes], most: int) 
 
 
 def room_for(missed: Sequence[ChangedBlock], files: int) -> int:
-    """How many lines to show of one of several files. The retry needs the missed places whole."""
+    """Return how many lines to show of one file, if the notice covers ``files`` files.
+
+    Each file gets an equal share. It gets more if the ``missed`` blocks need it, because the agent needs those in full
+    to retry its edit.
+    """
     return max(min(len(_indexes(missed)), MAX_LINES), MAX_LINES // files)
 
 
@@ -70,7 +87,10 @@ def _indexes(blocks: Sequence[ChangedBlock]) -> list[int]:
 
 
 def _trigrams(text: bytes) -> set[tuple[bytes, ...]]:
-    """Each run of three tokens. Escapes are dropped, since a script or JSON spells the same text differently."""
+    """Return all runs of three consecutive tokens in the text.
+
+    Backslash escapes are dropped, because a script or JSON may write the same text with different escapes.
+    """
     tokens = _TOKEN.findall(_ESCAPE.sub(b" ", text[:_MAX_COMPARED_BYTES]))
     return set(zip(tokens, tokens[1:], tokens[2:], strict=False))
 

@@ -1,6 +1,7 @@
-"""When an edit misses its text, show what somebody else has just changed there, so that the retry needs no reading.
+"""When an agent's edit does not find the text to replace, show what somebody else has just changed in that file.
 
-Functions may raise `CheckoutError`.
+The agent can then retry without reading the file again. `explain_edit` handles edit tools, and `explain_command`
+handles shell commands such as ``sed -i``. Functions may raise `CheckoutError`.
 """
 
 from __future__ import annotations
@@ -40,20 +41,28 @@ def explain_edit(notices: Notices, work: WorkOwners, run: HookRun) -> None:
 
 
 def explain_command(notices: Notices, work: WorkOwners, run: HookRun, intent: Intent, began: float) -> None:
-    """Tell the agent why a command has not changed a file that it was to edit. ``began``: in Unix seconds."""
+    """Tell the agent why a command did not change a file that it was meant to edit.
+
+    ``began`` is the Unix time at which the command started.
+    """
     targets = _edited_by(intent)[:MAX_NAMED_FILES]
     for here, _ in run.checkouts.locate(targets):
         recorder = work.checkout(here).recorder
         paths = [path for path in work.files(here, targets) if not _has_written(recorder, path, run.agent, began)]
         files = recent_edits(recorder, paths, run.agent)
-        # `sed` and `replace` miss silently, a later command may hide the status, and Codex reports none.
+        # A command that did not report a failure may still have missed its text. `sed` and `str.replace` then do
+        # nothing silently, a later command may hide the exit status, and Codex reports no status. So keep the files
+        # from which the command quotes text that is no longer there.
         if not run.event.failed:
             files = [file for file in files if excerpts.missed_by(run.event.command, file.blocks(), file.lines)]
         _tell(notices, run, recorder, files)
 
 
 def _edited_by(intent: Intent) -> list[str]:
-    """List the absolute paths that a command line names for writing, in inline scripts too. Git edits no text."""
+    """List the absolute paths that a command line names for writing, including paths in inline scripts.
+
+    Git commands are skipped, because they do not edit text.
+    """
     paths = list(intent.edits)
     for command in intent.commands:
         if command.program in ("git", "synapse-git"):
@@ -70,7 +79,7 @@ def _edited_by(intent: Intent) -> list[str]:
 
 
 def _latest(recorder: Recorder, path: str, since: float) -> list[Stored]:
-    """The file's last changes since that Unix time, oldest first."""
+    """Return the file's latest changes since the Unix time ``since``, oldest first."""
     latest = recorder.store.latest_entries_of(recorder.id, path, _MAX_ENTRIES)
     return [stored for stored in reversed(latest) if stored.entry.at >= since]
 
@@ -82,7 +91,7 @@ def _has_written(recorder: Recorder, path: str, agent: str, since: float) -> boo
 def recent_edits(
     recorder: Recorder, paths: Sequence[str], agent: str, within_s: float = _RECENT_S
 ) -> list[OthersEdits]:
-    """Find what others than ``agent`` have changed in ``paths`` within the last ``within_s`` seconds."""
+    """Return what anybody other than ``agent`` has changed in ``paths`` within the last ``within_s`` seconds."""
     files = []
     for path in paths:
         latest = _latest(recorder, path, time.time() - within_s)
@@ -96,14 +105,18 @@ def _tell(notices: Notices, run: HookRun, recorder: Recorder, files: Sequence[Ot
         return
     shown = files[:MAX_SHOWN_FILES]
     text = "\n".join(describe(shown, run.agent, run.event.command or str(run.event.arguments)))
-    # Two hooks may report one failure. A miss at another place of the same file is news.
+    # Two hooks may report the same failure, so the notice has a key that prevents repeats. The key depends on the text,
+    # so that a miss at another place in the same file is still reported.
     text_key = f"miss {zlib.crc32(text.encode(errors='replace'))}"
     notices.say(run.agent, f"synapse-git: {text}", [text_key, *(file.key for file in shown)])
     notices.mark_reported(run.agent, "change", recorder.store, recorder.tree.root, [file.path for file in shown])
 
 
 def describe(files: Sequence[OthersEdits], agent: str, call_text: str) -> list[str]:
-    """Word who changed each of the first files, and quote the changed lines. Those that the call missed come first."""
+    """Return lines of text that say who changed each of the first few files, and quote the changed lines.
+
+    Changes that the tool call in ``call_text`` ran into have priority.
+    """
     shown = files[:MAX_SHOWN_FILES]
     rows = []
     for file in shown:

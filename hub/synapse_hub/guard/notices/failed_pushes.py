@@ -1,4 +1,8 @@
-"""When a push fails, say whose unfinished files the pre-push hook has seen, and how to update a worktree."""
+"""Give an agent advice after its ``git push`` has failed.
+
+The project's pre-push hook may have failed on somebody else's uncommitted changes, so the notice says whose they are.
+Or the worktree may be behind the remote, and the notice says how to update it.
+"""
 
 from __future__ import annotations
 
@@ -22,36 +26,44 @@ from synapse_hub.guard.sessions.registry import Sessions
 
 
 def explain(sessions: Sessions, new_context: NewContext, run: HookRun, intent: Intent) -> None:
-    """Leave a notice once for each commit that a call has tried to push in vain."""
+    """Queue a notice if the tool call tried to push and HEAD is still unpushed. Each commit gets at most one notice."""
     directories = {step.directory for step in intent.steps if step.name == "git push" and step.directory}
     has_landed = any(step.name == "synapse-git land" for step in intent.steps)
-    has_run = sessions.notices.has_told(run.agent, PUSH_HAS_RUN)
+    push_has_run = sessions.notices.has_told(run.agent, PUSH_HAS_RUN)
     sessions.notices.forget_key(run.agent, PUSH_HAS_RUN)
     for directory in () if intent.background else directories:
-        with suppress(CheckoutError):  # it only serves advice
+        # This is only advice, so an error must not fail the hook.
+        with suppress(CheckoutError):
             here = run.checkouts.around(directory)
             if not here:
                 continue
             has_checks = project_hooks.has_push_checks(here)
-            # A call that has run `land` needs no advice to run it.
-            may_lag = here.git_dir != here.common_dir and not has_landed and not operations.is_applying(here.git_dir)
-            # If the tests before it have failed, no push was rejected. Only our hook can tell.
-            may_lag = may_lag and (has_run or not here.guarded("pre-push"))
-            if not (has_checks or may_lag) or not _is_unpushed(here):
+            # A linked worktree may be behind the remote. A call that has already run `land` needs no advice to run it.
+            may_be_behind = (
+                here.git_dir != here.common_dir and not has_landed and not operations.is_applying(here.git_dir)
+            )
+            # In `pytest && git push`, the push never runs if the tests fail. Only our pre-push hook can tell whether it
+            # ran, so rely on that hook where it is installed.
+            may_be_behind = may_be_behind and (push_has_run or not here.guarded("pre-push"))
+            if not (has_checks or may_be_behind) or not _is_unpushed(here):
                 continue
             drafts = _describe_drafts(new_context(run.author, here), here) if has_checks else ""
-            update = worktree_notices.after_rejection(sessions, run, here) if may_lag else ""
+            update = worktree_notices.after_rejection(sessions, run, here) if may_be_behind else ""
             text = drafts or update
             if text and sessions.notices.remember_if_new(run.agent, f"failed push {refs.head(here.git_dir)}"):
                 sessions.notices.add(run.agent, text)
 
 
 def _is_unpushed(here: Checkout) -> bool:
-    """The call's exit status would not tell, since agents pipe Git's output."""
+    """Return true if HEAD has commits that are on no remote.
+
+    The call's exit status would not show a failed push, because agents pipe Git's output into other commands.
+    """
     return not commit_lists.is_empty(here.root, "HEAD", "--not", "--remotes")
 
 
 def _describe_drafts(ctx: CheckContext, here: Checkout) -> str:
+    """Return a notice that lists others' uncommitted changes in ``here``, or '' if there are none."""
     paths_by_writer: dict[str, list[str]] = {}
     for path in sorted(ctx.files_of(here, Relation.PERSONS, *rights.LIVE)):
         owners = ctx.unfinished(here)[path].ownership.owners

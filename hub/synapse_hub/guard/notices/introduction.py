@@ -1,6 +1,8 @@
-"""Greet a session once: its name, the commands for the user's requests, and how to work beside others.
+"""Introduce synapse-git to an agent session, once.
 
-The last part follows as soon as the session has company, and repeats nothing of the first.
+The introduction gives the agent's name and the commands that it needs for the user's requests. A second part,
+`beside_others`, explains how to share a checkout. The agent gets that part as soon as somebody else works there too,
+and it repeats nothing from the first part.
 """
 
 from __future__ import annotations
@@ -27,7 +29,8 @@ from synapse_hub.guard.transport import receipts
 _KEY = "introduction"
 _MAX_SESSIONS = 3
 _MAX_TASKS = 3
-# Every session pays for these words. No line can be pasted: none is advice to act now.
+# Every session spends tokens on this text, so keep it short. It deliberately has no line that can be pasted as a
+# command, because it does not ask the agent to do anything now.
 _COMMANDS = (
     "synapse-git: You are {agent}. For when the user asks, `synapse-git` has `diff [NAME]`, `turns`, "
     "`undo [N] [--committed] [-- PATH[:LINE]]` (turn N, or the newest), `redo`, `recover [PATH]` (lost work) and "
@@ -40,7 +43,7 @@ A push publishes their commits too: check that their tasks allow it.
 New branch: `synapse-git split BRANCH` moves your changes to a worktree.
 Reserve a file: `synapse-git claim PATH`.
 You may change an idle agent's work if asked."""
-# A failed update must not stop the commit, hence the semicolon.
+# The semicolon is deliberate: a failed update must not prevent the commit.
 _WITH_UPSTREAM = """\
 Pull, test, commit and push in one call:
   git fetch -q && synapse-git land {upstream}; \
@@ -54,39 +57,51 @@ To pull: `git fetch -q && synapse-git land origin/BRANCH`."""
 
 
 def forget(notices: Notices, run: HookRun) -> None:
-    """A session starts. If its context was cleared or compacted, it no longer knows the introduction."""
+    """At a session's start, arrange to repeat the introduction if the agent's context was cleared or compacted."""
     if run.event.source in ("clear", "compact"):
         notices.forget_key(run.agent, _KEY)
 
 
 def add_to_answer(sessions: Sessions, work: WorkOwners, claims: ClaimChecks, run: HookRun, here: Checkout) -> None:
     """Put the introduction into this hook's answer, unless it was delivered before. Raises: CheckoutError."""
-    if lines := _unheard(sessions, work, claims, run, here):
+    if lines := _pending_introduction(sessions, work, claims, run, here):
         sessions.notices.say(run.agent, "\n".join(lines), [_KEY])
 
 
 def opening(sessions: Sessions, work: WorkOwners, claims: ClaimChecks, run: HookRun, here: Checkout) -> list[str]:
-    """As `add_to_answer`, but return the lines with which the answer begins. Raises: CheckoutError."""
-    if lines := _unheard(sessions, work, claims, run, here):
+    """Like `add_to_answer`, but return the lines, so that the caller can begin its answer with them.
+
+    Raises: CheckoutError.
+    """
+    if lines := _pending_introduction(sessions, work, claims, run, here):
         receipts.current().on_delivery(partial(sessions.notices.remember, run.agent, [_KEY]))
         sessions.notices.say(run.agent, "", [_KEY])
     return lines
 
 
 def address(notices: Notices, agent: str) -> str:
-    """Begin a notice about others. It has the agent's own name, unless the introduction has told that."""
+    """Return the prefix for a notice about other agents.
+
+    The prefix tells the agent its own name, unless the introduction has already done so.
+    """
     if notices.has_told(agent, _KEY):
         return "synapse-git:"
     return f"synapse-git: You are {texts.safe(agent)}."
 
 
 def beside_others(upstream: str) -> str:
-    """Say how to work in a shared checkout. ``upstream``: that of its branch, '' if it has none."""
+    """Return the instructions for working in a shared checkout.
+
+    ``upstream`` is the upstream of the checkout's branch, or '' if there is none.
+    """
     steps = _WITH_UPSTREAM.format(upstream=texts.shell_operand(upstream)) if upstream else _WITHOUT_UPSTREAM
     return _BESIDE_OTHERS.format(steps=steps)
 
 
-def _unheard(sessions: Sessions, work: WorkOwners, claims: ClaimChecks, run: HookRun, here: Checkout) -> list[str]:
+def _pending_introduction(
+    sessions: Sessions, work: WorkOwners, claims: ClaimChecks, run: HookRun, here: Checkout
+) -> list[str]:
+    """Return the lines of the introduction, or none if the agent has had it or should not get it."""
     notices, agent = sessions.notices, run.agent
     if run.event.subagent or notices.has_told(agent, _KEY) or not settings.BRIEF.is_on(here.settings):
         return []
@@ -98,7 +113,10 @@ def _unheard(sessions: Sessions, work: WorkOwners, claims: ClaimChecks, run: Hoo
 
 
 def _own_tasks(sessions: Sessions, claims: ClaimChecks, agent: str) -> list[str]:
-    """The agent's explicit claims. After ``/clear`` or compaction it has forgotten them, and they keep others out."""
+    """Return lines that remind the agent of its explicit claims on files.
+
+    After ``/clear`` or compaction the agent has forgotten them, but they still keep other agents out.
+    """
     held = list(claims.machine.owned(agent))
     if (session := sessions.get(agent)) and session.holder:
         holder = sessions.actors.name_of(session.holder) or session.holder
@@ -120,7 +138,10 @@ def _own_tasks(sessions: Sessions, claims: ClaimChecks, agent: str) -> list[str]
 
 
 def _stopped_by_error(sessions: Sessions, agent: str, here: Checkout) -> list[str]:
-    """Name the latest session here that an error has stopped. It may have left no files by which to find it."""
+    """Return a line that names the latest session in this checkout that was stopped by an error, if any.
+
+    That session may have left no changed files, so `_left_overs` might not mention it.
+    """
     seen_here = [session for session in sessions.known() if here.outer.root in session.places]
     for session in sorted(seen_here, key=lambda session: session.written, reverse=True)[:_MAX_SESSIONS]:
         task = agent_tasks.of(sessions.env, session.name)
@@ -131,10 +152,11 @@ def _stopped_by_error(sessions: Sessions, agent: str, here: Checkout) -> list[st
 
 
 def _left_overs(sessions: Sessions, work: WorkOwners, agent: str, here: Checkout) -> list[str]:
+    """Return lines that list the uncommitted changes which ended sessions have left in this checkout."""
     recorder = work.checkout(here).recorder
-    files, handed = defaultdict[str, list[str]](list), sessions.viewpoint(agent)
+    files, viewpoint = defaultdict[str, list[str]](list), sessions.viewpoint(agent)
     for path, state in sorted(recorder.store.files(recorder.id, FileSet.NOT_IGNORED).items()):
-        for name in names_of(handed.writers(state.ownership.owners)):
+        for name in names_of(viewpoint.writers(state.ownership.owners)):
             if sessions.is_left_over([name], agent):
                 files[name].append(repo_paths.show(path))
 

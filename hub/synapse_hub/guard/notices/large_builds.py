@@ -1,4 +1,7 @@
-"""Tell the person once how to keep a build's output out of the edit history, since recording it delays the agent."""
+"""Tell the user once how to keep a large build's output out of the edit history.
+
+The history also copies ignored files, and copying a build's output delays the agent that ran the build.
+"""
 
 from __future__ import annotations
 
@@ -17,34 +20,41 @@ from synapse_hub.guard.line_authors.work_owners import WorkOwners
 from synapse_hub.guard.sessions.notices import Notices
 from synapse_hub.watch.watched_checkout import LARGE_BUILD_FILES
 
-_TOLD = "told of rebuildable"
-# The setting splits its value at blanks and commas, and reads wildcards.
+# The kind of the history record which says that the user has had this advice for a directory.
+_ALREADY_ADVISED = "told of rebuildable"
+# Suggest only simple names. The setting splits its value at spaces and commas, and interprets wildcards.
 _LITERAL_PATTERN = re.compile(r"[\w./@][\w./@+-]*")
 
 
 def advise(notices: Notices, work: WorkOwners, run: HookRun) -> None:
-    """Leave a notice if agents have filled an ignored directory that the person has not heard of."""
+    """Queue a notice for the user if agents have filled an ignored directory, unless that was reported before."""
     if not (run.event.command and run.home and os.path.isdir(run.home.git_dir)):
         return
-    with suppress(CheckoutError):  # the next call reports a broken history
+    # If the history is broken, the next tool call reports that.
+    with suppress(CheckoutError):
         watched = work.checkout(run.home)
         if len(watched.built) < LARGE_BUILD_FILES:
             return
         pattern = _output_pattern(watched.recorder.tree, watched.built.copy())
         watched.built.clear()
         store = watched.recorder.store
-        if _LITERAL_PATTERN.fullmatch(pattern) and not store.fact(_TOLD, pattern):
+        if _LITERAL_PATTERN.fullmatch(pattern) and not store.fact(_ALREADY_ADVISED, pattern):
             notices.add_for_person(
                 session_of(run.agent),
                 f"Copying the ignored files in {pattern.lstrip('/')}/ into the edit history slows your agents down. "
                 "If a build can make them all again, leave them out:  "
                 f"git config --add synapse.history.rebuildable {pattern}",
             )
-        store.put_fact(_TOLD, pattern, b"1")  # at each build, since facts expire
+        # Store the record again after each build, because such records expire.
+        store.put_fact(_ALREADY_ADVISED, pattern, b"1")
 
 
 def _output_pattern(tree: WorkingTree, built: Collection[str]) -> str:
-    """The ignored directory with the most files; '' if there is none. Namesakes, as in a monorepo, count as one."""
+    """Return a pattern for the ignored directory that has most of the ``built`` files, or '' if there is none.
+
+    Directories with the same name count as one, such as each package's ``dist`` in a monorepo. The pattern is then the
+    bare name. Otherwise it is the path with a leading slash.
+    """
     ignored = tree.ignored_directories(directories_above(built))
     outermost = []
     for path in built:

@@ -1,4 +1,10 @@
-"""After a call, tell an agent what another one has made of its uncommitted lines. A removal is reported as a loss."""
+"""After a tool call, tell other agents how the call has changed their uncommitted lines.
+
+There are two kinds of change. A "touch-up" changes only a line's layout, its declaration's keyword, or a name that is
+being renamed. A "rewrite" changes what the line says. Lines that were simply removed are reported elsewhere, as a loss.
+
+Start at `LineNotices.after_call`. In this file, ``agent`` made the call, and ``owner`` wrote the lines that it changed.
+"""
 
 from __future__ import annotations
 
@@ -35,13 +41,14 @@ from synapse_hub.writer import Hub
 ONLY_TOGETHER = "The changes of both of you in that file can only be committed together."
 
 _MAX_RECENT_ENTRIES = 1000
-# A refactoring in many calls is one piece of news. After so many notices about one agent's touch-ups there are no more.
+# A refactoring may take many tool calls, and should not cause a notice for each. An owner gets at most this many
+# notices about one agent's touch-ups.
 _MAX_TOUCH_UP_NOTICES = 2
 _MAX_NAME_CHARACTERS = 40
 
 
 class LineNotices:
-    """Tells agents when another has changed their uncommitted lines. Methods may raise `CheckoutError`."""
+    """The sender of notices about touch-ups and rewrites. Methods may raise `CheckoutError`."""
 
     def __init__(self, hub: Hub, sessions: Sessions, work: WorkOwners) -> None:
         self._hub = hub
@@ -52,7 +59,9 @@ class LineNotices:
     def after_call(self, agent: str, here: Checkout, began: float, agreed: Collection[str]) -> None:
         """Notify the agents whose lines this call has changed.
 
-        ``began``: its start, in Unix seconds. ``agreed``: the sessions whose work the person has let it change.
+        Args:
+            began: when the call started, in Unix seconds.
+            agreed: the sessions whose work the user has allowed this call to change.
         """
         if not os.path.isdir(here.git_dir):
             return
@@ -67,8 +76,10 @@ class LineNotices:
                         touched_up[owner].setdefault(path, []).extend(touch_up.swaps())
             rewritten = [*_replaced_by(agent, lines), *_rewritten_by_a_guess(recorder, entries, lines)]
             if package_managers.is_lock_file(path) and all(entry.writer.is_guess for entry in entries):
-                rewritten = []  # by an installer, and the earlier install can still be committed as it was
-            # An edit of an exclusive file is reported as one against its claim.
+                # A package manager rewrote the lock file. That is harmless, because the result of the earlier install
+                # can still be committed as it was.
+                rewritten = []
+            # If the file is not shared between agents, the edit is already reported as a violation of the claim on it.
             if rewritten and sharing.read(here).of(here, path) is not Shared.NOTHING:
                 is_joined = bool(moves.joined_files({path: lines}, written_by(agent)))
                 self._tell_rewritten(Rewritten(here.root, "", path, agent, is_joined), here, rewritten, entries, agreed)
@@ -76,7 +87,7 @@ class LineNotices:
             self._tell_touched_up(here, agent, owner, by_path)
 
     def _writes_beside_others(self, agent: str, recorder: Recorder, since: float) -> dict[str, list[Entry]]:
-        """By path, newest first: what ``agent`` has written into files that had other live agents' lines."""
+        """Return the agent's changes to files that had lines of other running agents, by path and newest first."""
         writes = defaultdict[str, list[Entry]](list)
         for stored in recorder.store.recent_entries(recorder.id, after=since, among_last=_MAX_RECENT_ENTRIES):
             entry = stored.entry
@@ -87,12 +98,13 @@ class LineNotices:
 
     def _tell_touched_up(self, here: Checkout, agent: str, owner: str, by_path: dict[str, list[Swap]]) -> None:
         swaps = dict.fromkeys(swap for in_file in by_path.values() for swap in in_file)
-        changes = [*map(_shown, swaps)] or ["layout"]
+        changes = [*map(_describe_swap, swaps)] or ["layout"]
         prefix = f"{agent} touched up "
         new = [change for change in changes if not self._notices.has_told(owner, prefix + change)]
         self._notices.remember(owner, [prefix + change for change in new])
-        turns = (f"touch-up {number} of {agent}" for number in range(_MAX_TOUCH_UP_NOTICES))
-        if new and any(self._notices.remember_if_new(owner, turn) for turn in turns):
+        # Each notice uses up one of a fixed number of keys.
+        slots = (f"touch-up {number} of {agent}" for number in range(_MAX_TOUCH_UP_NOTICES))
+        if new and any(self._notices.remember_if_new(owner, slot) for slot in slots):
             notice = TouchedUp(here.root, owner, tuple(by_path), agent, tuple(new))
             self._notices.post(self._sessions.listener(owner), notice)
 
@@ -104,22 +116,32 @@ class LineNotices:
         entries: Sequence[Entry],
         agreed: Collection[str],
     ) -> None:
-        """Send ``notice`` to each owner of ``lines``. An edit tool gets that far only if the owner is idle."""
+        """Send ``notice`` to each owner of ``lines``, and tell the calling agent what it has done.
+
+        With an edit tool, an agent can rewrite another's lines only while their owner is idle.
+        """
         agent, path = notice.actor, notice.path
         shown = repo_paths.show(path)
         by_edit = entries[0].reason == EDIT
         writers = frozenset(writer for line in lines for writer in line.added_by)
         writers = self._sessions.viewpoint(agent).writers_for_edit(writers)
-        handed = self._sessions.viewpoint(agent)
+        viewpoint = self._sessions.viewpoint(agent)
         recorder = self._work.checkout(here).recorder
         for owner in other_live_agents(self._sessions, agent, writers):
-            own = [line for line in lines if any(writer.may_be(owner) for writer in handed.writers(line.added_by))]
-            keys = [f"{agent} rewrote {path} {_digest(line):x}" for line in own]
-            built_on = f"{agent} built on {path}"
-            # What was said of an earlier rewrite no longer counts once that was taken back, as by an undo.
-            start = next((entry for entry in entries if _were_intact_before(recorder, entry, own)), None)
-            if start and self._notices.remember_if_new(owner, f"{agent} began to rewrite {path} at {start.at}"):
-                self._notices.forget_key(owner, built_on, *keys)
+            owners_lines = [
+                line for line in lines if any(writer.may_be(owner) for writer in viewpoint.writers(line.added_by))
+            ]
+            keys = [f"{agent} rewrote {path} {_digest(line):x}" for line in owners_lines]
+            built_on_key = f"{agent} built on {path}"
+            # If the lines were intact before this call, any earlier rewrite has been taken back, as by an undo. Forget
+            # that it was reported, so that this rewrite is reported too.
+            first_rewrite = next(
+                (entry for entry in entries if _were_intact_before(recorder, entry, owners_lines)), None
+            )
+            if first_rewrite and self._notices.remember_if_new(
+                owner, f"{agent} began to rewrite {path} at {first_rewrite.at}"
+            ):
+                self._notices.forget_key(owner, built_on_key, *keys)
             if all(self._notices.has_told(owner, key) for key in keys):
                 continue
             self._notices.remember(owner, keys)
@@ -128,7 +150,7 @@ class LineNotices:
                 self._notices.post(listener, replace(notice, owner=owner, is_agreed=True))
                 continue
             self._log(agent, owner, here, path)
-            if by_edit and not self._notices.remember_if_new(owner, built_on):
+            if by_edit and not self._notices.remember_if_new(owner, built_on_key):
                 continue
             self._notices.post(listener, replace(notice, owner=owner))
             sentences = [f"synapse-git: done. This call rewrote uncommitted lines of {owner} in {shown}."]
@@ -143,12 +165,16 @@ class LineNotices:
             self._notices.add(agent, " ".join(sentences))
 
     def _way_to_commit(self, agent: str, owner: str) -> str:
+        """Return advice on how to commit changes that can only be committed together with the owner's."""
         if not self._sessions.actors.is_idle(owner):
             return "Commit as usual: it goes in once both of you have."
         return f"If asked to, use `synapse-git commit -m TEXT --of {texts.shell(agent)} --of {texts.shell(owner)}`."
 
     def _log(self, agent: str, owner: str, here: Checkout, path: str) -> None:
-        """For the person. The holder has no task, since this is about lines and not about a claim."""
+        """Record the rewrite in the hub's log, for the user.
+
+        The `Holder` has no task id, because the event is about lines and not about a claim.
+        """
         event = ForeignEditSeen(
             at=0.0,
             agent=agent,
@@ -168,28 +194,38 @@ def _digest(line: Line) -> int:
 
 
 def _were_intact_before(recorder: Recorder, entry: Entry, lines: Sequence[Line]) -> bool:
-    """Did the file have all of these uncommitted ``lines`` before ``entry``? False if that is not on record."""
+    """Return true if the history shows that the file had all of these uncommitted ``lines`` before ``entry``."""
     content = recorder.store.blobs.get(entry.before.blob) if entry.before and entry.before.blob else None
     if content is None or entry.ownership is None:
         return False
     earlier = entry.ownership.with_text(line_matching.split(content)).lines or ()
     intact = {line.text for line in earlier if line.added_by and not line.removed_by}
-    intact -= {line.text for line in earlier if line.added_by and line.removed_by}  # an equal line proves nothing
+    # If a removed line has the same text as a surviving line, the text does not show which of them is meant.
+    intact -= {line.text for line in earlier if line.added_by and line.removed_by}
     return all(line.text in intact for line in lines)
 
 
 def _replaced_by(agent: str, lines: Sequence[Line]) -> list[Line]:
-    """The uncommitted lines that ``agent`` has corrected, without those of a refactoring or of a shared import."""
+    """Return the uncommitted lines that ``agent`` has replaced.
+
+    Lines are left out if they were only refactored, if they are a shared import, or if they were only extended, as with
+    another argument.
+    """
     harmless = {*line_refactorings.replaced(lines), *import_owners.built_on(lines), *extensions.extended(lines)}
-    gone = (line for index, line in enumerate(lines) if line.added_by and index not in harmless)
-    corrected = [line for line in gone if is_significant(line.text)]
-    # The agent may have changed a writer's words in the line with which a third one had extended them.
-    carried = _extended_without(agent, lines) if corrected else set()
-    return [line for line in corrected if line in carried or any(writer.may_be(agent) for writer in line.removed_by)]
+    candidates = (line for index, line in enumerate(lines) if line.added_by and index not in harmless)
+    corrected = [line for line in candidates if is_significant(line.text)]
+    # Say Ana writes a line, and Ben extends it. If `agent` then changes Ana's words in Ben's version, it has replaced
+    # her line too, although it was Ben who removed that line.
+    extended_by_others = _extended_without(agent, lines) if corrected else set()
+    return [
+        line
+        for line in corrected
+        if line in extended_by_others or any(writer.may_be(agent) for writer in line.removed_by)
+    ]
 
 
 def _extended_without(agent: str, lines: Sequence[Line]) -> set[Line]:
-    """Find the lines that would only be extended if ``agent`` had changed nothing."""
+    """Return the lines that would count as merely extended if ``agent`` had changed nothing."""
     earlier = separation.without(
         lines, lambda writers: frozenset(one for one in writers if not one.may_be(agent))
     ).lines
@@ -197,7 +233,11 @@ def _extended_without(agent: str, lines: Sequence[Line]) -> set[Line]:
 
 
 def _rewritten_by_a_guess(recorder: Recorder, entries: Collection[Entry], lines: Sequence[Line]) -> list[Line]:
-    """A writer that is only a guess takes over no line, so one that it has rewritten just has a new text."""
+    """Return the lines that were rewritten by changes whose writer is only guessed from their timing.
+
+    A guessed writer does not become the owner of a line. The line keeps its owner and just has a new text, so
+    `_replaced_by` does not find it. This compares the file's contents instead.
+    """
     touched_up = {text for _, touch_up in line_owners.touch_ups(lines) for text in touch_up.after}
     new = set[bytes]()
     for entry in (entry for entry in entries if entry.writer.is_guess):
@@ -210,5 +250,6 @@ def _rewritten_by_a_guess(recorder: Recorder, entries: Collection[Entry], lines:
     return [line for line in lines if line.added_by and not line.removed_by and line.text in new]
 
 
-def _shown(swap: Swap) -> str:
+def _describe_swap(swap: Swap) -> str:
+    """Format a renamed word as ``old to new``."""
     return " to ".join(texts.safe(name.decode(), most=_MAX_NAME_CHARACTERS) for name in swap)

@@ -1,4 +1,9 @@
-"""What agents read of a loss. A notice names only the files in which it still holds."""
+"""Produce the text that an agent reads about lost uncommitted changes. Start at `render`.
+
+The text is produced when the notice is delivered, and names only the files whose changes are still missing. A notice's
+``view`` says how the changes went, and who reads it: ``caused`` is for the agent that removed them, and all other views
+are for their owner.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +31,7 @@ from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.watch.histories import Histories
 
 _PUT_BACK = "It was put back at once"
-# The limits of the trial merges. For more files the command names a directory.
+# Limits for the trial merges in `_unmergeable`. For more files than this, the suggested command names a directory.
 _MAX_TRIED_FILES = 10
 _MAX_TRIED_BYTES = 200_000
 _MAX_NAMED_FILES = 20
@@ -38,6 +43,7 @@ _CORRECTIONS = {
 
 
 def rejection(files: str) -> str:
+    """Return the text for changes that the user seems to have discarded on purpose."""
     return (
         f"Your uncommitted changes in {files} are gone: the user may have rejected them. "
         "Keep it that way. Do not redo them unless you are asked to."
@@ -45,13 +51,13 @@ def rejection(files: str) -> str:
 
 
 def render(sessions: Sessions, histories: Histories, reader: str, notice: LinesLost) -> NoticeText:
-    """The text of ``notice``, '' if all of the work is back. Raises: CheckoutError."""
+    """Return the text of ``notice``, which is '' if all of the changes are back. Raises: CheckoutError."""
     if not location.exists(notice.history):
         return NoticeText("")
     with _opened(histories, notice.history) as store:
         if notice.view == "stashed" and notice.writer.agents:
             return stash_wording.render(sessions, reader, store, notice)
-        loss = _as_it_stands(store, notice)
+        loss = _remaining_loss(store, notice)
         if not loss.entries:
             return NoticeText("")
         sessions.notices.mark_reported(reader, "loss", store, loss.root, loss.paths)
@@ -60,6 +66,7 @@ def render(sessions: Sessions, histories: Histories, reader: str, notice: LinesL
 
 @contextmanager
 def _opened(histories: Histories, folder: str) -> Iterator[Store]:
+    """Yield the store of the edit history in ``folder``, and open it temporarily if that history is not running."""
     for history in histories.running():
         if history.store.folder == folder:
             yield history.store
@@ -68,12 +75,14 @@ def _opened(histories: Histories, folder: str) -> Iterator[Store]:
         yield store
 
 
-def _as_it_stands(store: Store, notice: LinesLost) -> Loss:
+def _remaining_loss(store: Store, notice: LinesLost) -> Loss:
+    """Return the notice's loss, without the entries to which the notice no longer applies."""
     entries = list(filter(None, map(store.entry, notice.entries)))
     loss = Loss(notice.root, notice.writer, notice.owners, entries)
     if notice.restored:
         return loss
-    # Stashed work has no victims. It gets some, and a notice of its own, when the stash is dropped.
+    # An entry for stashed changes has no victims. If the stash entry is dropped, it gets victims and a separate notice.
+    # So keep only the entries that still match this notice's view.
     was_lost = notice.view != "stashed"
     loss = loss._replace(entries=[stored for stored in entries if bool(stored.entry.victims) == was_lost])
     return losses.still_open(store, loss) if loss.entries else loss
@@ -123,7 +132,7 @@ def _text(store: Store, notice: LinesLost, loss: Loss) -> str:
 
 
 def _corrections(store: Store, loss: Loss) -> str:
-    """Such as ``removed lines of yours in a.py (at line 3, 9)``."""
+    """Return a phrase such as ``removed lines of yours in a.py (at line 3, 9)``."""
     by_action: dict[str, list[str]] = {}
     for stored in loss.entries[:_MAX_NAMED_FILES]:
         path = repo_paths.show(stored.path)
@@ -140,23 +149,26 @@ def _corrections(store: Store, loss: Loss) -> str:
 
 
 def _way_back(store: Store, common_dir: str, loss: Loss) -> str:
-    """The commands that bring it back. Never with ``--force``, which would also revert what came with the loss."""
+    """Return advice with the commands that restore the lost changes.
+
+    The commands never use ``--force``, which would also revert the new changes that came with the loss.
+    """
     blocked = _unmergeable(store, common_dir, loss)
-    plain = loss._replace(entries=[stored for stored in loss.entries if stored.path not in blocked])
+    mergeable = loss._replace(entries=[stored for stored in loss.entries if stored.path not in blocked])
     by_hand = loss._replace(entries=[stored for stored in loss.entries if stored.path in blocked])
-    ways = []
-    if plain.entries:
-        ways.append(plain.way_back())
+    advice = []
+    if mergeable.entries:
+        advice.append(mergeable.way_back())
     if by_hand.entries:
-        ways.append(
+        advice.append(
             f"The lost lines cannot be merged into {by_hand.files()}, so copy them by hand. "
             f"Write the saved version beside it: {by_hand.command()} --beside"
         )
-    return "\n".join(ways)
+    return "\n".join(advice)
 
 
 def _unmergeable(store: Store, common_dir: str, loss: Loss) -> set[str]:
-    """The files for which a plain `recover` would refuse now. In doubt a file is left out."""
+    """Return the files that a plain ``synapse-git recover`` would refuse to restore now. If in doubt, omit the file."""
     blocked: set[str] = set()
     kept = loss.kept
     if len(kept) > _MAX_TRIED_FILES or not os.path.isdir(common_dir):
