@@ -1,4 +1,9 @@
-"""Compare branches and tags around a call, and report the commits that it has dropped with their content."""
+"""Detect that an agent's tool call has dropped commits from a branch or tag, and report the loss.
+
+The checks before a call cannot foresee everything: a script, for example, may run ``git reset --hard HEAD~2``. So
+`MovedBranches.before` records where the branches and tags point, and `MovedBranches.after` compares. A dropped commit
+is reported only if its changes survive nowhere else.
+"""
 
 from __future__ import annotations
 
@@ -48,11 +53,16 @@ log = logging.getLogger("synapse_hub")
 
 @dataclass
 class BranchTips:
-    """One repository before a call. ``tips``: the commit of each branch. ``stakes``: what it needs a yes for.
+    """The state of one repository's refs before a tool call.
 
-    ``began``, ``ended``: the call's times, in Unix seconds.
-    ``published``: if the call ends a pull request, the pushed tips. The forge keeps them after their branch is gone.
-    ``tags``: the commit of each tag, if the call may change tags.
+    Attributes:
+        tips: the commit of each branch.
+        stakes: the items for which the call needs the user's approval.
+        began: when the call began, in Unix seconds.
+        ended: when the call ended, in Unix seconds. Infinite while it runs, and 0 if it never ran.
+        published: the tips of the pushed branches, if the call merges or closes a pull request. The forge
+            (such as GitHub) keeps those commits after their branch is deleted.
+        tags: the commit of each tag, if the call may change tags.
     """
 
     home: Checkout
@@ -71,7 +81,7 @@ class BranchTips:
 
 
 class _Move(NamedTuple):
-    """``branch`` went from the commit ``tip`` to ``target``, which is '' for a deletion."""
+    """A move of ``branch`` from the commit ``tip`` to the commit ``target``, which is '' for a deletion."""
 
     branch: str
     tip: str
@@ -81,6 +91,8 @@ class _Move(NamedTuple):
 
 
 class MovedBranches:
+    """Compares the branches and tags before and after each tool call that may move them."""
+
     def __init__(self, hub: Hub, sessions: Sessions, histories: Histories, new_context: NewContext) -> None:
         self._hub = hub
         self._sessions = sessions
@@ -89,27 +101,30 @@ class MovedBranches:
         self._calls = deque[BranchTips](maxlen=_MAX_REMEMBERED_CALLS)
 
     def before(self, places: Sequence[Checkout], intent: Intent, call: RunningCall) -> list[BranchTips]:
-        """What `after` needs for each repository; nothing if the call cannot drop commits. Raises: CheckoutError."""
+        """Record the refs of each repository in which the call works, for `after` to compare.
+
+        Return an empty list if the call cannot drop commits. Raises: CheckoutError.
+        """
         if not branch_movers.may_move(intent):
             return []
-        found: dict[str, BranchTips] = {}
+        by_repository: dict[str, BranchTips] = {}
         for here in places:
-            if here.common_dir not in found:
+            if here.common_dir not in by_repository:
                 tips, stash = branch_logs.tips(here.common_dir), refs.stash(here.common_dir)
                 published = _published(here, intent, tips)
                 tags = ref_lists.tags(here.root) if branch_movers.may_move_tags(intent) else {}
-                found[here.common_dir] = BranchTips(
+                by_repository[here.common_dir] = BranchTips(
                     here, intent, tips, stash, call.stakes, time.time(), published=published, tags=tags
                 )
-        self._calls.extend(found.values())
-        return list(found.values())
+        self._calls.extend(by_repository.values())
+        return list(by_repository.values())
 
     def abandon(self, before: BranchTips) -> None:
-        """The call has not run, so it explains no move."""
+        """Record that the call never ran, so that it is not taken for the cause of any move."""
         before.ended = 0.0
 
     def after(self, author: Author, before: BranchTips) -> None:
-        """Raises: CheckoutError."""
+        """Report the commits that were lost through the call that has just ended. Raises: CheckoutError."""
         before.ended = time.time()
         home = before.home
         if not os.path.isdir(home.git_dir):
@@ -129,16 +144,16 @@ class MovedBranches:
             self._check_tags(self._new_context(author, home), before, tips)
 
     def _check_tags(self, ctx: CheckContext, before: BranchTips, tips: Mapping[str, str]) -> None:
-        """Report each deleted or replaced tag that was the last ref with somebody else's work."""
+        """Report each deleted or replaced tag that was the last ref to somebody else's commits."""
         home = before.home
         tags = ref_lists.tags(home.root)
-        left = {tip: tag for tag, tip in before.tags.items() if tags.get(tag) != tip}
-        if not left:
+        tags_by_old_tip = {tip: tag for tag, tip in before.tags.items() if tags.get(tag) != tip}
+        if not tags_by_old_tip:
             return
         remains = Remains(list(set(tips.values()) - set(before.tips.values())))
-        for unheld in dropped_commits.listed(home.root, *left, "--not", *dropped_commits.ALL_REFS):
-            if tag := left.get(unheld.id):
-                self._check_tag(ctx, before, _Move(tag, unheld.id, tags.get(tag, ""), is_tag=True), remains)
+        for unreachable in dropped_commits.listed(home.root, *tags_by_old_tip, "--not", *dropped_commits.ALL_REFS):
+            if tag := tags_by_old_tip.get(unreachable.id):
+                self._check_tag(ctx, before, _Move(tag, unreachable.id, tags.get(tag, ""), is_tag=True), remains)
 
     def _check_tag(self, ctx: CheckContext, before: BranchTips, move: _Move, remains: Remains) -> None:
         home = before.home
@@ -149,11 +164,14 @@ class MovedBranches:
             if others := {owner.name for owner in owners[commit.id] if owner.relation is not Relation.OWN}:
                 lost[commit] = others
         if lost:
-            loss = _loss(ctx.agent, home, move, lost, approved=self._were_shown(before, lost))
+            loss = _loss(ctx.agent, home, move, lost, approved=self._was_drop_approved(before, lost))
             commit_loss_reports.report(self._hub, self._sessions, self._histories, home, loss, since=before.began)
 
     def _moved_during_dialog(self, author: Author, before: BranchTips, tips: Mapping[str, str]) -> dict[str, str]:
-        """The tips that others have committed since the question. The call has run from those."""
+        """Return the new tip of each branch on which others committed while the user was being asked for approval.
+
+        The call ran only after the answer. So it started from these tips, and not from those in ``before``.
+        """
         home, moved = before.home, {}
         ctx, current = self._new_context(author, home), refs.branch(home.git_dir)
         for branch, tip in before.tips.items():
@@ -167,40 +185,50 @@ class MovedBranches:
         return moved
 
     def _check(self, ctx: CheckContext, before: BranchTips, branch: str, tips: Mapping[str, str]) -> None:
-        """Report the first move of ``branch`` that has lost work. Its tip has what later moves have lost too."""
+        """Report the first move of ``branch`` during the call that lost commits.
+
+        One report is enough: the tip before that move also contains what later moves lost.
+        """
         home = before.home
-        unheld = dropped_commits.unpushed(home.root, branch, before.tips[branch])
-        if unheld and before.published and branch not in tips:
-            private = dropped_commits.listed(home.root, before.tips[branch], "--not", *before.published)
-            unheld = [commit for commit in unheld if commit in private]
-        if not unheld:
+        unreachable = dropped_commits.unpushed(home.root, branch, before.tips[branch])
+        # The call ended a pull request and deleted its branch. The forge still has the commits that were pushed.
+        if unreachable and before.published and branch not in tips:
+            never_pushed = dropped_commits.listed(home.root, before.tips[branch], "--not", *before.published)
+            unreachable = [commit for commit in unreachable if commit in never_pushed]
+        if not unreachable:
             return
         worktree = _worktree_of(ctx, home, branch)
         here = worktree or home
         reflog = branch_logs.reflog(here.root, branch)
-        originals = commit_owners.originals(ctx, here, branch, unheld)
-        from_before = set(originals).union(*originals.values())
+        originals = commit_owners.originals(ctx, here, branch, unreachable)
+        existed_before = set(originals).union(*originals.values())
         new_tips = list(set(tips.values()) - set(before.tips.values()))
         new_stashes = [entry for entry in refs.stash(home.common_dir) if entry not in before.stash]
         for move in _moves(reflog, _Move(branch, before.tips[branch], tips.get(branch, ""))):
             evidence = self._evidence(before, move, worktree.root if worktree else "")
             if evidence is MoveEvidence.NONE:
                 continue
-            is_typed = evidence in (MoveEvidence.TYPED, MoveEvidence.UNFORESEEN)
+            # The call counts as deliberate if its own Git commands made the move, and not a script or another program.
+            is_deliberate = evidence in (MoveEvidence.TYPED, MoveEvidence.UNFORESEEN)
             commits = dropped_commits.unpushed(here.root, branch, move.tip)
-            victims = _victims(ctx, here, branch, commits, from_before, is_typed=is_typed)
+            victims = _victims(ctx, here, branch, commits, existed_before, is_deliberate=is_deliberate)
             if not victims:
                 continue
             remains = Remains(new_tips, new_stashes, in_files=bool(move.target), by_rebase=move.by_rebase)
             gone = dropped_commits.with_lost_content(here.root, commits, move.target, remains)
             lost = {commit: victims[commit.id] for commit in gone if commit.id in victims}
             if lost:
-                loss = _loss(ctx.agent, here, move, lost, approved=is_typed and self._were_shown(before, lost))
+                loss = _loss(
+                    ctx.agent, here, move, lost, approved=is_deliberate and self._was_drop_approved(before, lost)
+                )
                 commit_loss_reports.report(self._hub, self._sessions, self._histories, here, loss, since=before.began)
                 return
 
-    def _were_shown(self, before: BranchTips, lost: Iterable[Commit]) -> bool:
-        """Has the person approved dropping each of these commits, and has no holder worked since?"""
+    def _was_drop_approved(self, before: BranchTips, lost: Iterable[Commit]) -> bool:
+        """Return true if the user approved dropping all the ``lost`` commits, and the approval still holds.
+
+        An approval lapses if the agent whose commits it concerns has begun or ended a turn since the question.
+        """
         shown: set[str] = set()
         for item in before.stakes:
             if item.topic is Topic.BRANCH and not consent.has_worked_since(self._sessions.env, item):
@@ -208,7 +236,10 @@ class MovedBranches:
         return shown.issuperset(commit.id for commit in lost)
 
     def _evidence(self, before: BranchTips, move: _Move, root: str) -> MoveEvidence:
-        """A call is not suspected on weak evidence of a move that a parallel call explains better."""
+        """Return how strong the evidence is that this call made ``move``.
+
+        Weak evidence counts as none if a call that ran at the same time explains the move better.
+        """
         evidence = branch_movers.evidence(before.movers, move.branch, root, by_rebase=move.by_rebase)
         if evidence >= MoveEvidence.TYPED:
             return evidence
@@ -222,6 +253,7 @@ class MovedBranches:
 
 
 def _published(here: Checkout, intent: Intent, branches: Iterable[str]) -> list[str]:
+    """Return the commits of the remote-tracking refs of ``branches``, if the call ends a pull request."""
     if not any(isinstance(effect, EndsPullRequest) for step in intent.steps for effect in step.effects):
         return []
     patterns = [f"refs/remotes/*/{branch}" for branch in branches]
@@ -241,28 +273,31 @@ def _victims(
     here: Checkout,
     branch: str,
     commits: Sequence[Commit],
-    from_before: Collection[str],
+    existed_before: Collection[str],
     *,
-    is_typed: bool,
+    is_deliberate: bool,
 ) -> dict[str, set[str]]:
-    """Who would miss each of ``commits``, '' for the person. An agent means to drop its own if it has typed that.
+    """Return, by commit, the names of those who would miss it. The name '' stands for the user.
 
-    ``from_before``: the commits that the branch had before the call, with their originals. Only those count.
+    Args:
+        existed_before: the commits that the branch had before the call, and the originals of which they are
+            copies. Other commits are ignored.
+        is_deliberate: the agent's own Git command dropped the commits. The agent then does not miss its own.
     """
     originals = commit_owners.originals(ctx, here, branch, commits)
     victims: dict[str, set[str]] = {}
     for commit, lost in commit_owners.lost_originals(ctx, here, originals, dropped_commits.ALL_REFS).items():
-        for original in set(lost).intersection(from_before):
-            hurt = ctx.hurt_by_dropping(here, original)
-            if hurt.relation is not Relation.OWN:
-                victims.setdefault(commit, set()).add(hurt.name)
-            elif not is_typed:
+        for original in set(lost).intersection(existed_before):
+            owner = ctx.hurt_by_dropping(here, original)
+            if owner.relation is not Relation.OWN:
+                victims.setdefault(commit, set()).add(owner.name)
+            elif not is_deliberate:
                 victims.setdefault(commit, set()).add(ctx.agent)
     return victims
 
 
 def _loss(agent: str, here: Checkout, move: _Move, lost: Mapping[Commit, set[str]], *, approved: bool) -> LostCommits:
-    """``lost``: the commits with their owners, newest first."""
+    """Build the record of a loss. ``lost`` maps each commit to its owners, newest commit first."""
     return LostCommits(
         format=lost_commits.FORMAT,
         at=time.time(),
@@ -281,13 +316,16 @@ def _loss(agent: str, here: Checkout, move: _Move, lost: Mapping[Commit, set[str
 
 
 def _moves(reflog: list[branch_logs.BranchLogEntry], whole: _Move) -> list[_Move]:
-    """The steps of ``whole`` without commits and amends, oldest first; itself if the reflog does not tell."""
+    """Split the move ``whole`` into the steps that the reflog shows, oldest first, omitting commits and amends.
+
+    Return ``[whole]`` if the reflog does not cover the move.
+    """
     commits = [entry.commit.id for entry in reflog]
     if whole.tip not in commits or commits[0] != whole.target:
         return [whole]
     moves = []
-    for at in reversed(range(commits.index(whole.tip))):
-        action = reflog[at].action
+    for position in reversed(range(commits.index(whole.tip))):
+        action = reflog[position].action
         if action.verb != "commit":
-            moves.append(_Move(whole.branch, commits[at + 1], commits[at], action.rebases))
+            moves.append(_Move(whole.branch, commits[position + 1], commits[position], action.rebases))
     return moves

@@ -1,4 +1,8 @@
-"""Say where uncommitted edits are, if a switch or a stash has left them somewhere else.
+"""Tell agents and the user where uncommitted edits are, after a stash or a branch switch has moved them.
+
+If Ana runs ``git stash`` in a shared checkout, Ben's edits vanish from the files too. `tell_of_stashed` tells both
+agents where the edits are. `other_branch` tells the user when their edits have ended up on another branch. A "holder"
+here is the agent, or the user, to whom the edits belong.
 
 Functions may raise `CheckoutError`.
 """
@@ -30,9 +34,10 @@ from synapse_hub.watch.repository_history import RepositoryHistory
 
 
 def tell_of_stashed(sessions: Sessions, histories: Histories, agent: str, intent: Intent, began: float) -> None:
-    """Tell the caller and the holders of others' work that a call has stashed and not brought back.
+    """If a tool call has stashed others' edits and not restored them, tell the caller and the edits' holders.
 
-    ``began``: the call's start, in Unix seconds. Any command counts, since a setting or a script can stash too.
+    Every command that may write is checked, since a Git setting or a script can stash too. ``began`` is when the call
+    started, in Unix seconds.
     """
     if intent.is_edit or not intent.may_write:
         return
@@ -40,42 +45,49 @@ def tell_of_stashed(sessions: Sessions, histories: Histories, agent: str, intent
         with suppress(CheckoutError):  # the next call there reports a broken history
             for left in _left_by_call(sessions, history, agent, began):
                 _tell_holders(sessions, history, left)
-                is_meant = left.whereabouts is WorkLocation.STASH and _only_puts_aside(intent)
-                if not is_meant and (text := _for_caller(history.common_dir, left, began)):
+                is_intended = left.whereabouts is WorkLocation.STASH and _only_puts_aside(intent)
+                if not is_intended and (text := _for_caller(history.common_dir, left, began)):
                     sessions.notices.add(agent, text)
 
 
 def _left_by_call(sessions: Sessions, history: RepositoryHistory, agent: str, began: float) -> list[LeftWork]:
-    """Find what the call has left, and earlier autostashes that have gone to the stash list, as by ``--quit``."""
+    """Return others' edits that the call has left in a stash entry or in a conflict.
+
+    This includes the autostash of an earlier call if it has now moved to the stash list, as it does after ``git rebase
+    --quit``.
+    """
     notices = sessions.notices
     prefix = f"left autostash {history.common_dir} "
-    were_open = set(notices.told_keys(agent, prefix))
-    if not were_open and not _has_moved_lines(history.store, agent, began):
+    earlier_autostashes = set(notices.told_keys(agent, prefix))
+    if not earlier_autostashes and not _has_moved_lines(history.store, agent, began):
         return []
-    found = []
-    still_open = set()
+    left_by_call = []
+    current_autostashes = set()
     for left in stashed_work.find(history.store, sessions.actors, history.common_dir):
         if not left.last.writer.may_be(agent):
             continue
         key = prefix + left.last.stash
         if left.whereabouts is WorkLocation.AUTOSTASH:
-            still_open.add(key)
-        is_now_listed = left.whereabouts is WorkLocation.STASH and key in were_open
+            current_autostashes.add(key)
+        is_now_listed = left.whereabouts is WorkLocation.STASH and key in earlier_autostashes
         if left.last.at >= began or is_now_listed:
-            found.append(left)
-    notices.forget_key(agent, *(were_open - still_open))
-    notices.remember(agent, still_open - were_open)
-    return found
+            left_by_call.append(left)
+    notices.forget_key(agent, *(earlier_autostashes - current_autostashes))
+    notices.remember(agent, current_autostashes - earlier_autostashes)
+    return left_by_call
 
 
 def _has_moved_lines(store: Store, agent: str, since: float) -> bool:
-    """A single query, which spares most calls the search through all worktrees."""
+    """Return true if Git has moved or stashed uncommitted lines for ``agent`` since that Unix time.
+
+    This takes a single query, and lets most calls skip the search through all worktrees.
+    """
     entries = store.entries_naming(agent, since, time.time())
     return any(stored.entry.moved or stored.entry.stashed for stored in entries)
 
 
 def _only_puts_aside(intent: Intent) -> bool:
-    """Does the line run ``git stash``, and no pop? Then its agent knows where the work is."""
+    """Return true if the call runs ``git stash`` and no pop. The agent then knows where the edits are."""
     pushes = False
     for step in intent.steps:
         for effect in step.effects:
@@ -87,7 +99,7 @@ def _only_puts_aside(intent: Intent) -> bool:
 
 
 def _tell_holders(sessions: Sessions, history: RepositoryHistory, left: LeftWork) -> None:
-    """Queue a notice for each live agent whose work it is. `stash_wording` leaves out what it has heard."""
+    """Queue a notice for each live agent that has edits in ``left``. `stash_wording` later filters out repeats."""
     for holder in filter(None, left.holders):
         if not sessions.is_live_since(holder, left.last.at):
             continue
@@ -104,7 +116,7 @@ def _tell_holders(sessions: Sessions, history: RepositoryHistory, left: LeftWork
 
 
 def _for_caller(repository: str, left: LeftWork, began: float) -> str:
-    """Say whose work is where, and how it comes back. '' if its stash entry is gone."""
+    """Tell the caller whose edits are where, and how to restore them. Return '' if the stash entry is gone."""
     work = " and ".join(_work_of(holder, left) for holder in left.holders)
     if left.whereabouts is WorkLocation.CONFLICT:
         whose = " and ".join(map(_whose, left.holders))
@@ -129,7 +141,7 @@ def _whose(holder: str) -> str:
 
 
 def other_branch(notices: Notices, work: WorkOwners, run: HookRun) -> str:
-    """One line for the person if their edits are on another branch than at the prompt, else ''."""
+    """Return a line for the user if their edits are now on another branch than at their last prompt, else ''."""
     if run.home is None:
         return ""
     recorder = work.checkout(run.home).recorder

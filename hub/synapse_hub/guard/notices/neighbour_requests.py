@@ -1,4 +1,8 @@
-"""Keep an agent up to date on what the others in its checkout were asked, since its push publishes their commits."""
+"""Tell an agent what the other agents in its checkout were asked to do.
+
+Agents that share a checkout commit on the same branch. So when Ana pushes, she also publishes Ben's commits, and should
+know what they are for. A "request" is the text of the prompt that an agent is working on.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +22,7 @@ _MAX_COMMITS = 100
 
 
 def upstream(here: Checkout) -> str:
-    """Name the remote branch that the current one tracks, such as ``origin/main``, or ''. This starts no Git."""
+    """Return the current branch's upstream on a remote, such as ``origin/main``, or ''. This does not run Git."""
     config, branch = git_config.cached(here.git_dir), refs.branch(here.git_dir)
     remote, ref = config.last(f"branch.{branch}.remote"), config.last(f"branch.{branch}.merge")
     if not remote or not ref or remote.value == "." or ":" in remote.value:
@@ -27,9 +31,10 @@ def upstream(here: Checkout) -> str:
 
 
 def quote(sessions: Sessions, authorship: Authorship, agent: str, other: str, here: Checkout) -> str:
-    """Return the request of ``other`` for this hook's answer, and count it as told. '' if none may be shown.
+    """Return the request of ``other`` for quoting to ``agent``, or '' if there is none that may be shown.
 
-    A prompt can hold secrets, so only its start is quoted unless a push may publish commits for it.
+    A prompt can contain secrets, so normally only its start is returned. If a push may publish commits made for that
+    prompt, the longer text is returned, and recorded as delivered so that `tell_of_new` does not repeat it.
     """
     task = agent_tasks.of(sessions.env, other)
     if not task or not guard_settings.read(here).policy.show_task:
@@ -42,30 +47,32 @@ def quote(sessions: Sessions, authorship: Authorship, agent: str, other: str, he
 
 
 def tell_of_new(sessions: Sessions, authorship: Authorship, agent: str, here: Checkout) -> None:
-    """Say each request once whose commits a push from ``here`` may publish. Raises: CheckoutError."""
-    notices, told = sessions.notices, 0
-    for other, task in _unheard(sessions, agent, here):
+    """Tell ``agent``, once, of each request whose commits a push from ``here`` may publish. Raises: CheckoutError."""
+    notices, reported_count = sessions.notices, 0
+    for other, task in _unreported_tasks(sessions, agent, here):
         name, key = texts.safe(other), _key(other, task.request)
-        checked = f"{key} idle since {task.since}"
+        idle_checked_key = f"{key} idle since {task.since}"
         if task.working:
             notices.say(agent, f'synapse-git: The task of {name}, not yours, is now: "{task.request}"', [key])
-        elif not notices.has_told(agent, checked) and _has_unpushed_commit(authorship, other, here):
+        elif not notices.has_told(agent, idle_checked_key) and _has_unpushed_commit(authorship, other, here):
             text = f'synapse-git: A push would publish commits of {name} too (its task: "{task.request}")'
             notices.say(agent, text, [key])
         else:
-            notices.remember_if_new(agent, checked)  # it commits nothing more before its next turn
+            # An idle agent commits nothing before its next turn, so there is no need to check again until then.
+            notices.remember_if_new(agent, idle_checked_key)
             continue
-        told += 1
-        if told == _MAX_PER_ANSWER:
+        reported_count += 1
+        if reported_count == _MAX_PER_ANSWER:
             return
 
 
 def forget(notices: Notices, agent: str) -> None:
-    """The agent starts with a new context, in which it has read no request."""
+    """Forget which requests ``agent`` has been shown. Call this when the agent starts with a new context."""
     notices.forget_key(agent, *notices.told_keys(agent, "request of "))
 
 
-def _unheard(sessions: Sessions, agent: str, here: Checkout) -> Iterator[tuple[str, agent_tasks.AgentTask]]:
+def _unreported_tasks(sessions: Sessions, agent: str, here: Checkout) -> Iterator[tuple[str, agent_tasks.AgentTask]]:
+    """Yield each other session in ``here``, with its task, if ``agent`` has not been shown its request yet."""
     others = [name for name in sessions.present_in(here.root) if name == session_of(name) and name != session_of(agent)]
     if not others or not upstream(here) or not guard_settings.read(here).policy.show_task:
         return
@@ -84,5 +91,5 @@ def _has_unpushed_commit(authorship: Authorship, agent: str, here: Checkout) -> 
 
 
 def _key(other: str, request: str) -> str:
-    """Keys are stored, so this one has only a digest of the text."""
+    """Return the key that marks a request as shown. Keys are stored, so it contains only a digest of the text."""
     return f"request of {other} {digests.of('sha256', request.encode(errors='replace')).hex()[:16]}"

@@ -1,4 +1,8 @@
-"""Tell an agent who else works in its checkout, and what they change."""
+"""Tell an agent which other agents work in its checkout, and which files they change.
+
+Each agent has a `Bookmark` for each checkout. It records how far the agent has read the edit history, and which agents
+it already knows about. Start at `Neighbours.news`.
+"""
 
 from __future__ import annotations
 
@@ -23,19 +27,20 @@ from synapse_hub.guard.notices.changed_files import ChangedFiles
 from synapse_hub.guard.sessions.notice_files import Bookmark
 from synapse_hub.guard.sessions.registry import Sessions
 
-# Of a larger burst of changes, only the latest are read.
+# If more changes than this were recorded since the agent's bookmark, only the latest are read.
 _MAX_ENTRIES = 200
-# An agent hears of this many others by name.
+# Maximum number of other agents that are introduced by name.
 _MAX_NAMED = 3
-# Maximum number of files named for each of them.
+# Maximum number of files that are named for each agent.
 _MAX_FILES = 4
 
 
 class NeighbourNews(NamedTuple):
-    """What an agent is told about the others in its checkout.
+    """What to tell an agent about the other agents in its checkout.
 
-    ``introduced``: the agents of whose files it has heard, with these lines or earlier.
-    ``has_company``: it has heard of another agent, and so that it may edit the same files.
+    Attributes:
+        introduced: the agents whose changed files have been reported to it, in ``lines`` or earlier.
+        has_company: it knows of at least one other agent, and so has read "You may edit the same files".
     """
 
     lines: list[str]
@@ -52,9 +57,10 @@ class Neighbours:
         self._work = work
 
     def news(self, agent: str, here: Checkout, *, after_commit: bool = False) -> NeighbourNews:
-        """What ``agent`` has not heard yet of the others in ``here``. Raises: CheckoutError.
+        """Return what ``agent`` does not know yet about the other agents in ``here``. Raises: CheckoutError.
 
-        ``after_commit``: its call has run our `commit`, which says itself whose changes stay.
+        ``after_commit`` means that the agent has just run ``synapse-git commit``, whose output already says whose
+        changes remain uncommitted.
         """
         recorder, notices = self._work.checkout(here).recorder, self._sessions.notices
         bookmark = notices.bookmark(agent, here.root)
@@ -62,7 +68,7 @@ class Neighbours:
         bookmark = bookmark or Bookmark()
         unread = _advance(bookmark, recorder)
         if is_new:
-            # What ended sessions have left from before is not news.
+            # On the agent's first visit, introduce only live agents. Skip changes that ended sessions left earlier.
             files = _files_of_others(agent, recorder, self._sessions)
             newcomers = {other: paths for other, paths in files.items() if self._sessions.is_live(other)}
             unread = []
@@ -73,7 +79,7 @@ class Neighbours:
                 first_writers -= bookmark.introduced
             files = _files_of_others(agent, recorder, self._sessions) if first_writers else {}
             newcomers = {other: files[other] for other in first_writers & files.keys()}
-        for other in self._prompted(agent, here, besides=bookmark.introduced):
+        for other in self._working_sessions(agent, here, besides=bookmark.introduced):
             newcomers.setdefault(other, [])
         lines = self._introduce(agent, bookmark, here, newcomers)
         changed_files = ChangedFiles(agent, self._sessions, bookmark)
@@ -84,8 +90,8 @@ class Neighbours:
         notices.move_bookmark(agent, here.root, bookmark, passes_news=bool(is_new or lines or newcomers or changes))
         return NeighbourNews(lines, bookmark.with_files, bool(bookmark.introduced))
 
-    def _prompted(self, agent: str, here: Checkout, besides: Collection[str]) -> Iterator[str]:
-        """The other sessions in ``here`` that are working on a prompt, and so may write at any moment."""
+    def _working_sessions(self, agent: str, here: Checkout, besides: Collection[str]) -> Iterator[str]:
+        """Yield the other sessions in ``here`` that are working on a prompt, and so may write at any moment."""
         for other in self._sessions.present_in(here.root):
             if other != session_of(other) or other == session_of(agent) or other in besides:
                 continue
@@ -94,10 +100,14 @@ class Neighbours:
                 yield other
 
     def _introduce(self, agent: str, bookmark: Bookmark, here: Checkout, files: dict[str, list[str]]) -> list[str]:
-        """``files``: those of each newcomer; none if it has not written yet."""
+        """Return the lines that introduce newcomers to ``agent``, and record the newcomers in ``bookmark``.
+
+        ``files`` maps each newcomer to its changed files. The list is empty if the newcomer has not written yet.
+        """
         is_first = not bookmark.introduced
         unknown = sorted(files.keys() - bookmark.introduced)
-        named = [*sorted(files.keys() & bookmark.introduced), *unknown[: max(_MAX_NAMED - len(bookmark.introduced), 0)]]
+        free_slots = max(_MAX_NAMED - len(bookmark.introduced), 0)
+        named = [*sorted(files.keys() & bookmark.introduced), *unknown[:free_slots]]
         known = bookmark.introduced
         bookmark.introduced = known.union(files)
         bookmark.with_files |= {other for other, paths in files.items() if paths}
@@ -116,19 +126,23 @@ class Neighbours:
     def _describe(self, agent: str, other: str, here: Checkout, paths: Sequence[str], *, is_known: bool) -> str:
         # Subagents of one session have the same task.
         has_other_task = session_of(other) != session_of(agent)
-        known = agent_tasks.of(self._sessions.env, other) if has_other_task and not is_known else None
-        request = neighbour_requests.quote(self._sessions, self._authorship, agent, other, here) if known else ""
+        other_task = agent_tasks.of(self._sessions.env, other) if has_other_task and not is_known else None
+        request = neighbour_requests.quote(self._sessions, self._authorship, agent, other, here) if other_task else ""
         task = f' (its task: "{request}")' if request else ""
         state = f"has uncommitted changes in {_few(paths)}" if paths else "has no uncommitted changes yet"
         if paths and session_of(other) != session_of(agent) and not self._sessions.is_live(session_of(other)):
             state = f"has ended, and left uncommitted changes in {_few(paths)}"
-        if known and not known.taken_by and self._sessions.actors.activity(other) is WorkState.IDLE:
+        if other_task and not other_task.taken_by and self._sessions.actors.activity(other) is WorkState.IDLE:
             state += f". {ended_holders.takeover(other)}"
         return f"{texts.safe(other)}{task} {state}"
 
 
 def _advance(bookmark: Bookmark, recorder: Recorder) -> list[Stored]:
-    """Move ``bookmark`` to the end. Returns the new entries and those that were unsettled, oldest first."""
+    """Move ``bookmark`` to the end of the edit history, and return the unread entries, oldest first.
+
+    An entry is "unsettled" if its writer may still be corrected, because a tool call was running. Such an entry is
+    returned again the next time.
+    """
     newest = recorder.store.newest_entry_id()
     behind = newest + 1 - min(bookmark.unsettled, default=bookmark.last_entry + 1)
     latest = recorder.store.latest_entries(recorder.id, min(behind, _MAX_ENTRIES)) if behind > 0 else []
@@ -143,21 +157,21 @@ def _few(paths: Sequence[str]) -> str:
 
 
 def _edited_by_the_person(recorder: Recorder) -> list[str]:
-    """Without old edits, which only lie around."""
+    """Return the files with uncommitted edits by the user, except files that have not changed lately."""
     states = sorted(recorder.store.files(recorder.id, FileSet.NOT_IGNORED).items())
     edited = (path for path, state in states if PERSON in state.ownership.owners)
     return [path for path in edited if changed_lately(recorder.tree.full(path))]
 
 
 def _files_of_others(agent: str, recorder: Recorder, sessions: Sessions) -> dict[str, list[str]]:
-    files, handed = defaultdict[str, list[str]](list), sessions.viewpoint(agent)
+    files, viewpoint = defaultdict[str, list[str]](list), sessions.viewpoint(agent)
     for path, state in sorted(recorder.store.files(recorder.id, FileSet.NOT_IGNORED).items()):
-        for other in _others(agent, handed.writers(state.ownership.owners)):
+        for other in _others(agent, viewpoint.writers(state.ownership.owners)):
             files[other].append(path)
     return files
 
 
 def _others(agent: str, writers: Iterable[Writer]) -> list[str]:
-    """The other agents among ``writers``. The result of a merge is nobody's work."""
-    typists = names(writer for writer in writers if writer.how != "git" and not writer.is_doubtful)
-    return [name for name in typists if name and not agent_names.related(name, agent)]
+    """Return the agents among ``writers`` that are unrelated to ``agent``. Lines that a merge wrote do not count."""
+    writer_names = names(writer for writer in writers if writer.how != "git" and not writer.is_doubtful)
+    return [name for name in writer_names if name and not agent_names.related(name, agent)]

@@ -1,4 +1,8 @@
-"""Collect what an agent reads at its start and after a tool: who else is there, comments, notices and messages."""
+"""Collect the text that a hook returns to an agent, at the start of its session and after each tool call.
+
+The text says who else works in the checkout, and delivers comments, notices and messages. Start at `News.collect`.
+`News.for_person` collects the lines that are shown to the user instead.
+"""
 
 from __future__ import annotations
 
@@ -42,7 +46,7 @@ _SWITCH = re.compile(r"\b(switch|checkout)\b")
 
 
 class News:
-    """Puts together what a hook tells the agent and the person."""
+    """Assembles the text that a hook shows to the agent and to the user."""
 
     def __init__(
         self, guard: Guard, briefing: Briefing, conflicts: ConflictNotices, reports: LossReports, publisher: Publisher
@@ -55,11 +59,15 @@ class News:
         self.whereabouts = Whereabouts(guard.services, guard.sessions.notices, guard.work, self._word)
         self._reports = reports
         self._publisher = publisher
-        # Sessions that have started. Some programs pass nothing on to the model before its first tool.
+        # Sessions that have started and still need their greeting. Some agent programs pass no hook output to the model
+        # before its first tool call.
         self._not_greeted: dict[str, None] = {}
 
     def before_turn(self, run: HookRun) -> None:
-        """Record and judge what has happened while the agent was idle, before its prompt makes it a working one."""
+        """Record the changes made while the agent was idle, and report any losses among them.
+
+        This must happen before the new prompt marks the agent as working.
+        """
         if run.home:
             histories = self._guard.work.histories
             with suppress(CheckoutError):  # the next call reports a broken history
@@ -67,13 +75,13 @@ class News:
                 self._reports.report(histories.of(run.home), at_once=True)
 
     def after_prompt(self, run: HookRun) -> None:
-        """Remember the checkout, once a prompt of the person has begun a turn."""
+        """Record the state of the checkout when a prompt from the user has begun a turn."""
         if run.home and run.event.prompt and not run.event.subagent:
-            with suppress(CheckoutError):  # without the record, a switch asks
+            with suppress(CheckoutError):  # without the record, a branch switch just needs the user's approval
                 prompts.record(self._guard.work.checkout(run.home).recorder, run.home, run.agent)
 
     def for_person(self, run: HookRun, dialect: Dialect) -> list[str]:
-        """The lines that this hook shows to the person."""
+        """Return the lines that this hook shows to the user."""
         event = run.event
         lines = self._other_branch(run, dialect)
         is_due = event.moment in (Moment.AFTER, Moment.TURN_END)
@@ -85,9 +93,10 @@ class News:
         return [f"synapse-git: {line}" for line in lines]
 
     def _other_branch(self, run: HookRun, dialect: Dialect) -> list[str]:
-        """The line about a turn that ends on another branch.
+        """Return a line for the user if the agent's turn has taken their edits to another branch.
 
-        A program that shows no text of hooks gets it after the switch, so that its agent can pass it on.
+        The line is normally shown at the end of the turn. Some agent programs show no hook output to the user. There it
+        is returned right after the switch, so that the agent can pass it on.
         """
         event = run.event
         if dialect.shown:
@@ -100,7 +109,10 @@ class News:
         return []
 
     def collect(self, run: HookRun, dialect: Dialect) -> list[str]:
-        """The lines for the agent, each only once. What does not fit waits for the next hook. Raises: SynapseError."""
+        """Return the lines that this hook delivers to the agent. Raises: SynapseError.
+
+        Each line is delivered only once. Lines that do not fit into this answer wait for the next hook.
+        """
         if run.event.moment is Moment.START:
             if run.home:
                 self._guard.presence.enter(run.agent, run.home)
@@ -124,27 +136,29 @@ class News:
         lines = introduction.opening(guard.sessions, guard.work, guard.claims, run, run.home) if run.home else []
         if run.agent in self._not_greeted:
             lines += self._greeting(run)
-        self._look_around(run)
+        self._queue_due_notices(run)
         if event.failed and event.edits and not event.command:
             failed_edits.explain_edit(notices, guard.work, run)
         if run.home and event.moment is not Moment.START:
             neighbours = self._neighbours.news(run.agent, run.home, after_commit="synapse-git commit" in event.command)
-            if neighbours.has_company:  # "You may edit the same files" does not hold for claimed ones
+            # The agent has read "You may edit the same files". That is not true of claimed files, so list new claims.
+            if neighbours.has_company:
                 self._briefing.new_claims(run.agent, run.home)
             lines += neighbours.lines
             neighbour_requests.tell_of_new(guard.sessions, guard.authorship, run.agent, run.home)
-        room = tokens.MAX_PER_ANSWER - tokens.count(_EDIT_WAS_MADE)
-        # A session that is resumed may have the comments in its prompt, so they wait until that is known.
+        token_budget = tokens.MAX_PER_ANSWER - tokens.count(_EDIT_WAS_MADE)
+        # A resumed session may already have the comments in its prompt. So do not deliver them at the start, when that
+        # is not known yet.
         if event.moment is not Moment.START and not event.subagent:
-            lines += guard.sessions.comments.fitting(run.agent, room - tokens.count(*lines))
-        lines += notices.fitting(run.agent, room - tokens.count(*lines), partial(self._word, run.agent))
-        lines += self._messages(run, room - tokens.count(*lines))
-        # Otherwise a model takes the notice for a refusal, and repeats the edit.
+            lines += guard.sessions.comments.fitting(run.agent, token_budget - tokens.count(*lines))
+        lines += notices.fitting(run.agent, token_budget - tokens.count(*lines), partial(self._word, run.agent))
+        lines += self._messages(run, token_budget - tokens.count(*lines))
+        # After an edit, begin by confirming it. Otherwise a model takes the notice for a refusal, and repeats the edit.
         was_edit = event.edits and not (event.command or event.failed)
         return [_EDIT_WAS_MADE, *lines] if lines and was_edit else lines
 
     def _greeting(self, run: HookRun) -> list[str]:
-        """What a session hears first, also after its context was cleared or compacted."""
+        """Return the first lines that a session reads, at its start or after its context was cleared or compacted."""
         self._not_greeted.pop(run.agent, None)
         self._guard.sessions.notices.forget_bookmarks(run.agent)
         neighbour_requests.forget(self._guard.sessions.notices, run.agent)
@@ -154,8 +168,7 @@ class News:
         neighbours, introduced, _ = self._neighbours.news(run.agent, run.home)
         return [*self._briefing.others_at_work(run.agent, run.home, introduced), *neighbours]
 
-    def _look_around(self, run: HookRun) -> None:
-        """Add what is due to the agent's notices."""
+    def _queue_due_notices(self, run: HookRun) -> None:
         work, home, event = self._guard.work, run.home, run.event
         for history in work.histories.running():
             self._reports.report(history, at_once=True)
@@ -174,15 +187,20 @@ class News:
         self._conflicts.tell(run)
 
     def _messages(self, run: HookRun, room: int) -> list[str]:
-        """A session also gets the answers that come too late for its subagents. ``room``: in tokens."""
+        """Return as many of the agent's waiting messages as fit into ``room`` tokens.
+
+        A session also gets the replies to its subagents that arrived after those subagents had finished.
+        """
         services, sessions, agent = self._guard.services, self._guard.sessions, run.agent
         is_needless = ClaimNotices(services, sessions.notices, self._guard.work, run).is_needless
         boxes = services.hub.state.mail.boxes
-        finished = [name for name in boxes if agent_names.acts_for(agent, name) and not sessions.get(name)]
+        finished_subagents = [name for name in boxes if agent_names.acts_for(agent, name) and not sessions.get(name)]
         session = sessions.get(agent)
-        runs = [session.run_name] if session and session.run_name and session.kind is ActorKind.WORKER else []
+        run_names = [session.run_name] if session and session.run_name and session.kind is ActorKind.WORKER else []
         lines: list[str] = []
-        for name in (agent, *finished, *runs):
-            left = room - tokens.count(*lines)
-            lines += mail_delivery.fitting(services, sessions.notices, name, left, is_needless, is_own=name == agent)
+        for name in (agent, *finished_subagents, *run_names):
+            tokens_left = room - tokens.count(*lines)
+            lines += mail_delivery.fitting(
+                services, sessions.notices, name, tokens_left, is_needless, is_own=name == agent
+            )
         return lines

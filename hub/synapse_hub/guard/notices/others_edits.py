@@ -1,4 +1,7 @@
-"""Read from the history what others have changed in one file, and where its code went if they have deleted it."""
+"""Describe what others have changed in one file, for a notice to an agent.
+
+The changes come from the edit history. If the file was deleted, this also finds the files to which its code moved.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +24,10 @@ _MAX_SEARCHED = 100
 
 
 class OthersEdits:
-    """Some recorded changes of one file. ``changes``: oldest first, not empty. Methods may raise `CheckoutError`."""
+    """Some recorded changes of one file.
+
+    ``changes`` must not be empty, and has the oldest change first. Methods may raise `CheckoutError`.
+    """
 
     def __init__(self, recorder: Recorder, changes: Sequence[Stored]) -> None:
         self.path = changes[0].path
@@ -32,12 +38,12 @@ class OthersEdits:
 
     @property
     def who(self) -> str:
-        """The writers, as the subject of a sentence."""
+        """The names of those who made the changes, worded as the subject of a sentence."""
         return _writers(self.changes)
 
     @property
     def key(self) -> str:
-        """The key under which an agent counts as told of the newest change."""
+        """The notice key that records that the newest change has been reported to an agent."""
         return f"edit {self._recorder.tree.root} {self.changes[-1].id}"
 
     @property
@@ -46,7 +52,7 @@ class OthersEdits:
 
     @property
     def is_tracked(self) -> bool:
-        """Does HEAD have the file?"""
+        """True if the file exists in HEAD."""
         return bool(self._state.base if self._state else self._present.mode)
 
     @cached_property
@@ -55,11 +61,11 @@ class OthersEdits:
         return self._lines_of(self._present)
 
     def earlier_contents(self) -> list[bytes]:
-        """The file before each of the changes."""
+        """Return the content of the file before each of the changes."""
         return [b"".join(self._before(stored)) for stored in self.changes]
 
     def changed_lines(self) -> set[bytes]:
-        """The lines that the changes have added or removed."""
+        """Return the lines that the changes have added or removed."""
         changed: set[bytes] = set()
         for stored in self.changes:
             before = self._before(stored)
@@ -68,13 +74,16 @@ class OthersEdits:
         return changed
 
     def blocks(self) -> list[excerpts.ChangedBlock]:
-        """Locate the changes in `lines`."""
+        """Return the blocks of the current file (`lines`) that the changes affect."""
         if not self.lines:
             return []
         return excerpts.changed_blocks(self._before(self.changes[0]), self.lines, self.changed_lines())
 
     def describe_deletion(self, reader: str) -> str:
-        """``ana moved the code of a.py to b.py, c.py (your lines are in b.py)``, or ``ana deleted a.py``."""
+        """Tell the agent ``reader`` who deleted the file, and where its code went.
+
+        For example: ``ana moved the code of a.py to b.py, c.py (your lines are in b.py)``, or ``ana deleted a.py``.
+        """
         who = _writers(self.changes[-1:])
         destinations = self._destinations()
         if not destinations:
@@ -84,16 +93,20 @@ class OthersEdits:
         return f"{text} (your lines are in {_few(own)})" if own else text
 
     def _destinations(self) -> list[str]:
-        """Find the files to which the deleter has added mostly lines of the deleted file."""
+        """Return the files to which the code of the deleted file was moved.
+
+        A file counts if whoever deleted this file also changed that one, and most of the lines added there come from
+        the deleted file.
+        """
         deletion = self.changes[-1]
-        gone = set[bytes]().union(*(_code(self._before(stored)) for stored in self.changes))
+        deleted_code = set[bytes]().union(*(_code(self._before(stored)) for stored in self.changes))
         paths = set()
         for stored in self._recorder.store.latest_entries(self._recorder.id, _MAX_SEARCHED):
             entry = stored.entry
             if stored.path == self.path or entry.ignored or not entry.writer.has_same_actor(deletion.entry.writer):
                 continue
             added = _code(self._after(stored)) - _code(self._before(stored))
-            if 2 * len(added & gone) > len(added) and os.path.lexists(self._recorder.tree.full(stored.path)):
+            if 2 * len(added & deleted_code) > len(added) and os.path.lexists(self._recorder.tree.full(stored.path)):
                 paths.add(stored.path)
         return sorted(paths)
 

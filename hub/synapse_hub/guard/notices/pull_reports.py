@@ -1,4 +1,8 @@
-"""Report what a pull has done to other agents that the last fetch did not show."""
+"""After a pull, report how it has affected the other agents in the checkout.
+
+The check before a pull knows the remote's commits only as of the last fetch. The pull may bring newer commits, which
+change a claimed file or collide with uncommitted edits.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +25,7 @@ from synapse_hub.guard.sessions.notices import Notices
 
 
 def report(new_context: NewContext, run: HookRun, pull: WatchedPull) -> None:
-    """Tell the agents concerned if the pull has changed a claimed file or a lock file, or has failed."""
+    """Tell the agents concerned if the pull has failed, or has changed a claimed file or a dependency lock file."""
     if not os.path.isdir(pull.here.git_dir) or open_merges(pull.here.git_dir):
         return
     with suppress(CheckoutError):  # the next call reports a broken history
@@ -34,37 +38,43 @@ def report(new_context: NewContext, run: HookRun, pull: WatchedPull) -> None:
 
 
 def tell_of_open_merge(notices: Notices, new_context: NewContext, run: HookRun, here: Checkout) -> None:
-    """Say once that an agent's merge or pick keeps other agents from committing. Raises: CheckoutError.
+    """Tell the agent, once, that an unfinished merge or cherry-pick keeps other agents from committing.
 
-    Each hook looks afresh, so nobody hears of a merge that is over.
+    The agent that began the merge is asked to finish it, and the other agents to wait. Each hook checks the current
+    state, so a merge that has already ended is never reported.
+
+    Raises: CheckoutError.
     """
     for merge, verb in open_merges(here.git_dir).items():
         key = f"open merge {merge}"
         if notices.has_told(run.agent, key):
             continue
         ctx = new_context(run.author, here)
-        maker = ctx.maker(here, "rebase", merge)
-        others = ctx.at_work(here).agents if maker == OWN else ()
-        if not others and not maker.is_live:
+        owner = ctx.maker(here, "rebase", merge)
+        blocked_agents = ctx.at_work(here).agents if owner == OWN else ()
+        if not blocked_agents and not owner.is_live:
             continue
         state = "is unfinished"
         if conflicts := changed_paths.conflicted(here.root):
             state = f"has stopped at a conflict in {phrases.paths(sorted(conflicts))}"
-        if others:
+        if blocked_agents:
             text = (
-                f"Your {verb} {state}, and {phrases.names(others)} cannot commit until it ends. "
+                f"Your {verb} {state}, and {phrases.names(blocked_agents)} cannot commit until it ends. "
                 f"Finish it now, and stage only its own files. Or take it back:  git {verb} --abort"
             )
         else:
             text = (
-                f"A {verb} of {texts.safe(maker.name)} {state}. You can go on editing other files, but do not stage "
+                f"A {verb} of {texts.safe(owner.name)} {state}. You can go on editing other files, but do not stage "
                 f"or commit until that agent has finished it, or taken it back with `git {verb} --abort`."
             )
         notices.say(run.agent, f"synapse-git: {text}", [key])
 
 
 def _report_claimed(ctx: CheckContext, pull: WatchedPull, changed: frozenset[str]) -> None:
-    """Tell the puller of claimed files that have changed. The journal tells their holders of every such move."""
+    """Tell the agent that pulled which files with an explicit claim the pull has changed.
+
+    The holders of the claims need no notice from here. The journal tells them of every such move of HEAD.
+    """
     here, at_work = pull.here, pull.move.at_work
     if not at_work.has_typed_claim:
         return
@@ -72,21 +82,26 @@ def _report_claimed(ctx: CheckContext, pull: WatchedPull, changed: frozenset[str
         holders = {claim.owner for path in claimed for claim in ctx.claims.lines.claims_on(here, path)}
         names = phrases.names(agent for agent in at_work.agents if agent.name in holders)
         text = f"synapse-git: The new commits have changed {phrases.paths(claimed)}, claimed by {names}, who is told."
-        way = advice.earlier_version(pull.move.place, pull.head, claimed)
-        ctx.sessions.notices.add(ctx.agent, f"{text} {way}")
+        recovery_advice = advice.earlier_version(pull.move.place, pull.head, claimed)
+        ctx.sessions.notices.add(ctx.agent, f"{text} {recovery_advice}")
 
 
 def _report_failure(ctx: CheckContext, pull: WatchedPull) -> None:
-    """Git tells the puller to commit or stash others' lines. Give it a way that works instead."""
+    """If uncommitted edits made the pull fail, tell the agent how to get the new commits safely.
+
+    Git's own advice is to commit or stash the edits, but they may belong to others.
+    """
     here, notices = pull.here, ctx.sessions.notices
-    unfinished = ctx.unfinished(here)
-    in_the_way = sorted(pull_lookups.incoming_files(here, pull.source).intersection(unfinished))
+    uncommitted = ctx.unfinished(here)
+    in_the_way = sorted(pull_lookups.incoming_files(here, pull.source).intersection(uncommitted))
     if not in_the_way:
         return
+    # When a merge fails, Git may reset and rewrite the files with uncommitted edits. Collect the files that were
+    # written during the pull, by the live agents that have lines in them.
     rewritten: dict[str, list[str]] = {}
     for path, written_at in pull.written_at.items():
-        if path in unfinished and files.written_at(f"{here.root}/{path}") != written_at:
-            for owner in ctx.owners(unfinished[path].ownership.owners, here):
+        if path in uncommitted and files.written_at(f"{here.root}/{path}") != written_at:
+            for owner in ctx.owners(uncommitted[path].ownership.owners, here):
                 if owner.is_live:
                     rewritten.setdefault(owner.name, []).append(path)
 
@@ -100,7 +115,7 @@ def _report_failure(ctx: CheckContext, pull: WatchedPull) -> None:
             f"{shown}. Read that again before you edit. If lines are missing:  synapse-git recover",
         )
     if landing := pull_lookups.landing_name(ctx, here, pull.source):
-        way = advice.land_beneath(pull.move.place, landing)
+        next_step = advice.land_beneath(pull.move.place, landing)
     else:
-        way = advice.worktree(pull.move.place)
-    notices.add(ctx.agent, f"{text} Do not stash. {way}")
+        next_step = advice.worktree(pull.move.place)
+    notices.add(ctx.agent, f"{text} Do not stash. {next_step}")

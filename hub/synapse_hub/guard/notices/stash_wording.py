@@ -1,4 +1,7 @@
-"""What an agent reads of its work that another agent has left in the stash, or in a conflict after the pop."""
+"""Word the notice for an agent whose uncommitted edits another agent has stashed.
+
+The edits are either still in the stash, or have come back with a conflict when the entry was popped.
+"""
 
 from __future__ import annotations
 
@@ -13,36 +16,37 @@ from synapse_hub.guard.sessions.registry import Sessions
 
 
 def render(sessions: Sessions, reader: str, store: Store, notice: LinesLost) -> NoticeText:
-    """Say where the reader's work is now, as far as it has not heard that. Raises: CheckoutError.
+    """Tell the agent ``reader`` where its edits are now, omitting files already reported. Raises: CheckoutError.
 
-    One call can cause several notices. They all get the same text, which is delivered once.
+    One tool call can queue several notices. They all get the same text, which is delivered once.
     """
     lines: list[str] = []
     keys: list[str] = []
     for work in stashed_work.find(store, sessions.actors, notice.common_dir):
-        news = [file for file in work.files if _is_news(sessions, reader, store, work, file)]
-        left = work._replace(files=news)
-        if news and (text := _text(notice.common_dir, left)):
+        unreported = [file for file in work.files if _needs_report(sessions, reader, store, work, file)]
+        left = work._replace(files=unreported)
+        if unreported and (text := _text(notice.common_dir, left)):
             lines.append(text)
-            keys += [left.key_of(file) for file in news]
+            keys += [left.key_of(file) for file in unreported]
             sessions.notices.mark_reported(reader, "loss", store, left.root, left.paths)
     return NoticeText("\n".join(lines), keys)
 
 
-def _is_news(sessions: Sessions, reader: str, store: Store, work: LeftWork, file: LeftFile) -> bool:
+def _needs_report(sessions: Sessions, reader: str, store: Store, work: LeftWork, file: LeftFile) -> bool:
+    """Return true if ``file`` has displaced edits of ``reader`` that have not been reported to it yet."""
     if reader not in map(sessions.listener, filter(None, file.holders)):
         return False
     if sessions.notices.has_told(reader, work.key_of(file)):
         return False
     if work.whereabouts is WorkLocation.CONFLICT or not work.root:
         return True
-    # It may be back, although the history has not recorded that yet.
+    # The edits may be back in the file already, although the edit history has not recorded that yet.
     before = versions.before(store, work.root, file.stored)
     return not before.stands_at(before.full)
 
 
 def _text(repository: str, left: LeftWork) -> str:
-    """Word one place. '' if its stash entry is gone."""
+    """Describe the edits in one stash entry or in one worktree's conflicts. Return '' if the stash entry is gone."""
     who, files = " or ".join(left.last.writer.agents), phrases.paths(left.paths)
     if left.whereabouts is WorkLocation.CONFLICT:
         return (

@@ -7,12 +7,15 @@ from synapse_git.isolation.environment import leads_back
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.sessions.notices import Notices
 
-_TOLD = "repointed "
+_KEY_PREFIX = "repointed "
 
 
 def tell_person(notices: Notices, agent: str, here: Checkout) -> None:
-    """Queue the report, once for each session unless it is repaired and happens again. Raises: CheckoutError."""
-    session, prefix = session_of(agent), f"{_TOLD}{here.common_dir} "
+    """Queue a report for the user about each such virtualenv. Raises: CheckoutError.
+
+    Each session reports a virtualenv once, unless it is repaired and the problem then comes back.
+    """
+    session, prefix = session_of(agent), f"{_KEY_PREFIX}{here.common_dir} "
     current = {f"{prefix}{found.virtualenv} {found.worktree}": found for found in leads_back.repointed(here.common_dir)}
     notices.forget_key(session, *(key for key in notices.told_keys(session, prefix) if key not in current))
     for key, found in current.items():

@@ -1,7 +1,11 @@
-"""Tell an agent its checkout and branch whenever they are not what it last heard, or where it started.
+"""Tell an agent when its checkout or branch is no longer the one that it believes it is in.
 
-Each hook compares them with what the agent knows, which starts no Git. A closed session loses its name, and its notices
-with that. So the edit history also keeps the branch that it knew, under the session's id.
+Say Ana starts on the branch ``cart``, and the user then switches the checkout to ``main``. Unless Ana is told, her next
+commit goes to the wrong branch. So each hook compares the checkout and branch with those that the agent last knew, or
+started in. The comparison does not run Git. Start at `Whereabouts.check`.
+
+The known branch is kept with the agent's notices. A closed session loses its agent name, and with it the notices, but
+may be resumed later. So the edit history also stores the branch, under the session's id.
 """
 
 from __future__ import annotations
@@ -33,16 +37,17 @@ from synapse_hub.shell.parser import TooComplex
 _MAX_STORED = 10_000
 _KIND = "session-branch-1"
 _MAY_CHANGE_DIRECTORY = re.compile(r"\b(cd|pushd|popd)\b")
-# Other command lines neither switch, commit nor push, so they are not parsed.
+# A command line without one of these words cannot switch, commit or push, so it is not parsed.
 _MAY_USE_GIT = re.compile(r"\b(git|gh|glab)\b")
-# A refspec such as `HEAD:main` or `+@`. A word that only the shell knows is "?", and often the current branch's name.
+# Matches a refspec that pushes the current branch, such as `HEAD:main` or `+@`. The parser writes "?" for a word whose
+# value only the shell knows. In a push, such a word is often the current branch's name.
 _FROM_HEAD = re.compile(r"\+?(HEAD|@|\?)($|[:~^])")
 
 
 class Whereabouts:
-    """Follows where each agent believes that it is. Methods may raise `CheckoutError`.
+    """Tracks the checkout and branch that each agent believes it is in. Methods may raise `CheckoutError`.
 
-    ``word`` returns what a notice tells an agent now.
+    ``word`` is a function that renders a notice for an agent, given the current state.
     """
 
     def __init__(
@@ -52,20 +57,24 @@ class Whereabouts:
         self._services = services
         self._work = work
         self._notices = notices
-        # By session id and checkout: the branch that this hub has last stored.
+        # The branch that this hub last wrote to the edit history, by session id and checkout root.
         self._stored: dict[tuple[str, str], str] = {}
 
     def resume(self, run: HookRun, here: Checkout) -> None:
-        """A session starts. If it has been here before, its conversation still has the branch of that time."""
+        """At the start of a session, restore the branch that it last knew in ``here``, if it has been here before.
+
+        A resumed conversation still mentions that branch.
+        """
         if not run.event.session or run.event.subagent:
             return
-        self._stored.pop((run.event.session, here.root), None)  # storing it again puts off its expiry
+        # Drop the cached value, so that the branch is stored again. That postpones the expiry of the stored record.
+        self._stored.pop((run.event.session, here.root), None)
         recorder = self._work.checkout(here).recorder
         if before := recorder.store.fact(_KIND, f"{recorder.id} {run.event.session}"):
             self._notices.set_branch(run.agent, here.root, os.fsdecode(before))
 
     def check(self, run: HookRun, home: Checkout) -> None:
-        """Queue a notice of what has changed, and store the branch that the agent knows after this hook."""
+        """Queue a notice if the checkout or branch has changed, and store the branch that the agent now knows."""
         self.compare_checkout(run, home.outer)
         self.compare_branch(run, home)
         if (waiting := self._waiting_switches(run.agent, home)) and _has_chosen_branch(run, home):
@@ -75,57 +84,65 @@ class Whereabouts:
                 self._store(run.event.session, home, self._notices.branch(run.agent, home.root) or "")
 
     def expect_switch(self, run: HookRun) -> None:
-        """If an allowed call may switch branches, accept the next branch that is seen. No hook may report its end."""
+        """Forget the known branch wherever an allowed call may switch branches.
+
+        The next branch that is seen is then accepted without a notice. This is done before the call, because it is
+        possible that no hook reports the call's end.
+        """
         for root in _switched_roots(run):
             self._notices.forget_branch(run.agent, root)
 
     def compare_checkout(self, run: HookRun, here: Checkout) -> str:
-        """Queue a notice if the agent is in another checkout than it last heard.
+        """Queue a notice if the agent is in a different checkout than it last knew.
 
-        Subagents can share one working directory, so a sibling's ``cd`` moves them all.
+        Subagents can share one working directory, so a ``cd`` by one subagent moves them all.
 
         Returns:
-            Mostly ''. If the agent's worktree is gone, and its call is about to use the branch of the checkout around
-            that folder, a notice would come too late. Its text is then returned, and not queued.
+            Usually ''. But if the agent's worktree was removed, Git now acts on the checkout that surrounds that
+            folder. If the call is about to use that checkout's branch, a queued notice would come too late. The
+            text is then returned instead of being queued.
         """
         event, notices = run.event, self._notices
-        prefix = f"checkout of {event.session}/{event.subagent} "  # under a chosen name, agents share their notices
+        # Agents that run under the same chosen name share their notices, so the key includes the session and subagent.
+        prefix = f"checkout of {event.session}/{event.subagent} "
+        # Skip a call whose directory is only an argument of that call, or whose true directory is not known.
         is_own_directory = not (event.names_directory or (event.hides_directory and event.subagent))
         if not is_own_directory or notices.has_told(run.agent, prefix + here.root):
             return ""
-        known = notices.told_keys(run.agent, prefix)
-        notices.forget_key(run.agent, *known)
+        earlier_keys = notices.told_keys(run.agent, prefix)
+        notices.forget_key(run.agent, *earlier_keys)
         notices.remember(run.agent, [prefix + here.root])
-        left = known[-1].removeprefix(prefix) if known else ""
-        place = _describe(here)
-        if not left:
+        previous_root = earlier_keys[-1].removeprefix(prefix) if earlier_keys else ""
+        description = _describe(here)
+        if not previous_root:
             is_in_submodule = run.home != here
             if not is_in_submodule and _looks_like_worktree(here, event.directory):
-                notices.add(run.agent, f"synapse-git: This folder is not a worktree. Git acts on {place}.")
+                notices.add(run.agent, f"synapse-git: This folder is not a worktree. Git acts on {description}.")
         elif event.moment is Moment.AFTER and _MAY_CHANGE_DIRECTORY.search(event.command):
             if notices.branch(run.agent, here.root) is None:
-                notices.add(run.agent, f"synapse-git: You are now in {place}.")
-        elif os.path.lexists(f"{left}/.git"):
-            way = (
-                f"If you did not mean to leave, check what your last call changed, and go back:  cd {texts.shell(left)}"
+                notices.add(run.agent, f"synapse-git: You are now in {description}.")
+        elif os.path.lexists(f"{previous_root}/.git"):
+            advice = (
+                "If you did not mean to leave, check what your last call changed, and go back:  "
+                f"cd {texts.shell(previous_root)}"
             )
-            notices.add(run.agent, f"synapse-git: You are now in {place}. {way}")
+            notices.add(run.agent, f"synapse-git: You are now in {description}. {advice}")
         else:
-            text = f"{repo_paths.show(left)} is no longer a worktree. Git acts on {place}."
-            is_still_inside = repo_paths.covers(left, event.directory)
+            text = f"{repo_paths.show(previous_root)} is no longer a worktree. Git acts on {description}."
+            is_still_inside = repo_paths.covers(previous_root, event.directory)
             if is_still_inside and event.moment is Moment.BEFORE and places_using_branch(run):
                 return text
             notices.add(run.agent, f"synapse-git: {text}")
         return ""
 
     def compare_branch(self, run: HookRun, here: Checkout) -> None:
-        """Queue a notice if somebody else has switched or renamed the branch that the agent knows in ``here``."""
+        """Queue a notice if somebody else has switched or renamed the branch that the agent last knew in ``here``."""
         before, branch = self._notices.branch(run.agent, here.root), checkout.branch(here.git_dir)
-        # A rebase, a bisection and a landing detach HEAD only for a while.
+        # A rebase, a bisection and `synapse-git land` detach HEAD only temporarily.
         if before == branch or rebase_key(here.git_dir) or move_notices.is_landing(self._services, here):
             return
         is_own_switch = run.event.moment is Moment.AFTER and here.root in _switched_roots(run)
-        # A notice that waits already has the branch that the agent knows.
+        # If a notice of an earlier switch is still queued, it already names the branch that the agent knows.
         if before is not None and not is_own_switch and not self._waiting_switches(run.agent, here):
             if reflogs.was_renamed(here.common_dir, before, branch):
                 text = f"The branch {texts.safe(before)} was renamed to {texts.safe(branch)}."
@@ -135,7 +152,7 @@ class Whereabouts:
         self._notices.set_branch(run.agent, here.root, branch)
 
     def take_switch(self, agent: str, here: Checkout) -> tuple[BranchSwitched, str] | None:
-        """Withdraw the waiting notice of a switch that still holds, and return it with its text."""
+        """Remove a queued notice of a branch switch that is still true, and return it with its text, or None."""
         for notice in self._waiting_switches(agent, here):
             if text := self._word(agent, notice).text:
                 self._notices.withdraw(agent, [notice])
@@ -171,10 +188,10 @@ def _commits_or_lands(step: Step) -> bool:
 def _switched_roots(run: HookRun) -> set[str]:
     """Find the checkouts that the call itself may leave on another branch."""
     roots = set[str]()
-    with suppress(CheckoutError, TooComplex):  # then the agent hears of its own switch too
+    with suppress(CheckoutError, TooComplex):  # at worst, the agent gets a notice of its own switch
         for step, here in _git_steps(run):
             for effect in step.effects:
-                if isinstance(effect, Removes):  # the next worktree at this path has a branch of its own
+                if isinstance(effect, Removes):  # a later worktree at this path may be on another branch
                     roots.update(effect.paths)
                 elif here and _may_change_branch(effect):
                     roots.add(here.root)
@@ -193,7 +210,10 @@ def _may_change_branch(effect: Effect) -> bool:
 
 
 def places_using_branch(run: HookRun) -> list[Checkout]:
-    """List the checkouts whose current branch the call changes or publishes, unless it has chosen that branch first."""
+    """Return the checkouts whose current branch the call changes or publishes.
+
+    A checkout is left out if the call first switches to a branch of its choice there.
+    """
     places, switched = [], []
     for step, here in _git_steps(run):
         if any(map(_chooses_branch, step.effects)):
@@ -204,7 +224,7 @@ def places_using_branch(run: HookRun) -> list[Checkout]:
 
 
 def _uses_current_branch(step: Step) -> bool:
-    """Does the step commit on, land, rebase or push whichever branch is checked out?"""
+    """Return true if the step commits on, lands, rebases or pushes whichever branch is checked out."""
     for effect in step.effects:
         match effect:
             case Lands():
@@ -215,7 +235,7 @@ def _uses_current_branch(step: Step) -> bool:
 
 
 def _has_chosen_branch(run: HookRun, home: Checkout) -> bool:
-    """Has the call that just ended made an earlier switch irrelevant?"""
+    """Return true if the call that just ended chose a branch itself, which makes an earlier switch irrelevant."""
     if run.event.moment is Moment.AFTER and not run.event.failed:
         with suppress(CheckoutError, TooComplex):
             return any(here == home and any(map(_chooses_branch, step.effects)) for step, here in _git_steps(run))
@@ -223,22 +243,25 @@ def _has_chosen_branch(run: HookRun, home: Checkout) -> bool:
 
 
 def _chooses_branch(effect: Effect) -> bool:
-    """A new branch that starts at HEAD would still begin on the wrong one."""
+    """Return true if ``effect`` goes to a branch that does not depend on which branch was checked out before."""
     match effect:
         case MovesHead("switch"):
             return True
         case MovesHead("new branch"):
+            # A new branch that starts at HEAD would still be based on the wrong branch.
             return effect.target != "HEAD"
     return False
 
 
 def _looks_like_worktree(here: Checkout, directory: str) -> bool:
-    """Is ``directory`` like the folder that a removed worktree leaves, and not just a new one of the project?"""
-    inner = os.path.relpath(directory, here.root)
-    if inner == ".":
+    """Return true if ``directory`` looks like the remains of a removed worktree, not like a new project folder."""
+    relative_path = os.path.relpath(directory, here.root)
+    if relative_path == ".":
         return False
-    may_hold_worktree = "worktree" in inner or git.output(here.root, "check-ignore", "--", f"./{inner}", ok=(0, 1))
-    return bool(may_hold_worktree) and not git.output(here.root, "ls-files", "--", *uncommitted.specs([inner]))
+    may_hold_worktree = "worktree" in relative_path or git.output(
+        here.root, "check-ignore", "--", f"./{relative_path}", ok=(0, 1)
+    )
+    return bool(may_hold_worktree) and not git.output(here.root, "ls-files", "--", *uncommitted.specs([relative_path]))
 
 
 def _describe(here: Checkout) -> str:

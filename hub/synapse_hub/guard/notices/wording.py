@@ -1,4 +1,8 @@
-"""Check a waiting notice against the present, and put what still holds into words."""
+"""Turn a queued notice into text, at the moment when it is delivered to an agent.
+
+A notice can wait for a long time, and be out of date by then. For example, the user may have reversed the undo that it
+reports. So a notice is first checked against the current state, and only what is still true is worded.
+"""
 
 from __future__ import annotations
 
@@ -33,7 +37,10 @@ _MAX_NAMED_SWAPS = 3
 def render(
     services: Services, checkouts: Checkouts, sessions: Sessions, work: WorkOwners, reader: str, notice: kinds.Notice
 ) -> NoticeText:
-    """What ``reader`` is told now. The text is empty if the notice no longer holds. Raises: SynapseError, OSError."""
+    """Return the text of ``notice`` for the agent ``reader``. The text is empty if the notice is no longer true.
+
+    Raises: SynapseError, OSError.
+    """
     match notice:
         case kinds.Remark():
             return NoticeText(notice.text)
@@ -41,6 +48,7 @@ def render(
             return loss_wording.render(sessions, work.histories, reader, notice)
         case kinds.CommitsDropped():
             return NoticeText(commit_loss_reports.render(notice))
+        # All other notices are about one checkout, and are dropped if that checkout no longer exists.
         case _ if os.path.lexists(f"{notice.root}/.git"):
             return _in_checkout(services, sessions, work, checkouts.at(notice.root), notice)
         case _:
@@ -77,10 +85,10 @@ def _undone(work: WorkOwners, here: Checkout, notice: kinds.Undone) -> NoticeTex
     paths = [path for path in notice.paths if not _is_recovered(recorder, path, after=notice.entry)]
     if not paths:
         return NoticeText("")
-    places = _shown(paths)
+    locations = _shown(paths)
     if notice.changes:
         what = "only your changes"
-        places = [described for path, described in notice.changes if path in paths] or places
+        locations = [described for path, described in notice.changes if path in paths] or locations
     elif not notice.turns:
         what = "your uncommitted changes"
     elif notice.which:
@@ -91,7 +99,7 @@ def _undone(work: WorkOwners, here: Checkout, notice: kinds.Undone) -> NoticeTex
         what = "the changes of one of your turns"
     else:
         what = "the changes of your last turn"
-    files = texts.few(places, _MAX_UNDONE_FILES)
+    files = texts.few(locations, _MAX_UNDONE_FILES)
     text = (
         f"synapse-git: {notice.actor or 'The user'} has undone {what} in {files}. That was deliberate: "
         "do not redo or recover them unless you are asked to. Read those files again before you edit."
@@ -102,8 +110,12 @@ def _undone(work: WorkOwners, here: Checkout, notice: kinds.Undone) -> NoticeTex
 
 
 def _is_recovered(recorder: Recorder, path: str, *, after: int) -> bool:
-    """Was the file's last undo up to the entry ``after`` reversed? A later `redo` may be that of another undo."""
+    """Return true if the file's last undo, up to the history entry ``after``, has been reversed since.
+
+    It is not enough to find a later `redo`, because that may have reversed a different undo.
+    """
     later: list[Stored] = []
+    # The entries come newest first.
     for stored in recorder.store.entries_of(recorder.id, path):
         if stored.id > after:
             later.insert(0, stored)
@@ -120,20 +132,20 @@ def _undo_reversed(sessions: Sessions, work: WorkOwners, here: Checkout, notice:
     if not paths:
         return NoticeText("")
     recorder = work.checkout(here).recorder
-    numbers: set[int] = set()
+    undone_turn_numbers: set[int] = set()
     keys: list[str] = []
     for undo in standing_undos.find(recorder.store, recorder.id):
         still_undone = set(undo.paths).intersection(paths)
         if undo.writer == notice.owner and still_undone:
-            numbers |= undo.touched_turns
+            undone_turn_numbers |= undo.touched_turns
             keys += after_undo.keys_for_next_reversal(recorder, notice.root, still_undone)
     files = texts.few(_shown(paths), _MAX_UNDONE_FILES)
-    named = [turn for turn in turns.of(recorder.store, notice.owner) if turn.number in numbers]
-    if not named:
+    undone_turns = [turn for turn in turns.of(recorder.store, notice.owner) if turn.number in undone_turn_numbers]
+    if not undone_turns:
         return NoticeText(f"synapse-git: The undo was reversed: your changes in {files} are back.", keys)
-    rest = reasons.all_quoted(named, notice.owner)
+    quoted_turns = reasons.all_quoted(undone_turns, notice.owner)
     return NoticeText(
-        f"synapse-git: One undo was reversed in {files}, but the undo of {rest} still stands there.", keys
+        f"synapse-git: One undo was reversed in {files}, but the undo of {quoted_turns} still stands there.", keys
     )
 
 
@@ -167,7 +179,9 @@ def _committed(work: WorkOwners, here: Checkout, notice: kinds.Committed) -> str
     if not _is_on_branch(here, notice.commit):
         return ""
     paths = list(notice.paths)
-    if notice.by_edits:  # the owner's lines may have been in the stash at the time
+    # The claim was an automatic one, so it only says that the owner had edited the files. The owner's lines may have
+    # been in the stash at the time, and so may not be in the commit.
+    if notice.by_edits:
         paths = [path for path in paths if _commit_has_lines(work, here, notice, path)]
     if not paths:
         return ""
@@ -175,12 +189,13 @@ def _committed(work: WorkOwners, here: Checkout, notice: kinds.Committed) -> str
 
 
 def _is_on_branch(here: Checkout, commit: str) -> bool:
-    """Does HEAD have ``commit``, or a copy that a rebase has made of it?"""
+    """Return true if HEAD contains ``commit``, or a copy of it that a rebase has made."""
     return commit_lists.is_empty(here.root, *commit_lists.not_copied(commit, "HEAD"), missing="empty")
 
 
-def _commit_has_lines(work: WorkOwners, here: Checkout, notice: kinds.Committed, spelled: str) -> bool:
-    watched, path = work.checkout(here), spelled.removeprefix(f"{here.prefix}/")
+def _commit_has_lines(work: WorkOwners, here: Checkout, notice: kinds.Committed, notice_path: str) -> bool:
+    """Return true if the notice's commit includes lines that ``notice.owner`` wrote in the given file."""
+    watched, path = work.checkout(here), notice_path.removeprefix(f"{here.prefix}/")
     watched.sync_files(also=[path])
     entry = watched.recorder.tree.objects.entry(notice.commit, path)
     version = f"{entry.mode:o} {entry.id}" if entry else ""
@@ -209,13 +224,13 @@ def _rewritten(sessions: Sessions, work: WorkOwners, here: Checkout, notice: kin
 
 
 def _with_lines_of(sessions: Sessions, work: WorkOwners, here: Checkout, agent: str, paths: Sequence[str]) -> list[str]:
-    """Those of ``paths`` in which ``agent`` has uncommitted changes now, written by it or passed to it."""
-    found, view = [], sessions.viewpoint(agent)
+    """Return the ``paths`` in which ``agent`` has uncommitted changes now, whether it wrote them or took them over."""
+    with_changes, view = [], sessions.viewpoint(agent)
     for path, state in work.states(here, paths).items():
         owners = state.ownership.owners
         if any(owner.may_be(agent) for owner in owners | view.writers(owners)):
-            found.append(path)
-    return found
+            with_changes.append(path)
+    return with_changes
 
 
 def _shown(paths: Sequence[str]) -> list[str]:

@@ -1,4 +1,8 @@
-"""Tell an agent in a worktree how far it is behind its base, and how branches are finished in this repository."""
+"""Advise an agent in a linked worktree on how to keep its branch up to date, and how to finish it.
+
+The first message, called the "greeting", says how far the worktree is behind its base branch. It also gives a command
+line that commits, rebases and tests in one tool call. Start at `tell_of_base`.
+"""
 
 from __future__ import annotations
 
@@ -19,9 +23,11 @@ from synapse_hub.guard.sessions.notices import Notices
 from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.shell.model.effects import Pushes
 
-# Prefixes of keys, before the worktree's root. After the second one, its distance is not measured again.
+# Prefixes of notice keys, each followed by the worktree's root. `_GREETED` records that the agent got the greeting.
+# `_SETTLED` records that the distance to the base branch need not be measured again.
 _GREETED, _SETTLED = "base greeted ", "base settled "
-# A fetch can collide with another worktree's, so it stands apart. All else needs &&, or half a task is pushed.
+# A fetch can fail because another worktree fetches at the same time, so `{start}` ends with `;`. All other commands are
+# joined with `&&`, or a failure would let half a task be pushed.
 _FINISHING = """\
 synapse-git: You are in a worktree. If your task includes a commit, finish in one call:
   {start}git add FILES && git commit -m MESSAGE && synapse-git {rebase} && TESTS
@@ -39,7 +45,10 @@ _SHELLS_WITHOUT_PIPEFAIL = ("sh", "dash", "fish")
 
 
 def tell_of_base(sessions: Sessions, run: HookRun, here: Checkout) -> None:
-    """Greet an agent in a linked worktree. Until its first edit, measure again at each prompt and after a fetch."""
+    """Greet an agent in a linked worktree, and say how far the worktree is behind its base branch.
+
+    The distance is measured again at each prompt and after a fetch, until it is reported or the agent makes an edit.
+    """
     if here.git_dir == here.common_dir:
         return
     notices, agent = sessions.notices, run.agent
@@ -48,7 +57,7 @@ def tell_of_base(sessions: Sessions, run: HookRun, here: Checkout) -> None:
     if not is_first and (not may_have_moved or notices.has_told(agent, _SETTLED + here.root)):
         return
     lines, keys = [], [_GREETED + here.root]
-    with suppress(CheckoutError):  # it only serves advice
+    with suppress(CheckoutError):  # this is only advice, so an error must not fail the hook
         parent = _parents_branch(sessions, run, here)
         if distance := base_distance.measure(here.git_dir, parent=parent):
             # A subagent's work goes back to its parent's branch, which has the unpushed commits already.
@@ -62,19 +71,25 @@ def tell_of_base(sessions: Sessions, run: HookRun, here: Checkout) -> None:
 
 
 def note_edit(notices: Notices, agent: str, here: Checkout) -> None:
-    """The agent's work has begun. That its base moves on from now is no news."""
+    """Stop reporting how far this worktree is behind its base branch.
+
+    That report helps an agent to update before it starts work. After its first edit, the base is expected to move on.
+    """
     if here.git_dir != here.common_dir:
         notices.remember_if_new(agent, _SETTLED + here.root)
 
 
 def forget(notices: Notices, run: HookRun) -> None:
-    """A session starts. If its context was cleared or compacted, it needs the greeting again."""
+    """At the start of a session whose context was cleared or compacted, arrange for the greeting to be repeated."""
     if run.home and run.event.source in ("clear", "compact"):
         notices.forget_key(run.agent, _GREETED + run.home.root, "land")
 
 
 def after_rejection(sessions: Sessions, run: HookRun, here: Checkout) -> str:
-    """Repeat the greeting's command for a push that has failed; '' where that has none. Raises: CheckoutError."""
+    """Return advice for a failed push: the command line that updates, tests and pushes again.
+
+    Return '' where the greeting would not advise such a command line either. Raises: CheckoutError.
+    """
     distance = base_distance.measure(here.git_dir, fetched=True) if here.git_dir != here.common_dir else None
     if not distance or not distance.remote or not distance.may_rebase or not _finishes_by_rebase(sessions, run, here):
         return ""
@@ -83,7 +98,7 @@ def after_rejection(sessions: Sessions, run: HookRun, here: Checkout) -> str:
 
 
 def _parents_branch(sessions: Sessions, run: HookRun, here: Checkout) -> str:
-    """Find the branch of a subagent's session, if that is in the same repository. Otherwise ''."""
+    """Return the branch of a subagent's parent session, if the parent is in the same repository. Otherwise ''."""
     root = sessions.memory.of(session_of(run.agent)).whereabouts if run.event.subagent else None
     there = run.checkouts.around(root) if root else None
     return refs.branch(there.git_dir) if there and there.common_dir == here.common_dir else ""
@@ -100,14 +115,14 @@ def _behind(distance: BaseDistance, update: BaseDistance) -> str:
 def _finishing(run: HookRun, here: Checkout, distance: BaseDistance) -> str:
     """Say how to commit, rebase, test and push in one call."""
     text = _FINISHING.format(start=_start(run, here, distance), rebase=distance.rebase_arguments())
-    if distance.is_base_unpushed:  # the branch began at those commits
+    if distance.is_base_unpushed:  # the branch was started from the base's unpushed commits
         return f"{text} {_UNPUSHED_BASE.format(base=texts.safe(distance.base.short))}"
     target = _push_target(here, distance.remote) if distance.remote else ""
     return f"{text} {_UPDATING.format(target=target)}" if target else text
 
 
 def _push_target(here: Checkout, base_remote: str) -> str:
-    """Spell the remote and the branch for a forced push, such as ``origin cart``; '' if none can be advised."""
+    """Return the remote and branch arguments for a forced push, such as ``origin cart``; '' if none can be advised."""
     branch = refs.branch(here.git_dir) or "BRANCH"
     target = push_target.on_remote(here.common_dir, branch, branch, base_remote)
     if not target.is_tracked or mainlines.read(here.common_dir).is_long_lived(branch):
@@ -120,7 +135,10 @@ def _push_target(here: Checkout, base_remote: str) -> str:
 
 
 def _finishes_by_rebase(sessions: Sessions, run: HookRun, here: Checkout) -> bool:
-    """A subagent leaves finishing to its parent. Sessions that share a checkout have other commands."""
+    """Return true if the agent should be advised to finish its branch with `land --rebase`.
+
+    A subagent leaves finishing to its parent. Sessions that share a checkout need other commands.
+    """
     has_company = any(session_of(other) != session_of(run.agent) for other in sessions.present_in(here.root))
     if run.event.subagent or has_company or not settings.BRIEF.is_on(here.settings):
         return False
@@ -128,7 +146,7 @@ def _finishes_by_rebase(sessions: Sessions, run: HookRun, here: Checkout) -> boo
 
 
 def _start(run: HookRun, here: Checkout, distance: BaseDistance) -> str:
-    """Spell the commands with which an advised line begins."""
+    """Return the commands with which an advised command line begins."""
     if os.path.basename(run.shell) in _SHELLS_WITHOUT_PIPEFAIL:
         return _fetch(here, distance)
     # Models shorten the output of their tests with `| tail`, which would hide a failure from `&& git push`.
@@ -136,7 +154,7 @@ def _start(run: HookRun, here: Checkout, distance: BaseDistance) -> str:
 
 
 def _fetch(here: Checkout, distance: BaseDistance) -> str:
-    """Spell the command that fetches the base; '' for a local base."""
+    """Return the command that fetches the base branch, or '' if the base is local."""
     # A bare `git fetch` uses the remote that the branch tracks, which is "." for a local upstream.
     default = mainlines.read(here.common_dir).setting(refs.branch(here.git_dir), "remote") or "origin"
     if distance.remote == default == "origin":
@@ -145,7 +163,7 @@ def _fetch(here: Checkout, distance: BaseDistance) -> str:
 
 
 def mention_land(notices: Notices, agent: str, here: Checkout) -> None:
-    """Once for each agent. Raises: CheckoutError."""
+    """Tell an agent in a worktree, once, if branches here are finished with `land`. Raises: CheckoutError."""
     if here.git_dir == here.common_dir or notices.has_told(agent, "land"):
         return
     advice = _landing_advice(here)
@@ -154,7 +172,7 @@ def mention_land(notices: Notices, agent: str, here: Checkout) -> None:
 
 
 def _landing_advice(here: Checkout) -> str:
-    """'' unless a setting shows that the user finishes branches with `land`."""
+    """Return advice on `land`, or '' unless a setting shows that the user finishes branches with that command."""
     has_tests = bool(settings.LAND_TEST.get(here.settings))
     if remotes.uses_pull_requests(here.settings):
         steps = "rebases your commits, runs the tests" if has_tests else "rebases your commits"

@@ -1,7 +1,8 @@
-"""Report that an agent's ``git stash && TESTS && git stash pop`` has taken somebody else's entry.
+"""Report that an agent's ``git stash && TESTS && git stash pop`` has popped somebody else's entry.
 
-Other agents' stashes wait for that pop. Nothing can hold back the person's, so this is found only afterwards.
-It is missed if the pop follows that stash so quickly that the watcher has not recorded it.
+This happens if somebody stashes while the tests run. Another agent's ``git stash`` is made to wait for the pop. Nothing
+can delay the user's, so the mix-up is detected only afterwards. It is missed if the pop follows the user's stash so
+quickly that the file watcher has not recorded that stash.
 """
 
 from __future__ import annotations
@@ -26,7 +27,10 @@ _POP_OF_TOP = TakesStash("stash@{0}", "pop")
 
 
 def report(notices: Notices, histories: Histories, agent: str, intent: Intent, began: float) -> None:
-    """Tell the agent and the person where each one's work is now. ``began``: the call's start, in Unix seconds."""
+    """If the call popped the wrong entry, tell the agent and the user where each one's edits are now.
+
+    ``began`` is when the call started, in Unix seconds.
+    """
     if not _pops_its_only_entry(intent):
         return
     for history in histories.running():
@@ -35,7 +39,7 @@ def report(notices: Notices, histories: Histories, agent: str, intent: Intent, b
 
 
 def _pops_its_only_entry(intent: Intent) -> bool:
-    """Does the call stash once and pop once? Any other call may leave its entry behind on purpose."""
+    """Return true if the call stashes once and pops once. Any other call may leave its entry behind on purpose."""
     effects = [effect for step in intent.steps for effect in step.effects]
     pushes = [effect for effect in effects if isinstance(effect, Discards) and effect.source == "stash"]
     takes = [effect for effect in effects if isinstance(effect, TakesStash)]
@@ -43,19 +47,19 @@ def _pops_its_only_entry(intent: Intent) -> bool:
 
 
 def _report_in(notices: Notices, history: RepositoryHistory, agent: str, began: float) -> None:
-    store, listed = history.store, refs.stash(history.common_dir)
+    store, stash_list = history.store, refs.stash(history.common_dir)
     changes = store.entries_naming(agent, began, time.time())
-    left = [change for change in changes if change.entry.stash in listed]
-    if not left:
+    still_stashed = [change for change in changes if change.entry.stash in stash_list]
+    if not still_stashed:
         return
-    own = left[-1]
-    popped = [change for change in changes if change.entry.moved == "pop" and change.id > own.id]
-    foreign = {change.path for change in popped if _has_other_writers(store, change, left)}
-    if not foreign:
+    last_stashed = still_stashed[-1]
+    popped = [change for change in changes if change.entry.moved == "pop" and change.id > last_stashed.id]
+    foreign_paths = {change.path for change in popped if _has_other_writers(store, change, still_stashed)}
+    if not foreign_paths:
         return
-    files = phrases.paths(sorted(foreign))
-    position = f"stash@{{{listed.index(own.entry.stash)}}}"
-    root = repo_paths.show(store.root_of(own.worktree))
+    files = phrases.paths(sorted(foreign_paths))
+    position = f"stash@{{{stash_list.index(last_stashed.entry.stash)}}}"
+    root = repo_paths.show(store.root_of(last_stashed.worktree))
     notices.add(
         agent,
         "synapse-git: Somebody else stashed during this call, and your `git stash pop` has taken their entry. "
@@ -69,16 +73,16 @@ def _report_in(notices: Notices, history: RepositoryHistory, agent: str, began: 
     )
 
 
-def _has_other_writers(store: Store, popped: Stored, left: Sequence[Stored]) -> bool:
-    """Do the popped lines and the stashed lines have different writers?
+def _has_other_writers(store: Store, popped: Stored, still_stashed: Sequence[Stored]) -> bool:
+    """Return true if the popped lines were written by somebody other than the writers of the stashed lines.
 
-    It is not enough that the agent's entry is still listed: Git also keeps an entry whose pop conflicts.
+    That the agent's entry is still in the stash list proves nothing: Git also keeps an entry whose pop conflicts.
     """
     state = store.file(popped.worktree, popped.path)
     if state is None:
         return False
     popped_writers = [owner for owner in state.ownership.owners if not owner.is_doubtful]
-    for change in left:
+    for change in still_stashed:
         for stashed_writer in change.entry.owners:
             if any(writer.has_same_actor(stashed_writer) for writer in popped_writers):
                 return False

@@ -1,1 +1,4 @@
-"""Our own commands, where an agent runs them: the checks of `undo`, `redo` and `adopt`, and the queue to publish."""
+"""Support for synapse-git's own commands when an agent runs them.
+
+This package checks `undo`, `redo` and `adopt`, and queues the calls that test and then publish.
+"""

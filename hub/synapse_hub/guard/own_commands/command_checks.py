@@ -1,4 +1,8 @@
-"""Check an agent's `undo`, `redo` or `adopt`. One that needs an approval leaves its question for the call's repeat."""
+"""Check whether an agent may run `undo`, `redo` or `adopt` on the changes that the command would affect.
+
+The command is already running, so the user cannot be prompted. If it needs the user's approval, it is refused and the
+question is stored. The user is then asked when the agent repeats the call.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +33,10 @@ from synapse_hub.guard.rules.model.owners import PERSON, Owner
 
 
 class CommandChecks:
-    """Not for the event loop. Methods raise `Rejected` to refuse. Only `check_claims` may ask another hub."""
+    """The checks that synapse-git's own commands request from the hub. Methods raise `Rejected` to refuse.
+
+    Do not call them on the event loop. Only `check_claims` may contact another hub.
+    """
 
     def __init__(self, guard: Guard) -> None:
         self.queue = PublishQueue(guard.services, guard.checkouts, guard.sessions)
@@ -38,7 +45,10 @@ class CommandChecks:
         self._sessions = guard.sessions
 
     def check_claims(self, agent: str, here: Checkout, files: Sequence[str]) -> None:
-        """The undo of a commit, and a redo, are new edits of ``files``. Also raises: SynapseError."""
+        """Check others' claims on ``files`` as for an edit. The undo of a commit, and a redo, count as new edits.
+
+        Raises: Rejected, SynapseError.
+        """
         paths = self._without_exempt(agent, here, in_tree(files, here))
         facts: list[Fact] = list(map(Question, self._claims.persons.questions(agent, here, paths)))
         if problem := self._claims.judge_edit(agent, here, paths, tells_holder=False):
@@ -46,28 +56,31 @@ class CommandChecks:
         self._enforce(agent, "", facts, "SCOPE_CONFLICT")
 
     def check_removal(self, agent: str, here: Checkout, command: str, files: Sequence[str]) -> None:
-        """``command`` would remove the person's lines from ``files``."""
+        """Check that the agent's ``command`` may remove the user's lines from ``files``."""
         self._enforce(agent, command, [NamedWork("undo", Place(here.root), PERSON, tuple(files))])
 
     def check_undo(self, here: Checkout, request: UndoRequest, work: Work, targets: Targets) -> None:
-        """Check the planned writes of an undo, by whose lines they take."""
+        """Check that the agent may undo the lines that the planned writes (``targets``) would take away."""
         if not request.actor:
             return
         passed = passed_work.taken_by_undo(self._claims.lines, here, request, work, targets)
-        facts = self._of_writers("undo", here, request, targets, passed)
+        facts = self._affected_work("undo", here, request, targets, passed)
         if request.with_doubtful or request.with_corrections:
             facts.append(NamedWork("undo", Place(here.root), Owner(Relation.DOUBTFUL), tuple(sorted(targets))))
         self._enforce(request.actor, "undo", facts, is_dry_run=request.dry_run)
 
     def check_redo(self, here: Checkout, request: UndoRequest, work: Work, targets: Targets) -> None:
-        """The same for reversing the undo of ``request.writer``."""
+        """Check that the agent may reverse the undo of the changes of ``request.writer``."""
         if request.actor:
             passed = passed_work.taken_by_redo(self._claims.lines, here, request, work, targets)
-            facts = self._of_writers("redo", here, request, targets, passed)
+            facts = self._affected_work("redo", here, request, targets, passed)
             self._enforce(request.actor, "redo", facts, is_dry_run=request.dry_run)
 
     def check_adoption(self, here: Checkout, request: AdoptRequest, writers: dict[str, list[Writer]]) -> None:
-        """The agent corrects a writer as only the person may. ``writers``: those that would change, by file."""
+        """Check that the agent may change who is recorded as the writer of some lines, which is the user's decision.
+
+        ``writers`` maps each file to the recorded writers that would be replaced.
+        """
         view, paths_by_holder = self._sessions.viewpoint(request.actor), dict[Owner, list[str]]()
         for path, chosen in writers.items():
             for holder in {owners.of_writer(writer, view) for writer in chosen}:
@@ -77,7 +90,7 @@ class CommandChecks:
             facts.append(NamedWork("adopt", Place(here.root), holder, tuple(paths), receiver=request.receiver))
         self._enforce(request.actor, "adopt", facts)
 
-    def _of_writers(
+    def _affected_work(
         self,
         action: Literal["undo", "redo"],
         here: Checkout,
@@ -85,7 +98,7 @@ class CommandChecks:
         targets: Targets,
         passed: passed_work.BySuccessor,
     ) -> list[NamedWork]:
-        """The named writer's work, and what of it has passed to others."""
+        """Return one fact for the changes of ``request.writer``, and one for each agent that has taken some over."""
         view, place = self._sessions.viewpoint(request.actor), Place(here.root, agent=request.actor)
         holder = owners.of_named(request.writer, view, here.outer.root)
         facts = (
@@ -113,7 +126,11 @@ class CommandChecks:
             raise Rejected(explanation.code or reason, detail, fix) from denied
 
     def _without_exempt(self, agent: str, here: Checkout, paths: list[str]) -> list[str]:
-        """Leave out what the agent's session holds, and what edits have claimed here: an undo keeps their lines."""
+        """Return ``paths`` without the files whose claims do not stand in the way of an undo.
+
+        Those are the claims of the agent's own session, and automatic claims that edits took in this checkout. An undo
+        keeps the lines of those edits.
+        """
         for claim in self._claims.machine.around(here.namespace(), here.tree()):
             if claim.kind is ClaimKind.AUTOMATIC or agent_names.related(claim.owner, agent):
                 scope = Paths(claim.scope())

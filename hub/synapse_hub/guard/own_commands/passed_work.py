@@ -1,7 +1,10 @@
-"""Find the lines that an undo or a redo would take although they have passed to another agent.
+"""Find the lines that an undo or a redo would remove although they now belong to another agent.
 
-Both choose lines by who wrote them. So a right to the writer's work is not enough, even for the writer itself.
-Nothing here asks another hub, so it may run while the checkout is locked.
+Say Ana hands her uncommitted changes over to Ben. The lines have then "passed" to Ben, who is her "successor". Undo and
+redo select lines by who wrote them, so an undo of Ana's changes would remove what is now Ben's. The right to undo Ana's
+changes is therefore not enough, even for Ana herself.
+
+Nothing here contacts another hub, so this code may run while the checkout is locked.
 """
 
 from __future__ import annotations
@@ -27,10 +30,11 @@ _IsHurt = Callable[[FileWork, set[Writer]], bool]
 def taken_by_undo(
     claims: LineClaims, here: Checkout, request: UndoRequest, work: Work, targets: Targets
 ) -> BySuccessor:
-    """Look at the planned writes of an undo."""
+    """Return, for each successor, the files in which the planned writes of an undo would remove its lines."""
 
     def is_hurt(file: FileWork, passed: set[Writer]) -> bool:
-        # The writer may have added more since. Then only the text tells which of its changes would go.
+        # The writer may have added more lines since the handover. Then only a look at the planned content shows whether
+        # the undo removes any of the lines that were handed over.
         has_passed_all = not any(map(request.selects, file.owners - passed))
         return has_passed_all or held_lines.loses_changes(file, targets[file.path], passed)
 
@@ -40,7 +44,7 @@ def taken_by_undo(
 def taken_by_redo(
     claims: LineClaims, here: Checkout, request: UndoRequest, work: Work, targets: Targets
 ) -> BySuccessor:
-    """The same for reversing the undo of ``request.writer``."""
+    """Return, for each successor, the files in which reversing the undo of ``request.writer`` removes its lines."""
 
     def is_hurt(file: FileWork, passed: set[Writer]) -> bool:
         return held_lines.loses_changes(file, targets[file.path], passed)
@@ -60,8 +64,8 @@ def _taken(
 
 
 def _passed(claims: LineClaims, here: Checkout, request: UndoRequest, file: FileWork) -> dict[str, set[Writer]]:
-    """By successor, the undone writers whose changes it has in this file."""
-    # A run, or an agent without hooks, has passed lines only while it holds the file.
+    """Return the writers in ``file`` that the request selects and that have a successor, grouped by successor."""
+    # A `synapse-git run`, or an agent without hooks, counts as a successor only while it has a claim on the file.
     sessions, held = claims.sessions, claims.claims_on(here, file.path)
     holders = [claim.owner for claim in held if not sessions.is_held_for(request.actor, claim)]
     view = Viewpoint(sessions.actors, request.actor, holders)

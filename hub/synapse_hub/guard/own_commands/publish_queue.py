@@ -1,7 +1,11 @@
-"""Let the calls that test and then publish go one at a time, so that none is overtaken during its tests.
+"""Queue the tool calls that run tests and then publish, so that they go one at a time.
 
-The queue only saves work. It refuses nothing, is in no graph of waits, and is not stored. Nobody reports the end of a
-place: each poll of a waiting command checks the places before its own.
+Say Ana and Ben both rebase, test and push to main. If Ben pushes during Ana's tests, her push is rejected and she must
+test again. So the later call waits inside its `land` or `alone` command, which calls `PublishQueue.join` and then
+`PublishQueue.poll`. A "place" is one call's entry in the queue.
+
+The queue only saves work. It refuses nothing, takes no part in deadlock detection, and is not stored. Nobody reports
+that a call has finished with its place. Instead, each poll checks the places ahead of the polling call.
 """
 
 from __future__ import annotations
@@ -29,7 +33,7 @@ class _Process(NamedTuple):
 
 
 class _Caller(NamedTuple):
-    """One run of a tool call. Calls without an id of their own share ``call_id`` with their repeats."""
+    """One run of a tool call. If a call has no id of its own, its repeats have the same ``call_id``."""
 
     agent: str
     call_id: str
@@ -40,9 +44,11 @@ class _Caller(NamedTuple):
 class _QueuedCall:
     """A call's place in the queue.
 
-    ``start``: a revision without the call's work. It is resolved to a commit when the wait ends.
-    ``waiter``: its command, for as long as that waits.
-    ``has_left``: the call runs on without a place, and does not get another in this checkout.
+    Attributes:
+        start: a revision that lacks the commits that the call will publish. It is resolved to a commit when the
+            wait ends.
+        waiter: the process of the waiting command. None once the wait has ended.
+        has_left: the call continues without a place, and does not get another one in this checkout.
     """
 
     caller: _Caller
@@ -55,7 +61,7 @@ class _QueuedCall:
 
 
 class PublishQueue:
-    """The queues of all repositories. Safe for several threads; not for the event loop."""
+    """The queues of all repositories. It is thread-safe, but must not be called on the event loop."""
 
     def __init__(self, services: Services, checkouts: Checkouts, sessions: Sessions) -> None:
         self._services = services
@@ -67,22 +73,23 @@ class PublishQueue:
         self._places: dict[_Caller, _QueuedCall] = {}
 
     def join(self, agent: str, pid: int, root: str, base: str) -> list[str]:
-        """Queue the call that runs the command ``pid``, and list the agents before it. Empty if it may go on.
+        """Queue the call that runs the process ``pid``, and return the agents ahead of it. If none, it may proceed.
 
-        ``base``: see `publish_targets.find`. Raises: SynapseError.
+        For ``base``, see `publish_targets.find`. Raises: SynapseError.
         """
         place = self._find_or_add(agent, pid, root, base)
         if place is None or place.has_left:
             return []
         place.waiter = _process(pid)
-        # The work of a call with `land` may be committed already. After `alone`, the commit is still to come.
+        # A call that waits in `land` may have committed already, so HEAD may contain the commits to publish. A call
+        # that waits in `alone` has yet to commit.
         place.start = place.target.ref if base and place.target.ref else "HEAD"
         return self.poll(pid)
 
     def poll(self, pid: int, *, gives_up: bool = False) -> list[str]:
-        """List the agents before the waiting command ``pid``. ``gives_up``: its call goes on without a place.
+        """Return the agents ahead of the waiting process ``pid``. Raises: SynapseError.
 
-        Raises: SynapseError.
+        With ``gives_up``, the process's call leaves the queue and continues without a place.
         """
         with self._lock:
             self._places = {caller: place for caller, place in self._places.items() if self._is_open(place)}
@@ -104,9 +111,10 @@ class PublishQueue:
         return list(dict.fromkeys(ahead))
 
     def _find_or_add(self, agent: str, pid: int, root: str, base: str) -> _QueuedCall | None:
-        """Find the call's place, or give it the last one. None if it need not queue."""
+        """Return the call's place, adding one at the end of the queue if needed. Return None if it need not queue."""
         call = process_calls.find(self._env, agent, pid)
-        if call is None or call.began < self._started_at:  # it may have waited at an earlier hub already
+        # A call that began before this hub started may already have waited in the queue of the previous hub.
+        if call is None or call.began < self._started_at:
             return None
         shell = _shell_of(call, pid)
         if shell is None:
@@ -126,17 +134,21 @@ class PublishQueue:
         return place
 
     def _is_open(self, place: _QueuedCall) -> bool:
-        """Does the call still run? Not every end has a hook, and some agents keep one shell for all calls."""
+        """Return true if the call is still running.
+
+        Two checks are needed. No hook reports the end of some calls, so the call may stay listed. And some agents keep
+        one shell for all calls, so the shell may outlive the call.
+        """
         agent, call_id, shell = place.caller
         calls = running_calls.of(self._env, agent)
         is_listed = any((call.id, call.began) == (call_id, place.began) for call in calls)
         return is_listed and processes.is_running(*shell)
 
     def _is_done(self, place: _QueuedCall) -> bool:
-        """Has a call that still runs no more use for its place?"""
+        """Return true if a call that is still running no longer needs its place."""
         if waiter := place.waiter:
             return not processes.is_running(*waiter)
-        # Its commit may need that of a call behind it.
+        # The call is waiting to commit. It may be waiting for the commit of a call behind it, so let that call proceed.
         for request in self._services.waiters.commits.all():
             if request.agent == place.caller.agent and request.terms.at >= place.began:
                 return True
@@ -144,7 +156,7 @@ class PublishQueue:
 
 
 def _has_pushed(place: _QueuedCall) -> bool:
-    """Has the remote-tracking branch the call's commit?"""
+    """Return true if the remote-tracking branch contains the commit that the call set out to publish."""
     repository, head = place.here.common_dir, refs.head(place.here.git_dir)
     if not place.target.ref or not head or not ancestry.contains(repository, place.target.ref, head, if_missing=False):
         return False
@@ -152,13 +164,16 @@ def _has_pushed(place: _QueuedCall) -> bool:
 
 
 def _shell_of(call: RunningCall, pid: int) -> _Process | None:
-    """Find the outermost process of ``call`` above ``pid``. Without one, the parent is a shell that the agent keeps."""
+    """Return the outermost ancestor of ``pid`` that ``call`` has started.
+
+    If there is none, the agent keeps one shell for all its calls. That shell is the parent of ``pid``, and is returned.
+    """
     pids, _ = running_calls.ancestry(pid, call.agent_pid)
-    above = pids[1:]
-    started = [ancestor for ancestor in above if call.may_have_started(processes.started_at(ancestor) or 0.0)]
+    ancestors = pids[1:]
+    started = [ancestor for ancestor in ancestors if call.may_have_started(processes.started_at(ancestor) or 0.0)]
     if started:
         return _process(started[-1])
-    return _process(above[0]) if above else None
+    return _process(ancestors[0]) if ancestors else None
 
 
 def _process(pid: int) -> _Process | None:
