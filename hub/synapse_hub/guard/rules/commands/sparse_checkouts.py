@@ -1,7 +1,8 @@
-"""Foresee which files ``git sparse-checkout`` deletes, and express that as a ``git clean``.
+"""Predict which files ``git sparse-checkout`` deletes, and express that as an equivalent ``git clean``.
 
-In cone mode, Git removes each tracked directory outside the cone, with the ignored files in it. Its ``clean`` also
-removes those that have untracked files. Without a cone, only unchanged tracked files leave.
+In cone mode, Git removes each tracked directory outside the cone, including the ignored files in it. ``git
+sparse-checkout clean`` also removes directories that have untracked files. Outside cone mode, only unchanged tracked
+files are removed, so nothing can be lost.
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ from synapse_hub.shell.model.effects import Cleans, Sparsifies
 
 
 class _Sparsity(NamedTuple):
-    """``directories``: the cone, relative to the checkout's top."""
+    """The sparse-checkout state of a checkout. ``directories`` is the cone, relative to the checkout's root."""
 
     is_on: bool = False
     is_cone: bool = True
@@ -25,13 +26,17 @@ class _Sparsity(NamedTuple):
 
 
 class SparseCheckouts:
-    """Follows the cone of each checkout through one command line."""
+    """Tracks the cone of each checkout through the commands of one command line."""
 
     def __init__(self) -> None:
         self._by_root: dict[str, _Sparsity] = {}
 
     def apply(self, directory: str, effect: Sparsifies, *, may_be_tidier: bool) -> Iterator[Cleans]:
-        """``may_be_tidier``: the line may by then have put away what keeps a directory. Raises: CheckoutError."""
+        """Update the tracked cone, and yield a ``git clean`` of the directories that Git would remove.
+
+        Git keeps a directory that has modified or untracked files. ``may_be_tidier`` means that earlier commands may
+        have committed or removed those files, so they are not counted on. Raises: CheckoutError.
+        """
         if not os.path.isdir(directory) or not layout.is_below_guard(directory):
             return
         directory = os.path.realpath(directory)
@@ -48,9 +53,9 @@ class SparseCheckouts:
             if effect.verb != "clean":
                 untracked = _files(root, "--others", "--exclude-standard")
         if removed := _outside(root, after.directories, modified) - _parents(untracked):
-            which = "-x" if effect.verb == "clean" else "-X"
+            ignored_option = "-x" if effect.verb == "clean" else "-X"
             specs = [f":(top,literal){path}/" for path in sorted(removed)]
-            yield Cleans(("-d", which, "-f", "-f", "--", *specs), spelled_out=False)
+            yield Cleans(("-d", ignored_option, "-f", "-f", "--", *specs), spelled_out=False)
 
 
 def _read(root: str) -> _Sparsity:
@@ -66,10 +71,10 @@ def _is_set(root: str, key: str) -> bool:
 
 
 def _changed(before: _Sparsity, effect: Sparsifies, prefix: str) -> _Sparsity:
-    """``prefix``: where in the checkout the command runs."""
+    """Return the state after ``effect``. ``prefix`` is the command's directory, relative to the checkout's root."""
     if effect.verb == "disable":
         return _Sparsity()
-    directories = {os.path.normpath(f"{prefix}/{typed}") for typed in effect.directories}
+    directories = {os.path.normpath(f"{prefix}/{argument}") for argument in effect.directories}
     if effect.verb != "set":
         directories |= before.directories
     is_cone = before.is_cone if effect.cone is None else effect.cone
@@ -77,25 +82,25 @@ def _changed(before: _Sparsity, effect: Sparsifies, prefix: str) -> _Sparsity:
 
 
 def _outside(root: str, cone: frozenset[str], modified: set[str]) -> set[str]:
-    """The topmost tracked directories on the disk that have no part of the cone, and no modified file."""
+    """Return the topmost tracked directories on disk that contain no part of the cone, and no modified file."""
     staying = _parents([*cone, *modified])
-    found = set()
+    outside = set()
     for path in _parents(_files(root, "--cached")) - staying:
-        above = _parents([path])
-        if above <= staying and cone.isdisjoint([path, *above]) and os.path.isdir(f"{root}/{path}"):
-            found.add(path)
-    return found
+        ancestors = _parents([path])
+        if ancestors <= staying and cone.isdisjoint([path, *ancestors]) and os.path.isdir(f"{root}/{path}"):
+            outside.add(path)
+    return outside
 
 
 def _parents(paths: Iterable[str]) -> set[str]:
-    """All directories that contain one of ``paths``, except the checkout's top."""
-    found = set()
+    """Return all directories that contain one of ``paths``, except the checkout's root."""
+    parents = set()
     for path in paths:
         parent = os.path.dirname(path)
-        while parent and parent not in found:
-            found.add(parent)
+        while parent and parent not in parents:
+            parents.add(parent)
             parent = os.path.dirname(parent)
-    return found
+    return parents
 
 
 def _files(root: str, *options: str) -> set[str]:

@@ -1,4 +1,7 @@
-"""The one table from commands to effects. It needs neither Git nor a hub, so it also serves when those have failed."""
+"""Map any shell command to its effects, such as removing files or moving a branch. Start at `step_of`.
+
+This needs neither Git nor a hub, so it can also be used when those have failed.
+"""
 
 from __future__ import annotations
 
@@ -59,7 +62,7 @@ from synapse_hub.shell.model.effects import (
 
 
 def step_of(command: ShellCommand) -> Step:
-    """What a command would do, going by its words."""
+    """Return a step with the effects that ``command`` would have, judging only by its words."""
     files = tuple(_on_files(command))
     if called := own_call(command):
         step = own_step(*called)
@@ -79,7 +82,7 @@ def step_of(command: ShellCommand) -> Step:
 
 
 def endangered(step: Step) -> list[str]:
-    """The places where ``step`` may discard something; '' stands for one that only the shell knows."""
+    """Return the paths at which ``step`` may discard something. '' stands for a path that only the shell knows."""
     return [place for effect in step.effects for place in _endangered(effect, step.directory)]
 
 
@@ -92,7 +95,7 @@ def _endangered(effect: Effect, directory: str) -> list[str]:
         case IfTurnedOff(_, then):
             return _endangered(then, directory)
         case IfPath(_, then, otherwise):
-            return [place for one in (*then, *otherwise) for place in _endangered(one, directory)]
+            return [place for inner_effect in (*then, *otherwise) for place in _endangered(inner_effect, directory)]
         case Discards() | Cleans() | GivesUp() | TakesStash() | MovesBranch() | ForcePushes() | RemovesWorktree():
             return [directory]
         case EndsPullRequest() | ResetsToRemote() | Sparsifies() | Rewrites(drops=True):
@@ -112,7 +115,7 @@ def _endangered(effect: Effect, directory: str) -> list[str]:
 
 
 def _on_files(command: ShellCommand) -> Iterator[Effect]:
-    """Removals of one kind become one effect, so that they are looked up together."""
+    """Yield the command's effects on files. Similar removals become one effect, so that they are looked up together."""
     removed = defaultdict[tuple[str, bool], list[FileChange]](list)
     for change in command.changes:
         if not change.path:

@@ -1,6 +1,8 @@
-"""Recognise build output without the edit history, which cannot be written on a full disk.
+"""Recognise build output without consulting the edit history.
 
-The history never copies what is in an ignored directory that tools fill. Deleting that is how an agent makes room.
+On a full disk, the edit history cannot be written, and so the usual check of a removal fails. But deleting build output
+is how an agent makes room. That can be allowed: the history never keeps copies of files in an ignored directory that
+tools generate.
 """
 
 from __future__ import annotations
@@ -20,12 +22,15 @@ _DEADLINE_S = 1.0
 
 
 def is_all(paths: Collection[str]) -> bool:
-    """Are all these absolute paths build output in guarded checkouts? False if Git cannot confirm that in time."""
+    """Return true if all these absolute paths are build output in guarded checkouts.
+
+    Return false if Git cannot confirm that in time.
+    """
     # With a trailing slash, `rm` follows a link. So both the link and its target count.
     places = {os.path.realpath(path) for path in paths}
     for link in filter(os.path.islink, map(os.path.normpath, paths)):
         places.add(os.path.join(os.path.realpath(os.path.dirname(link)), os.path.basename(link)))
-    selection_at, is_left_out = cache(RecordingRules.read), cache(_is_left_out)
+    rules_at, is_left_out = cache(RecordingRules.read), cache(_is_left_out)
     try:
         with git.deadline(_DEADLINE_S):
             for place in places:
@@ -33,7 +38,7 @@ def is_all(paths: Collection[str]) -> bool:
                 if not root:
                     return False
                 names = repo_paths.upwards(os.path.relpath(place, root))
-                directories = [name for name in names if name and selection_at(root).looks_rebuildable(root, name)]
+                directories = [name for name in names if name and rules_at(root).looks_rebuildable(root, name)]
                 if not any(is_left_out(root, directory) for directory in reversed(directories)):
                     return False
                 if _may_hold_repository(place, root):
@@ -44,7 +49,7 @@ def is_all(paths: Collection[str]) -> bool:
 
 
 def _is_left_out(root: str, directory: str) -> bool:
-    """Does Git ignore the directory and all that is in it? Raises: CheckoutError."""
+    """Return true if Git ignores the directory and everything in it. Raises: CheckoutError."""
     full = f"{root}/{directory}"
     if os.path.islink(full) or not os.path.isdir(full):
         return False
@@ -56,7 +61,10 @@ def _is_left_out(root: str, directory: str) -> bool:
 
 
 def _may_hold_repository(place: str, root: str) -> bool:
-    """Search for a clone or a worktree. Those that a package manager has made do not count."""
+    """Return true if ``place`` contains a clone or a worktree, or if the search runs out of time.
+
+    Clones that a package manager has made do not count.
+    """
     if os.path.lexists(f"{place}/.git"):
         return True
     if os.path.islink(place) or selection.is_dependency(os.path.relpath(place, root)):

@@ -1,4 +1,8 @@
-"""What a command would damage that everybody needs: the git dir, its locks and operations, and the guard's hooks."""
+"""Find the damage that a command would do to state that everybody in a repository relies on.
+
+That state is the Git directory with its locks, an operation in progress (such as a rebase), and the guard's hooks. For
+example, ``rm .git/index.lock`` is harmful while a Git process holds that lock. Start at `changed`.
+"""
 
 from __future__ import annotations
 
@@ -18,29 +22,31 @@ from synapse_hub.guard.rules.model.check_context import CheckContext
 from synapse_hub.guard.rules.model.facts import Damage, Fact, Operation, PrunedWorktree
 from synapse_hub.shell.model.effects import GivesUp, PrunesWorktrees
 
-# Where agents find our hooks in a checkout. Git ignores these files, so it cleans them away.
+# The files in a checkout from which agent programs load our hooks. Git ignores these files, so `git clean -x` deletes
+# them.
 _AGENT_HOOKS = tuple(program.untracked or program.project for program in PROGRAMS.values())
 _VITAL = ("objects", "refs", "reftable", "packed-refs", "logs", "HEAD", "index", "commondir", "gitdir", "synapse")
 _MAX_READ_BYTES = 1 << 20
 
 
 def changed(ctx: CheckContext, paths: Sequence[str], *, removes: bool) -> Iterator[Fact]:
-    """``paths``: absolute; they are written, or removed with all that is in them."""
+    """Yield the damage done by writing the absolute ``paths`` or, with ``removes``, by removing them recursively."""
     for path in unlinked(paths) if removes else resolved(paths):
-        top, found, rest = f"{path}/".partition("/.git/")
-        if found and (root := _worktree_in_git_dir(path, f"{top}/.git")):
-            inner, found, rest = f"{path}/".removeprefix(root).partition("/.git/")
+        top, in_git_dir, rest = f"{path}/".partition("/.git/")
+        # A linked worktree may itself lie inside `.git`. Its ordinary files are not part of the Git directory.
+        if in_git_dir and (root := _worktree_in_git_dir(path, f"{top}/.git")):
+            inner, in_git_dir, rest = f"{path}/".removeprefix(root).partition("/.git/")
             top = root + inner
         if removes and not os.path.lexists(path):
             continue
-        if found and (here := ctx.checkout(top)) and here.root == top:
+        if in_git_dir and (here := ctx.checkout(top)) and here.root == top:
             yield from _in_git_dir(ctx, here, path, rest.split("/")[:-1], removes=removes)
         elif removes and ctx.home and not repo_paths.covers(path, ctx.home.root):
             yield from agent_hooks(ctx.home, [path])
 
 
 def _worktree_in_git_dir(path: str, outer_git_dir: str) -> str:
-    """The root of the registered worktree below ``outer_git_dir`` that has ``path``; '' for none."""
+    """Return the root of the registered worktree inside ``outer_git_dir`` that contains ``path``, or '' if none."""
     root = checkout.root_around(os.path.dirname(path))
     if not root or not root.startswith(f"{outer_git_dir}/"):
         return ""
@@ -58,20 +64,23 @@ def _worktree_in_git_dir(path: str, outer_git_dir: str) -> str:
 
 
 def unlinked(paths: Sequence[str]) -> list[str]:
-    """Each path with the links above it resolved. Removing a link leaves what it leads to."""
+    """Resolve the symlinks in the parent directories of each path, but not in its last component.
+
+    Removing a symlink does not remove its target.
+    """
     folders = {folder: os.path.realpath(folder) for folder in set(map(os.path.dirname, paths))}
     return [os.path.join(folders[folder], name) for folder, name in map(os.path.split, paths)]
 
 
 def agent_hooks(here: Checkout, removed: Sequence[str]) -> Iterator[Fact]:
-    """Those of our hooks for agents that lie in the absolute paths ``removed``."""
+    """Yield a `Damage` for each file with our agent hooks that lies within the absolute paths ``removed``."""
     for path in (f"{here.root}/{name}" for name in _AGENT_HOOKS):
-        if any(repo_paths.covers(one, path) for one in removed) and b"synapse-git" in _content(path):
+        if any(repo_paths.covers(removed_path, path) for removed_path in removed) and b"synapse-git" in _content(path):
             yield Damage(path, "agent hooks")
 
 
 def operation(ctx: CheckContext, here: Checkout, *, gives_up: bool = False) -> Iterator[Operation]:
-    """The rebase or bisection that is in progress in ``here``, if there is one."""
+    """Yield the rebase or bisection that is in progress in ``here``, if there is one."""
     if key := rebase_key(here.git_dir):
         onto = operations.rebase_base(here.git_dir)
         kind = "rebase" if onto else "bisection"
@@ -80,14 +89,17 @@ def operation(ctx: CheckContext, here: Checkout, *, gives_up: bool = False) -> I
 
 
 def open_merge(ctx: CheckContext, here: Checkout) -> Iterator[Operation]:
-    """The merge, pick or revert that waits for its commit. A stash, reset or checkout silently ends it."""
+    """Yield the merge, cherry-pick or revert that is waiting for its commit, if there is one.
+
+    A stash, a reset or a checkout would silently end it.
+    """
     for key, name in open_merges(here.git_dir).items():
         if not _ends_earlier(ctx, here, name):
             yield Operation(name, ctx.maker(here, "rebase", key))
 
 
 def _ends_earlier(ctx: CheckContext, here: Checkout, name: str) -> bool:
-    """Does the command line abort, commit or continue the operation ``name`` before this step?"""
+    """Return true if an earlier command of the command line aborts, commits or continues the operation ``name``."""
     if any(isinstance(effect, GivesUp) for _, effect in ctx.earlier_effects(here)):
         return True
     for step in ctx.earlier:
@@ -98,7 +110,10 @@ def _ends_earlier(ctx: CheckContext, here: Checkout, name: str) -> bool:
 
 
 def pruned(ctx: CheckContext, here: Checkout, effect: PrunesWorktrees) -> Iterator[PrunedWorktree]:
-    """The worktrees that Git would forget although they exist under another path, or may exist out of sight."""
+    """Yield the worktrees that ``git worktree prune`` would forget although they may still exist.
+
+    Such a worktree has been moved to another path, or may exist where this process cannot see it.
+    """
     for worktree in unseen_worktrees.of(here.common_dir):
         if worktree.is_locked or effect.root not in ("", os.path.realpath(worktree.recorded)):
             continue
@@ -107,14 +122,17 @@ def pruned(ctx: CheckContext, here: Checkout, effect: PrunesWorktrees) -> Iterat
 
 
 def _may_be_on_other_side(ctx: CheckContext, here: Checkout, worktree: Unseen) -> bool:
-    """One that this side's history has recorded was in sight once, and so has really been deleted."""
+    """Return true if a missing worktree may exist on the other side of a host and container that share the repository.
+
+    If this side's edit history has recorded the worktree, it was once visible here, and so has really been deleted.
+    """
     if not unseen_worktrees.has_other_side(here.outer.common_dir):
         return False
     return ctx.work.histories.of(here).store.worktree_at(worktree.recorded) is None
 
 
 def _in_git_dir(ctx: CheckContext, here: Checkout, path: str, names: Sequence[str], *, removes: bool) -> Iterator[Fact]:
-    """``names``: the components of ``path`` below ``.git``."""
+    """Yield the damage done by changing ``path``. ``names`` are the components of ``path`` below ``.git``."""
     if not names:
         yield Damage(path, "git dir" if os.path.isdir(path) else "worktree record")
     elif path.endswith(".lock"):
@@ -137,7 +155,10 @@ def _in_git_dir(ctx: CheckContext, here: Checkout, path: str, names: Sequence[st
 
 
 def _in_records(ctx: CheckContext, here: Checkout, path: str, names: Sequence[str], *, removes: bool) -> Iterator[Fact]:
-    """The record of a worktree that is gone may go."""
+    """Yield the damage done by changing ``path`` in ``.git/worktrees``, where Git keeps a record of each worktree.
+
+    ``names`` are the components below that folder. The record of a worktree that no longer exists may be removed.
+    """
     for worktree in unseen_worktrees.of(here.common_dir):
         if not removes or not repo_paths.covers(path, os.path.realpath(worktree.git_dir)):
             continue
@@ -158,12 +179,13 @@ def _in_records(ctx: CheckContext, here: Checkout, path: str, names: Sequence[st
 
 
 def _has_submodule_in(ctx: CheckContext, here: Checkout, path: str) -> bool:
-    """The usual recipe removes a submodule's git dir after `git submodule deinit` or `git rm`."""
+    """Return true if ``path`` overlaps the Git directory of a submodule that is still in use."""
+    # The usual way to remove a submodule deletes its Git directory after `git submodule deinit` or `git rm`.
     if any(step.name in ("git submodule deinit", "git rm") for step in ctx.earlier):
         return False
     tree = ctx.work.checkout(here).recorder.tree
     git_dirs = [os.path.realpath(checkout.at(tree.full(inner))) for inner in tree.submodules()]
-    return any(repo_paths.covers(path, one) or repo_paths.covers(one, path) for one in git_dirs)
+    return any(repo_paths.covers(path, git_dir) or repo_paths.covers(git_dir, path) for git_dir in git_dirs)
 
 
 def _content(path: str) -> bytes:

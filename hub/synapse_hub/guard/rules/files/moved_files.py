@@ -1,6 +1,7 @@
 """Follow moved files through the rest of a command line, to find those that it then deletes.
 
-The look-up of the later step cannot find them, since their new names do not exist yet.
+In ``mv a.py old.py && rm old.py``, the move looks harmless. The check of ``rm`` finds nothing either, since old.py does
+not exist yet. Start at `deleted_later`. A "step" is one command of the command line.
 """
 
 from __future__ import annotations
@@ -17,12 +18,12 @@ from synapse_hub.guard.rules.model.check_context import CheckContext
 from synapse_hub.shell.model.command import joined
 from synapse_hub.shell.model.effects import Cleans, Discards, Effect, Removes, Stages, Step, Writes
 
-# By its present path, the places at which a file's content will be.
+# Maps each file's present path to all the paths that will have its content.
 _Places = dict[str, set[str]]
 
 
 def deleted_later(ctx: CheckContext, move: Removes, files: Iterable[str]) -> set[str]:
-    """Those of the absolute ``files`` of which no copy is left at the end of the line. Raises: CheckoutError."""
+    """Return the absolute ``files`` of which no copy is left when the command line ends. Raises: CheckoutError."""
     later = ctx.later_steps()
     if not move.moved_to or not later:
         return set()
@@ -35,11 +36,11 @@ def deleted_later(ctx: CheckContext, move: Removes, files: Iterable[str]) -> set
             if isinstance(effect, Cleans) and not is_staged:
                 _delete(places, [*_cleaned(step, effect, unlinked(move.new_names))])
             _follow(places, step, effect)
-    return {file for file, left in places.items() if not left}
+    return {file for file, copies in places.items() if not copies}
 
 
 def _may_stage(step: Step, stages: Stages, new_names: Sequence[str]) -> bool:
-    """May the step add one of the untracked ``new_names`` to the index, where ``git clean`` spares it?"""
+    """Return true if the step may stage one of the untracked ``new_names``. ``git clean`` spares a staged file."""
     if not stages.pathspecs:
         return True
     for spec in stages.pathspecs if stages.new_files else ():
@@ -52,6 +53,7 @@ def _may_stage(step: Step, stages: Stages, new_names: Sequence[str]) -> bool:
 
 
 def _follow(places: _Places, step: Step, effect: Effect) -> None:
+    """Update ``places`` for one effect that moves, copies, overwrites or deletes files."""
     match effect:
         case Removes(paths, moved_to=""):
             _delete(places, paths)
@@ -64,9 +66,9 @@ def _follow(places: _Places, step: Step, effect: Effect) -> None:
         case Writes(path, in_place, source):
             (target,) = unlinked([path])
             if not in_place:
-                for left in places.values():
-                    left.discard(target)
-            elif places.get(target):  # it is written back from its copy, as by `sed … a.bak >a`
+                for copies in places.values():
+                    copies.discard(target)
+            elif places.get(target):  # the file is restored from its copy, as by `sed … a.bak >a`
                 places[target].add(target)
             if source:
                 _copy(places, source, path)
@@ -82,24 +84,27 @@ def _new_names(step: Step, move: Removes) -> Sequence[str]:
 
 def _copy(places: _Places, source: str, target: str) -> None:
     source, target = unlinked([source, target])
-    for left in places.values():
-        for place in [*left]:
+    for copies in places.values():
+        for place in [*copies]:
             if matched := _match(source, place):
-                keeps_name = matched != source  # a wildcard is copied into a directory
+                keeps_name = matched != source  # a wildcard's matches are copied into a directory
                 new = joined(os.path.dirname(target), os.path.basename(matched)) if keeps_name else target
-                left.add(new + place.removeprefix(matched))
+                copies.add(new + place.removeprefix(matched))
 
 
 def _delete(places: _Places, paths: Sequence[str]) -> None:
     for path in unlinked(paths):
-        for left in places.values():
-            left -= {place for place in left if _match(path, place)}
+        for copies in places.values():
+            copies -= {place for place in copies if _match(path, place)}
 
 
 def _match(operand: str, place: str) -> str:
-    """``place`` or the directory above it that ``operand`` names; else ''.
+    """Return the path that ``operand`` matches, if that is ``place`` or a directory above it. Otherwise return ''.
 
-    A wildcard below a new name is still unexpanded, since nothing matches it yet.
+    ``operand`` may contain a wildcard. One below a new name is still unexpanded, since nothing matches it yet.
+
+    >>> _match("/repo/old/*", "/repo/old/src/a.py")
+    '/repo/old/src'
     """
     if repo_paths.covers(operand, place):
         return operand
@@ -110,7 +115,7 @@ def _match(operand: str, place: str) -> str:
 
 
 def _cleaned(step: Step, clean: Cleans, new_names: Sequence[str]) -> Iterator[str]:
-    """Those of the untracked ``new_names`` that a ``git clean`` may take, or the parts of them that it names."""
+    """Yield the untracked ``new_names`` that a ``git clean`` may delete, or the paths inside them that it names."""
     if not step.directory:
         return
     directory = os.path.realpath(step.directory)

@@ -1,4 +1,8 @@
-"""What a removal takes outside the guarded checkouts: the home directory, repositories, or the user's folders."""
+"""Detect a removal of something valuable outside the guarded checkouts.
+
+The edit history has no copy of such files. This module looks for the home directory, for Git repositories that the
+agent did not create, and for the user's own folders.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +29,10 @@ _WRITTEN_ONCE = ("description", "hooks", "info", "config")
 
 
 def removed(ctx: CheckContext, effect: Removes) -> Iterator[RemovedRepositories | RemovedFolders]:
-    """What lies in a guarded checkout is left to its history, which knows whose it is."""
+    """Yield a fact if the removal includes the home directory, a repository or a folder of the user.
+
+    Paths in a guarded checkout are skipped. Its edit history knows whose they are, and they are checked separately.
+    """
     if effect.moved_to:
         return
     paths = git_dir_lookups.unlinked(_with_moved_there(ctx, effect.paths))
@@ -35,7 +42,7 @@ def removed(ctx: CheckContext, effect: Removes) -> Iterator[RemovedRepositories 
     if is_emptied or any(repo_paths.covers(folder.rstrip("/"), home) for folder in folders):
         yield RemovedRepositories((), home)
         return
-    # `rm -r repo.git/*` and `find -delete` name what is in a git dir.
+    # `rm -r repo.git/*` and `find -delete` name the contents of a Git directory, and not the directory itself.
     emptied = [os.path.dirname(path) for path in paths if os.path.basename(path) in ("HEAD", "objects")]
     starts = [*filter(_is_git_dir, dict.fromkeys(emptied)), *folders]
     git_dirs = _git_dirs([path for path in starts if not selection.is_dependency(path)])
@@ -51,35 +58,38 @@ def removed(ctx: CheckContext, effect: Removes) -> Iterator[RemovedRepositories 
 
 
 def _with_moved_there(ctx: CheckContext, paths: Sequence[str]) -> list[str]:
-    """Add what earlier commands of the line will have moved to these paths. It still has its old name."""
-    found = list(paths)
+    """Return ``paths``, plus the present paths of whatever earlier commands of the command line move there."""
+    all_paths = list(paths)
     for step in reversed(ctx.earlier):
         moved: set[str] = set()
         for effect in step.effects:
             if isinstance(effect, Removes) and effect.moved_to:
                 moved.update(effect.paths)
-        targets = set(found)
+        targets = set(all_paths)
         for effect in step.effects:
             if not isinstance(effect, Writes) or effect.source not in moved:
                 continue
             if not targets.isdisjoint(layout.upwards(effect.path)):
-                found.append(effect.source)
-    return found
+                all_paths.append(effect.source)
+    return all_paths
 
 
 def _with_emptied(folders: Sequence[str], paths: Sequence[str], home: str) -> list[str]:
-    """Add the folders below ``home`` that lose all their entries, as by ``rm folder/*``. Keep only the outermost."""
-    found, removed_paths = set(folders), set(paths)
+    """Return ``folders``, plus those below ``home`` that lose all their entries, as by ``rm folder/*``.
+
+    Of nested folders, only the outermost is returned.
+    """
+    all_folders, removed_paths = set(folders), set(paths)
     for parent in set(map(os.path.dirname, paths)):
         if parent.startswith(f"{home}/") and not layout.is_below_guard(parent):
             entries = glob.glob(f"{glob.escape(parent)}/*")
             if entries and removed_paths.issuperset(entries):
-                found.add(parent)
-    return sorted(folder for folder in found if found.isdisjoint(layout.upwards(os.path.dirname(folder))))
+                all_folders.add(parent)
+    return sorted(folder for folder in all_folders if all_folders.isdisjoint(layout.upwards(os.path.dirname(folder))))
 
 
 def _are_all_in(folder: str, paths: Sequence[str]) -> bool:
-    """Are ``paths`` all that ``folder/*`` stands for?"""
+    """Return true if ``paths`` include everything that ``folder/*`` expands to, and that is more than one entry."""
     if not any(os.path.dirname(path) == folder for path in paths):
         return False
     everything = glob.glob(f"{glob.escape(folder)}/*")
@@ -87,6 +97,7 @@ def _are_all_in(folder: str, paths: Sequence[str]) -> bool:
 
 
 def _git_dirs(folders: Sequence[str]) -> list[str]:
+    """Search ``folders`` for Git directories, skipping guarded checkouts and dependency folders."""
     deadline = time.monotonic() + _MAX_SEARCH_S * deadlines.FACTOR
     waiting = deque(folder for folder in folders[:_MAX_DIRECTORIES] if not layout.is_below_guard(folder))
     git_dirs: list[str] = []
@@ -108,6 +119,10 @@ def _is_git_dir(path: str) -> bool:
 
 
 def _made_at(git_dir: str) -> float:
-    """In Unix seconds. Python cannot read a file's birth time on Linux, and moving a directory keeps these times."""
+    """Estimate when a repository was created, in Unix seconds.
+
+    Python cannot read a file's birth time on Linux. So this uses the ctime of entries that Git seldom rewrites. Moving
+    the repository does not change those times.
+    """
     paths = (f"{git_dir}/{name}" for name in _WRITTEN_ONCE)
     return min((os.lstat(path).st_ctime for path in paths if os.path.lexists(path)), default=0.0)

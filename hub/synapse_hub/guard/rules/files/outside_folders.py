@@ -1,4 +1,8 @@
-"""Find the user's own folders in a removal: below the home directory, and in no guarded checkout."""
+"""Find the user's own folders among those that a command removes.
+
+Such a folder is below the home directory and outside every guarded checkout, and contains a file that is older than the
+agent's session. Temporary folders, caches and build output do not count.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +19,7 @@ from synapse_git.repo import config_places, git_config, settings, setup_scope
 from synapse_hub.guard.rules.model.check_context import CheckContext
 
 _MAX_SEARCH_S = 0.5
-# In addition to the dependency and rebuildable directories of `selection`.
+# Folders that may be removed freely, in addition to the dependency and build directories that `selection` knows.
 _DISPOSABLE = (
     *("[Tt]mp", "[Tt]emp", ".tmp", "[Cc]ache", ".*cache"),
     *("/.npm", "/.m2/repository", "/go/pkg", "/.nuget/packages", "**/pnpm/store"),
@@ -24,7 +28,10 @@ _DISPOSABLE_VARIABLES = ("TMPDIR", "XDG_CACHE_HOME")
 
 
 def with_older_files(ctx: CheckContext, folders: Sequence[str], home: str) -> list[str]:
-    """Those of ``folders`` that hold a file from before the session. All paths are real. Raises: CheckoutError."""
+    """Return the ``folders`` that contain a file from before the agent's session.
+
+    All paths must have their symlinks resolved. Raises: CheckoutError.
+    """
     outside = [path for path in folders if repo_paths.covers(home, path) and not layout.is_below_guard(path)]
     if not outside:
         return []
@@ -34,17 +41,17 @@ def with_older_files(ctx: CheckContext, folders: Sequence[str], home: str) -> li
     if not settings.OUTSIDE.is_on(config.settings):
         return []
     search = _FileSearch(ctx, home, RecordingRules.of(config))
-    found = []
+    older_folders = []
     for folder in outside:
         if any(setup_scope.is_opted_out(root, env, config) for root in layout.projects_around(folder)):
             continue
         if search.may_hold_older_file(folder):
-            found.append(folder)
-    return found
+            older_folders.append(folder)
+    return older_folders
 
 
 class _FileSearch:
-    """All folders of one removal share the time limit."""
+    """A search for files that are older than the agent's session. One time limit covers all folders of a removal."""
 
     def __init__(self, ctx: CheckContext, home: str, selected: RecordingRules) -> None:
         session = ctx.sessions.get(session_of(ctx.agent))
@@ -57,7 +64,7 @@ class _FileSearch:
         self._deadline = time.monotonic() + _MAX_SEARCH_S * deadlines.FACTOR
 
     def may_hold_older_file(self, folder: str) -> bool:
-        """Also true if the time runs out first."""
+        """Return true if ``folder`` contains a file from before the session, or if the search runs out of time."""
         if any(map(self._is_disposable, layout.upwards(folder))):
             return False
         waiting = deque([folder])
@@ -82,8 +89,9 @@ class _FileSearch:
             return False
         try:
             status = entry.stat(follow_symlinks=False)
-            # A move, a chmod or an edit renews the ctime, but not the birth time.
-            # A hard link has an old one too, as in a local clone, but its content stays under the other name.
+            # A move, a chmod or an edit updates the ctime, but not the birth time, so check the birth time first. Skip
+            # hard links, such as those of a local clone. They have an old birth time too, but their content survives
+            # under the other name.
             if status.st_nlink == 1 and 0 < file_system.created_at(entry.path) < self._began:
                 return True
         except OSError:
@@ -96,7 +104,10 @@ class _FileSearch:
 
 
 def _entries(directory: str) -> list[os.DirEntry[str]]:
-    """Empty for a guarded checkout, which has its own rules, and for a directory that `rm` cannot read either."""
+    """Return the entries of ``directory``.
+
+    Return none for a guarded checkout, which is checked separately, or for a directory that `rm` could not read either.
+    """
     if os.path.lexists(f"{directory}/.git") and layout.is_below_guard(directory):
         return []
     try:

@@ -1,4 +1,7 @@
-"""Find the ignored files that Git deletes without a word, to make room for the files of another commit."""
+"""Find the ignored files that Git would silently delete to make room for the files of another commit.
+
+Say the user has an ignored ``.env``, and an agent switches to a branch that tracks ``.env``. Git overwrites the file.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,10 @@ from synapse_hub.shell.model.effects import Removes, Step
 
 
 def losses(ctx: CheckContext, step: Step, stash_entries: incoming_files.StashLookup) -> Iterator[Loss]:
-    """Judge them as if ``step`` removed them. A remote's commits are known as of the last fetch."""
+    """Yield a `Loss` for the ignored files that ``step`` would replace, as if it removed them.
+
+    A remote's commits are known only as of the last fetch.
+    """
     effects = [effect for effect in step.effects if isinstance(effect, incoming_files.BringsFiles)]
     here = ctx.checkout(step.directory) if effects and step.directory else None
     if not here:
@@ -24,12 +30,12 @@ def losses(ctx: CheckContext, step: Step, stash_entries: incoming_files.StashLoo
         return  # without starting Git
     added = incoming_files.find(ctx, here, effects, stash_entries)
     new_folders = {folder for path in added for folder in repo_paths.upwards(path)}
-    gone = _removed_earlier(ctx, here)
+    already_removed = _removed_earlier(ctx, here)
     states = {}
     for path, state in ignored.items():
-        places = set(repo_paths.upwards(path))
-        is_in_the_way = path in new_folders or not added.isdisjoint(places)
-        if is_in_the_way and state.copy.mode and gone.isdisjoint(places):
+        path_and_parents = set(repo_paths.upwards(path))
+        is_in_the_way = path in new_folders or not added.isdisjoint(path_and_parents)
+        if is_in_the_way and state.copy.mode and already_removed.isdisjoint(path_and_parents):
             states[path] = state
     if states:
         removal = Removes(tuple(f"{here.root}/{path}" for path in states), by_name=False)
@@ -39,7 +45,7 @@ def losses(ctx: CheckContext, step: Step, stash_entries: incoming_files.StashLoo
 
 
 def _removed_earlier(ctx: CheckContext, here: Checkout) -> set[str]:
-    """What the command line has removed or moved away by now. Those steps are judged by themselves."""
+    """Return the paths that earlier commands of the command line remove or move away. Those are checked separately."""
     root = os.path.realpath(here.root)
     paths = set[str]()
     for step in ctx.earlier:

@@ -1,4 +1,7 @@
-"""Whose lines go when a file is replaced by one that exists, as when an agent puts its backup back."""
+"""Find whose lines are lost when a file is overwritten with a copy of another existing file.
+
+Say Ana restores her backup with ``cp a.py.bak a.py``. If the backup has all of Ben's changes too, he loses nothing.
+"""
 
 from __future__ import annotations
 
@@ -21,21 +24,32 @@ from synapse_hub.shell.model.effects import Writes
 
 
 def narrowed(ctx: CheckContext, here: Checkout, effect: Writes, file: File, state: FileState) -> File:
-    """``file`` without the owners all of whose changes the new content has too. In doubt, with all of them."""
-    earlier = (one.path for step in ctx.earlier for one in step.effects if isinstance(one, Writes))
-    if not effect.source or effect.source in earlier or state.stored or state.ownership.whole:
+    """Return ``file`` without the owners whose changes are all in the new content too. If unsure, keep all owners."""
+    written_earlier = (
+        earlier_effect.path
+        for step in ctx.earlier
+        for earlier_effect in step.effects
+        if isinstance(earlier_effect, Writes)
+    )
+    if not effect.source or effect.source in written_earlier or state.stored or state.ownership.whole:
         return file
     recorder = ctx.work.checkout(here).recorder
     lines, (content, made_at) = recorder.owned(state).lines, _read(effect.source)
-    # A line that its own writer has taken out since leaves no trace among the lines.
-    since = takewhile(lambda stored: stored.entry.at > made_at, recorder.store.entries_of(recorder.id, file.path))
-    if lines is None or content is None or ctx.owners(stored.entry.writer for stored in since) - {OWN}:
+    # Check the edit history for others' changes since the copy was made. Comparing lines is not enough: if Ben has
+    # since removed an uncommitted line of his own, no trace of that line remains, and the copy would bring it back.
+    changes_since_copy = takewhile(
+        lambda stored: stored.entry.at > made_at, recorder.store.entries_of(recorder.id, file.path)
+    )
+    if lines is None or content is None or ctx.owners(stored.entry.writer for stored in changes_since_copy) - {OWN}:
         return file
     return file._replace(owners=ctx.owners(_writers_undone(lines, line_matching.split(content))))
 
 
 def _writers_undone(lines: Sequence[Line], texts: Sequence[bytes]) -> Writers:
-    """Those whose lines ``texts`` lacks or has in another form, or whose removed lines it has again."""
+    """Return the writers whose changes would be undone if ``texts`` replaced the file's ``lines``.
+
+    That is so if ``texts`` lacks or alters a line that the writer added, or restores a line that the writer removed.
+    """
     live = [line for line in lines if not line.removed_by]
     hunks = line_matching.hunks(line_owners.current(lines), texts)
     gone = [line for hunk in hunks for line in live[hunk.start : hunk.end]]
@@ -44,7 +58,7 @@ def _writers_undone(lines: Sequence[Line], texts: Sequence[bytes]) -> Writers:
 
 
 def _read(path: str) -> tuple[bytes | None, float]:
-    """The content and the time of its last change. No content unless it is a regular text file of moderate size."""
+    """Return a file's content and its ctime. The content is None unless it is a regular text file of moderate size."""
     try:
         status = os.lstat(path)
         if not stat.S_ISREG(status.st_mode) or status.st_size > HISTORY_MAX_FILE_BYTES:

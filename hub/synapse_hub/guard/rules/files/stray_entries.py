@@ -1,7 +1,7 @@
-"""Find what a commit adds by accident: a nested worktree, or a link in the place of an ignored folder.
+"""Find entries that a commit adds by accident: a nested worktree, or a symlink in place of an ignored folder.
 
-A rule such as ``data/`` does not ignore a link named ``data``, so ``git add -A`` stages it. Git takes ignored files for
-expendable: wherever that commit is merged, it deletes the real folder to make room for the link.
+An ignore rule such as ``data/`` does not match a symlink named ``data``, so ``git add -A`` stages the link. Git treats
+ignored files as expendable. Wherever that commit is merged, Git deletes the real folder to make room for the link.
 """
 
 from __future__ import annotations
@@ -32,7 +32,10 @@ class _NewEntry(NamedTuple):
 
 
 def staged(here: Checkout, place: Place, paths: Sequence[str], env: Mapping[str, str]) -> StrayEntries | None:
-    """Look among ``paths``, which are staged in the index that ``env`` names. Raises: CheckoutError."""
+    """Return the stray entries among ``paths``, or None if there are none. Raises: CheckoutError.
+
+    ``paths`` are staged in the index that ``env`` names.
+    """
     unusual = {path for path in paths if not _is_regular_file(f"{here.root}/{path}")}
     if not unusual:
         return None  # without starting Git
@@ -63,19 +66,20 @@ def _new_entries(here: Checkout, env: Mapping[str, str]) -> Iterator[_NewEntry]:
 
 
 def _replaces_ignored_files(here: Checkout, link: _NewEntry, env: Mapping[str, str]) -> bool:
-    """A link that stays within the checkout is a part of the project, wherever it lies."""
+    """Return true if the symlink would take the place of ignored files when it is checked out elsewhere."""
     root = os.path.realpath(here.root)
     text = os.fsdecode(git.run(["cat-file", "blob", link.id], env))
     target = os.path.realpath(os.path.join(root, os.path.dirname(link.path), text))
+    # A link whose target is inside the checkout is part of the project, whatever its own path is.
     if repo_paths.covers(root, target):
         return False
     return _is_ignored_as_folder(here, link) or _has_ignored_files_elsewhere(here, link.path)
 
 
 def _is_ignored_as_folder(here: Checkout, link: _NewEntry) -> bool:
-    """Would Git ignore a file in a folder of that name, but not one beside it?
+    """Return true if Git would ignore a file inside a folder with the link's name, but not a file next to that folder.
 
-    ``git check-ignore`` refuses a path beyond a link, so the two files are put into a scratch index.
+    ``git check-ignore`` refuses a path that leads through a symlink. So two probe files are put into a scratch index.
     """
     inside = f"{link.path}/{_PROBE}"
     beside = os.path.join(os.path.dirname(link.path), _PROBE)
@@ -89,7 +93,10 @@ def _is_ignored_as_folder(here: Checkout, link: _NewEntry) -> bool:
 
 
 def _has_ignored_files_elsewhere(here: Checkout, path: str) -> bool:
-    """Check the other worktrees. A folder such as ``.venv`` may ignore its content by a rule of its own."""
+    """Return true if another worktree has ignored files at ``path``.
+
+    A folder such as ``.venv`` may ignore its contents through a ``.gitignore`` inside itself.
+    """
     for git_dir in checkout.all_git_dirs(here.common_dir):
         root = checkout.work_tree(git_dir, os.environ)
         is_real = os.path.exists(f"{root}/{path}") and not os.path.islink(f"{root}/{path}")

@@ -1,1 +1,1 @@
-"""Where HEAD goes during a command line, and which edits and commits outlast that."""
+"""Predict where HEAD moves during a command line, and which edits and commits survive those moves."""

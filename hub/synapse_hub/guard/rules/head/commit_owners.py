@@ -1,6 +1,11 @@
-"""Who loses work when commits are dropped? A copy has the makers of its originals, if it is their last one.
+"""Find who loses work when commits are dropped.
 
-All functions may raise `CheckoutError`.
+A commit may be a copy of other commits, its "originals", as after a rebase or a squash. Say Ana rebases a commit of
+Ben. If her copy is the last one left, dropping it loses Ben's work. So the last copy belongs to whoever made the
+originals.
+
+``holders`` are arguments for ``git rev-list`` that select all commits that stay reachable. All functions may raise
+`CheckoutError`.
 """
 
 from __future__ import annotations
@@ -18,7 +23,7 @@ from synapse_hub.guard.rules.model.owners import OWN, Owner
 def of_dropped(
     ctx: CheckContext, here: Checkout, branch: str, commits: Sequence[Commit], holders: Sequence[str]
 ) -> dict[str, frozenset[Owner]]:
-    """For each of ``commits``, the others who would miss it. ``holders``: as for `lost_originals`."""
+    """Return, for each of ``commits``, the owners other than the agent who would miss it."""
     owners = {}
     for commit, lost in lost_originals(ctx, here, originals(ctx, here, branch, commits), holders).items():
         owners[commit] = frozenset(ctx.hurt_by_dropping(here, original) for original in lost) - {OWN}
@@ -26,26 +31,28 @@ def of_dropped(
 
 
 def originals(ctx: CheckContext, here: Checkout, branch: str, commits: Sequence[Commit]) -> dict[str, Sequence[str]]:
-    """For each of ``commits``, the commits in which its changes were first made. Mostly that is itself.
+    """Return, for each of ``commits``, the commits in which its changes were first made: usually the commit itself.
 
-    The reflog of ``branch`` stands in for copies that the hub did not see made, or that an earlier release recorded.
+    The hub records the copies that it sees being made. For other copies, and for those that an earlier release
+    recorded, the reflog of ``branch`` is used.
     """
     reflog = branch_logs.reflog(here.root, branch) if branch and commits else []
-    found: dict[str, Sequence[str]] = {}
+    by_commit: dict[str, Sequence[str]] = {}
     for commit in commits:
         stored = ctx.authorship.originals(here, [commit.id])
         if stored == [commit.id]:
             stored = ctx.authorship.originals(here, branch_logs.originals(reflog, commit))
-        found[commit.id] = stored
-    return found
+        by_commit[commit.id] = stored
+    return by_commit
 
 
 def lost_originals(
     ctx: CheckContext, here: Checkout, by_commit: Mapping[str, Sequence[str]], holders: Sequence[str]
 ) -> dict[str, list[str]]:
-    """Leave out the others' originals that stay in some form. A commit that has none left is its copier's.
+    """Return, for each dropped commit, the originals that are lost with it.
 
-    ``holders``: the arguments of ``git rev-list`` for all that stays.
+    ``by_commit`` has all originals of each commit. Somebody else's original is not lost if it stays reachable, as it is
+    or as another copy. If no original is lost, the commit itself is listed, and so counts for whoever made the copy.
     """
     of_others = set()
     for commit, sources in by_commit.items():
@@ -62,7 +69,10 @@ def lost_originals(
 
 
 def _staying(ctx: CheckContext, here: Checkout, commits: Collection[str], holders: Sequence[str]) -> set[str]:
-    """Those of ``commits`` that ``holders`` have, as they are or as a copy. Git may have pruned some of them."""
+    """Return the ``commits`` that stay reachable from ``holders``, as they are or as a copy.
+
+    Some of ``commits`` may no longer exist, because Git has pruned them.
+    """
     existing = _ids(here, "--no-walk", *commits)
     staying = existing - _ids(here, *commits, "--not", *holders)
     if len(staying) < len(commits):

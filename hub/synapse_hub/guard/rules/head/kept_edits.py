@@ -1,6 +1,7 @@
-"""Do the person's edits outlast a switch, or a stash that the same command line pops?
+"""Predict whether the user's edits survive a branch switch, or a stash that the same command line pops again.
 
-Functions may raise `CheckoutError`.
+If they do, and the user has not edited files since their prompt, the command needs no approval. A "step" is one command
+of the command line. Functions may raise `CheckoutError`.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ _NEWEST_ENTRY = ("stash@{0}", "refs/stash@{0}")
 
 
 def persons_files(ctx: CheckContext, here: Checkout) -> set[str] | None:
-    """The tracked files in which the person may have typed since the prompt; None without one."""
+    """Return the tracked files that the user may have edited since their prompt, or None if no prompt is recorded."""
     recorder = ctx.recorder(here)
     prompt = prompts.of_turn(recorder.store, ctx.agent)
     if prompt is None:
@@ -31,25 +32,26 @@ def persons_files(ctx: CheckContext, here: Checkout) -> set[str] | None:
 
 
 def disturbed_by_switch(ctx: CheckContext, here: Checkout, switch: MovesHead, edited: Sequence[str]) -> tuple[str, ...]:
-    """The files about which a switch has to ask. ``edited``: those with the person's edits."""
+    """Return the files because of which a switch needs the user's approval. ``edited`` have the user's edits."""
     doubtful = ctx.files_of(here, Relation.DOUBTFUL)
     if not edited and not doubtful:
         return ()
-    typed = persons_files(ctx, here)
-    if typed is None:
+    edited_since_prompt = persons_files(ctx, here)
+    if edited_since_prompt is None:
         return tuple(edited)
-    if typed:
-        return tuple(sorted({*edited, *typed.intersection(doubtful)}))
+    if edited_since_prompt:
+        return tuple(sorted({*edited, *edited_since_prompt.intersection(doubtful)}))
     if _are_carried(ctx, here, switch, edited):
         return ()
     return tuple(edited)
 
 
 def _are_carried(ctx: CheckContext, here: Checkout, switch: MovesHead, edited: Collection[str]) -> bool:
-    """Does Git either leave these files as they are, or refuse the switch?"""
+    """Return true if Git will either leave the ``edited`` files as they are, or refuse the switch."""
     if switch.merges or not switch.checks_files:
         return False
-    # Git silently restores a deleted file, and absorbs a staged change that the target has too.
+    # A switch can silently lose two kinds of edit. Git restores a file that the user has deleted. And a staged change
+    # stops being a change if the target has the same content.
     fragile = autostashes.differing(here, "--cached").intersection(edited)
     fragile.update(path for path in edited if not ctx.unfinished(here)[path].copy.mode)
     if not fragile:
@@ -61,7 +63,10 @@ def _are_carried(ctx: CheckContext, here: Checkout, switch: MovesHead, edited: C
 
 
 def after_pop(ctx: CheckContext, here: Checkout, stash: Discards, paths: Collection[str]) -> Return:
-    """How ``paths`` come back from the current step's stash; '' if that is no reason to let it run."""
+    """Predict how ``paths`` come back from the stash that the current step makes.
+
+    Return '' if no pop can be counted on to make the stash harmless.
+    """
     if written_files.is_any_written(ctx, here, paths):
         return "cut off"
     between, pop = _steps_until_pop(ctx, here)
@@ -69,8 +74,8 @@ def after_pop(ctx: CheckContext, here: Checkout, stash: Discards, paths: Collect
         return "unstaged"
     if pop is None or stash.files == "all":
         return ""
-    typed = persons_files(ctx, here)
-    if typed is None or typed:
+    edited_since_prompt = persons_files(ctx, here)
+    if edited_since_prompt is None or edited_since_prompt:
         return ""
     if any(_writes_into(here, step, paths) for step in between):
         return "unknown"
@@ -83,7 +88,8 @@ def after_pop(ctx: CheckContext, here: Checkout, stash: Discards, paths: Collect
 def _loses_staging(
     ctx: CheckContext, here: Checkout, stash: Discards, pop: TakesStash | None, paths: Collection[str]
 ) -> bool:
-    if "--keep-index" in stash.options:  # the pop may conflict with the part that has stayed
+    """Return true if the stash and its pop would not restore which changes in ``paths`` were staged."""
+    if "--keep-index" in stash.options:  # the pop may conflict with the staged part, which stays in the file
         return autostashes.is_partly_staged(here, paths)
     if pop and pop.restores_index:
         return False
@@ -91,7 +97,10 @@ def _loses_staging(
 
 
 def _steps_until_pop(ctx: CheckContext, here: Checkout) -> tuple[list[Step], TakesStash | None]:
-    """The steps before the next use of the stash, and that use if it pops the current step's entry."""
+    """Return the later steps up to the next stash command, and that command's effect if it pops the current entry.
+
+    The effect is None if the command does something else, or if there is no such command.
+    """
     between: list[Step] = []
     for step in ctx.later_steps():
         if step.is_git and step.effects and not step.directory:
@@ -107,7 +116,10 @@ def _steps_until_pop(ctx: CheckContext, here: Checkout) -> tuple[list[Step], Tak
 
 
 def _runs_in(ctx: CheckContext, here: Checkout, step: Step) -> bool:
-    """Is it a Git command in ``here``? A directory that does not exist yet may become a worktree."""
+    """Return true if ``step`` is a Git command that runs in ``here``.
+
+    A directory that does not exist yet does not count, since it may become another worktree.
+    """
     if not step.is_git or not os.path.isdir(step.directory):
         return False
     there = ctx.checkout(step.directory)
@@ -115,7 +127,7 @@ def _runs_in(ctx: CheckContext, here: Checkout, step: Step) -> bool:
 
 
 def _writes_into(here: Checkout, step: Step, paths: Collection[str]) -> bool:
-    """Does the step write or remove one of ``paths``? Git then refuses the pop."""
+    """Return true if the step writes or removes one of ``paths``. Git would then refuse the pop."""
     changed: list[str] = []
     for effect in step.effects:
         if isinstance(effect, Writes):

@@ -1,4 +1,7 @@
-"""Commits that only a detached HEAD holds. They go with an aborted rebase, a removed worktree, or a switch."""
+"""Find commits that would be lost because only a detached HEAD reaches them.
+
+Such commits are lost when a rebase is aborted, when their worktree is removed, or when HEAD switches away.
+"""
 
 from __future__ import annotations
 
@@ -20,16 +23,17 @@ _MAX_LOG_ENTRIES = 1000
 
 
 def aborted(ctx: CheckContext, here: Checkout) -> Iterator[Fact]:
-    """The commits of a rebase that hold new work: resolved conflicts, and what was committed at a stop.
+    """Find the commits with new work that aborting the current rebase would drop.
 
-    Plain picks are left out, since the branch still has their originals.
+    Those are commits with resolved conflicts, and commits made while the rebase was stopped. Plain picks are left out,
+    since the branch still has their originals.
     """
     moves = pairwise(refs.head_log(here.git_dir, _MAX_LOG_ENTRIES))
     since_start = takewhile(lambda pair: ReflogMessage.parse(pair[0].message).step != "start", moves)
-    alone = _on_no_ref(ctx, here)
+    only_on_head = _on_no_ref(ctx, here)
     makers = {}
     for new, old in since_start:
-        if new.commit in alone and _is_by_hand(new.message):
+        if new.commit in only_on_head and _is_by_hand(new.message):
             makers[new.commit] = ctx.maker(here, "rebase", rebase_step_key(here.git_dir, old.commit))
     if makers:
         commits = named_commits.of_others(here, makers)
@@ -37,22 +41,27 @@ def aborted(ctx: CheckContext, here: Checkout) -> Iterator[Fact]:
 
 
 def left_behind(ctx: CheckContext, here: Checkout, target: str = "") -> Iterator[Fact]:
-    """The commits that were made on a detached HEAD, which now goes away or to the commit ``target``."""
+    """Find others' commits that were made on a detached HEAD, and that are lost when HEAD moves to ``target``.
+
+    An empty ``target`` means that HEAD goes away, as when its worktree is removed.
+    """
     head = refs.head(here.git_dir)
     if not head or refs.branch(here.git_dir):
         return
     if rebase_key(here.git_dir):
         yield from aborted(ctx, here)
         return
-    alone = _on_no_ref(ctx, here, *filter(None, [target]))
-    log = refs.head_log(here.git_dir, _MAX_LOG_ENTRIES) if alone else []
-    made = [entry.commit for entry in log if entry.commit in alone and ReflogMessage.parse(entry.message).commits]
+    only_on_head = _on_no_ref(ctx, here, *filter(None, [target]))
+    log = refs.head_log(here.git_dir, _MAX_LOG_ENTRIES) if only_on_head else []
+    made = [
+        entry.commit for entry in log if entry.commit in only_on_head and ReflogMessage.parse(entry.message).commits
+    ]
     if not made:
         return
     commits = dropped_commits.listed(here.root, *made, ancestors=False)
     holders = [*ctx.refs(here).holders(), *filter(None, [target])]
     owners = commit_owners.of_dropped(ctx, here, "", commits, holders)
-    makers = {commit: named_commits.best_protected(found) for commit, found in owners.items()}
+    makers = {commit: named_commits.best_protected(candidates) for commit, candidates in owners.items()}
     authors = frozenset(makers.values())
     if authors <= {OWN}:
         return
@@ -66,5 +75,6 @@ def _is_by_hand(message: str) -> bool:
 
 
 def _on_no_ref(ctx: CheckContext, here: Checkout, *besides: str) -> set[str]:
+    """Return the commits of HEAD that are reachable neither from a ref nor from the commits ``besides``."""
     kept = [*ctx.refs(here).holders(), *besides]
     return set(commit_lists.ids(here.root, "HEAD", "--not", *kept, limit=_MAX_LOG_ENTRIES))
