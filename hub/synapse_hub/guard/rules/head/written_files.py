@@ -1,4 +1,8 @@
-"""Is a process still writing a file? A stash replaces the file, and what the process writes afterwards is lost."""
+"""Detect files that a running process is still writing, and that are therefore unsafe to stash.
+
+A stash replaces the file on disk, so whatever the process writes afterwards is lost. A "job" is a process that a tool
+call has left running after the call ended.
+"""
 
 from __future__ import annotations
 
@@ -15,14 +19,20 @@ from synapse_git.base import file_system, files, process_table
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules.model.check_context import CheckContext
 
-# A job that opens its file anew for each line counts as writing it for so long after the last one.
+# A job may reopen its output file for each line, so the file is rarely seen open. Such a file counts as being written
+# for this many seconds after its last change.
 _LONGEST_PAUSE_S = 30.0
 
 
 def is_any_written(ctx: CheckContext, here: Checkout, paths: Collection[str]) -> bool:
-    """Check those of ``paths`` that have somebody else's changes. Raises: CheckoutError."""
+    """Return true if a process is still writing one of ``paths``.
+
+    Only files with changes by another live agent, or changes that may be the user's, are checked.
+
+    Raises: CheckoutError.
+    """
     jobs = ctx.work.histories.of(here).calls.running_jobs()
-    # Only Linux tells who has a file open for writing. Elsewhere, any file counts that a job has open.
+    # Only Linux can tell whether a file is open for writing. On other systems, count every file that a job has open.
     open_in_jobs = set() if sys.platform == "linux" else _open_files(pid for pid, _ in jobs)
     named_by_jobs = {os.path.realpath(os.fsdecode(path)) for _, job in jobs for path in job.call.named}
     for path in set(ctx.files_of(here, *rights.MAY_BE_PERSONS, *rights.LIVE)).intersection(paths):
@@ -37,7 +47,7 @@ def is_any_written(ctx: CheckContext, here: Checkout, paths: Collection[str]) ->
 
 
 def _open_files(pids: Iterable[int]) -> set[str]:
-    """The files that these processes or their descendants have open."""
+    """Return the paths of the files that these processes or their descendants have open."""
     family: set[psutil.Process] = set()
     for pid in pids:
         with suppress(psutil.Error, OSError):

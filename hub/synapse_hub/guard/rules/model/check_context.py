@@ -1,4 +1,11 @@
-"""What the look-ups for one call of an agent share: who acts, and what has been read of each checkout."""
+"""The state that is shared while the guard checks one tool call of an agent.
+
+The guard splits a command line into steps, and looks up whose work each step would touch. `CheckContext` tells those
+look-ups which agent is acting and what the earlier steps have done. It also caches what has been read from each
+checkout.
+
+Work is "left over" if its session had ended before the acting agent's session began. In names, "person" means the user.
+"""
 
 from __future__ import annotations
 
@@ -38,14 +45,22 @@ from synapse_hub.writer import Hub
 
 
 class CheckContext:
-    """``home``: the checkout around ``directory``, where the call begins. ``began``: no older sync point will do.
+    """The acting agent, its command line, and cached reads for one tool call. Methods may raise `CheckoutError`.
 
-    ``steps``: the whole command line.
-    ``earlier``: the steps of the command line that are looked up already, without those that Git will refuse;
-    ``git_refuses``: there is such a step. ``current``: the step that is being looked up. ``touched``: by root, the
-    checkouts and the paths that the call changes, as claims spell them. ``doubted``: the names of the steps for which
-    `has_succeeded` has said no. ``spent_copies``: the absolute paths of the files that may go because they have a copy.
-    They are no copy for a later step. Methods may raise `CheckoutError`.
+    Args:
+        directory: where the call begins.
+        home: the checkout that contains ``directory``.
+        began: the edit history must be up to date as of this Unix time, or it is synced again.
+
+    Attributes:
+        steps: all steps of the command line.
+        earlier: the steps that have already been looked up, except those that Git will refuse.
+        current: the step that is being looked up.
+        git_refuses: Git will refuse one of the steps that have been looked up.
+        doubted: the names of the steps for which `has_succeeded` has returned false.
+        spent_copies: the absolute paths of files that may be removed because a copy exists elsewhere. A later step
+            cannot count these files as copies in turn.
+        touched: for each checkout's root, the checkout and the paths that the call changes, in the spelling of claims.
     """
 
     def __init__(
@@ -72,7 +87,7 @@ class CheckContext:
         self.author = author
         self.agent = author.name
         self.view = sessions.viewpoint(author.name)
-        # The agents whose work goes into this commit too, since they have asked for that.
+        # Other agents that have asked for their work to be included in this commit.
         self.partners: Sequence[str] = ()
         self.home = home
         self.steps: list[Step] = []
@@ -90,7 +105,7 @@ class CheckContext:
         self._present_refs = cache(PresentRefs)
 
     def checkout(self, directory: str) -> Checkout | None:
-        """The guarded checkout around ``directory``."""
+        """Return the guarded checkout that contains ``directory``, or None."""
         if directory not in self._checkouts:
             self._checkouts[directory] = self.checkouts.around(directory)
         return self._checkouts[directory]
@@ -99,12 +114,15 @@ class CheckContext:
         return Place(here.root, self._directory == here.root, self.agent)
 
     def touch(self, here: Checkout, paths: Sequence[str], *, spelled: bool = False) -> None:
-        """The call changes ``paths``, so claims on them stand against it."""
-        known = self.touched.setdefault(here.root, (here, {}))[1]
-        known.update(dict.fromkeys(paths if spelled else changed_paths.in_tree(paths, here)))
+        """Record that the call changes ``paths``, so that it is checked against the claims on them.
+
+        Pass ``spelled`` if the paths are already in the spelling that claims use.
+        """
+        touched_paths = self.touched.setdefault(here.root, (here, {}))[1]
+        touched_paths.update(dict.fromkeys(paths if spelled else changed_paths.in_tree(paths, here)))
 
     def earlier_effects(self, here: Checkout) -> list[tuple[Step, Effect]]:
-        """What the command line has done in ``here`` by now."""
+        """Return the effects of the earlier Git steps that run in ``here``, each with its step."""
         steps = [step for step in self.earlier if step.directory and step.is_git]
         steps = [step for step in steps if (there := self.checkout(step.directory)) and there.root == here.root]
         return [(step, effect) for step in steps for effect in step.effects]
@@ -116,22 +134,27 @@ class CheckContext:
         return []
 
     def has_succeeded(self, step: Step) -> bool:
-        """Can the current step rely on the earlier ``step``? Only ``&&`` keeps it from running after a failure."""
+        """Return true if the current step only runs after the earlier ``step`` has succeeded.
+
+        Only ``&&`` guarantees that. Otherwise the step's name is added to ``doubted``, so that a refusal can suggest
+        ``&&``.
+        """
         if self.current.order.requires(step.order):
             return True
         self.doubted[step.name] = None
         return False
 
     def refs(self, here: Checkout) -> LineRefs:
-        """The refs as the current step will find them. It relies on an earlier step only behind ``&&``."""
+        """Predict the refs that the current step will find. Assume success only for steps joined to it by ``&&``."""
         return self._refs_after(here, self.earlier, self.has_succeeded)
 
     def expected_refs(self, here: Checkout, *further: Step) -> LineRefs:
-        """The refs if all earlier steps succeed, and the ``further`` ones too."""
+        """Predict the refs, assuming that all earlier steps and the ``further`` steps succeed."""
         return self._refs_after(here, [*self.earlier, *further], lambda _: True)
 
     def _refs_after(self, here: Checkout, steps: Iterable[Step], has_succeeded: Callable[[Step], bool]) -> LineRefs:
-        """Each worktree has its own HEAD, and all share the branches."""
+        """Simulate ``steps``, and return the refs as ``here`` will then see them."""
+        # Each worktree has its own HEAD, but all worktrees share the branches, and therefore this dictionary.
         changed: dict[str, ChangedRef] = {}
 
         @cache
@@ -145,11 +168,11 @@ class CheckContext:
         return in_worktree(here.root, here.git_dir).refs
 
     def recorder(self, here: Checkout) -> Recorder:
-        """The checkout's recorder, synced for this call."""
+        """Return the recorder of the checkout's edit history, after bringing it up to date for this call."""
         return self.work.synced(here, self._began).recorder
 
     def unfinished(self, here: Checkout) -> dict[str, FileState]:
-        """The files that differ from HEAD on the disk, without ignored ones."""
+        """Return the files whose content on disk differs from HEAD, except ignored files."""
         if here.root not in self._unfinished:
             recorder = self.recorder(here)
             self._unfinished[here.root] = recorder.store.files(recorder.id, FileSet.NOT_IGNORED)
@@ -160,20 +183,24 @@ class CheckContext:
         return recorder.store.files(recorder.id, FileSet.IGNORED)
 
     def owners(self, writers: Iterable[Writer], here: Checkout | None = None) -> frozenset[Owner]:
-        """``here``: the checkout of their lines. What is left over where the agent does not work is the person's."""
-        # The person sorts first, and so is the one who stays among equal owners.
-        found = frozenset(owners.of_writer(writer, self.view) for writer in sorted(writers))
-        left_over = {owner for owner in found if owner.relation is Relation.LEFT_OVER}
+        """Convert the writers of some lines to `Owner`s, which say how each writer relates to the acting agent.
+
+        ``here`` is the checkout that has the lines. If the agent does not work in that checkout, left-over lines count
+        as the user's.
+        """
+        # A set keeps the first of several equal owners. The user sorts first, so the user's `Owner` is the one kept.
+        line_owners = frozenset(owners.of_writer(writer, self.view) for writer in sorted(writers))
+        left_over = {owner for owner in line_owners if owner.relation is Relation.LEFT_OVER}
         if left_over and here and not self.sessions.may_work(self.agent, here.outer.root):
-            return found - left_over | {PERSON}
-        return found
+            return line_owners - left_over | {PERSON}
+        return line_owners
 
     def holder(self, name: str) -> Owner:
-        """The owner for another agent that has a session, a claim or a process."""
+        """Return the `Owner` for another agent that has a session, a claim or a process."""
         return owners.of_live(name, self.view)
 
     def files_of(self, here: Checkout, *relations: Relation) -> list[str]:
-        """The unfinished files in which an owner with one of these relations has changes."""
+        """Return the paths with uncommitted changes by an owner that has one of these ``relations`` to the agent."""
         paths = []
         for path, state in self.unfinished(here).items():
             if any(owner.relation in relations for owner in self.owners(state.ownership.owners, here)):
@@ -181,46 +208,55 @@ class CheckContext:
         return paths
 
     def maker(self, here: Checkout, kind: Kind, key: str) -> Owner:
-        """Who has a commit, a stash entry or an operation: its maker, or the successor of that.
+        """Return the owner of a commit, a stash entry or an operation: whoever made it, or has taken over from its
+        maker.
 
-        A commit is left over if its session has ended, and made it before this agent's session began. So is a rebase
+        A commit is left over if an ended session made it before this agent's session began. The same holds for a rebase
         or a stash entry that such a session has left in this checkout.
         """
-        made = self.authorship.author(here, kind, key)
-        holder = made.successor or made.agent
+        origin = self.authorship.author(here, kind, key)
+        holder = origin.successor or origin.agent
         if holder and agent_names.related(holder, self.agent):
-            return OWN if agent_names.related(made.agent, self.agent) else Owner(Relation.PASSED, giver=made.agent)
+            return OWN if agent_names.related(origin.agent, self.agent) else Owner(Relation.PASSED, giver=origin.agent)
         if holder and self.sessions.is_live(holder):
             return self.holder(holder)
-        persons = replace(PERSON, ended=session_of(made.agent))
+        user_as_owner = replace(PERSON, ended=session_of(origin.agent))
         session = self.sessions.get(session_of(self.agent))
-        if not (made.by_session and session and made.at < session.began):
-            return persons
+        if not (origin.by_session and session and origin.at < session.began):
+            return user_as_owner
         if kind == "stash":
             recorder = self.work.checkout(here).recorder
             if key not in recorder.store.stashes_with_work().get(recorder.id, ()):
-                return persons
-        is_left_over = kind == "commit" or not made.agent or self.sessions.is_left_over([made.agent], self.agent)
-        return replace(persons, relation=Relation.LEFT_OVER) if is_left_over else persons
+                return user_as_owner
+        is_left_over = kind == "commit" or not origin.agent or self.sessions.is_left_over([origin.agent], self.agent)
+        return replace(user_as_owner, relation=Relation.LEFT_OVER) if is_left_over else user_as_owner
 
     def maker_or_parent(self, here: Checkout, commit: str) -> Owner:
-        """As `maker`, but a commit of a subagent's parent has the parent's name, and so does not equal `OWN`.
+        """Return the commit's owner like `maker`, but distinguish a subagent's own commits from those of its parent.
 
-        The subagent keeps all its rights to that commit. The name only lets `likely_accidents` refuse a drop once.
+        The owner of the parent's commit carries the parent's name, and so does not equal `OWN`. The subagent keeps all
+        its rights to that commit. The name only lets `likely_accidents` refuse the first attempt to drop it.
         """
         maker, made = self.maker(here, "commit", commit), self.authorship.author(here, "commit", commit)
         is_by_parent = agent_names.acts_for(made.agent, self.agent) and not agent_names.acts_for(made.agent, made.name)
         return Owner(Relation.OWN, made.agent) if maker == OWN and is_by_parent else maker
 
     def hurt_by_dropping(self, here: Checkout, commit: str) -> Owner:
-        """Its `maker_or_parent`, or the person if the agent has committed the person's work."""
+        """Return who would lose work if ``commit`` were dropped.
+
+        That is `maker_or_parent`, unless the agent has committed the user's work. Then it is the user.
+        """
         maker = self.maker_or_parent(here, commit)
         if maker.relation is Relation.OWN and self.authorship.author(here, "commit", commit).has_persons_work:
             return PERSON
         return maker
 
     def at_work(self, here: Checkout, committed: Collection[str] = ()) -> AtWork:
-        """Who else works in ``here``. A person's new files, and edits older than a day, may just lie about."""
+        """Return who else is working in ``here``, judging by claims and by uncommitted changes outside ``committed``.
+
+        The user's new files do not count, nor do edits older than a day, because they may just have been left lying
+        around.
+        """
         agents: set[str] = set()
         edited = []
         for path, state in self.unfinished(here).items():
@@ -240,11 +276,11 @@ class CheckContext:
         )
 
     def sessions_in(self, here: Checkout) -> list[str]:
-        """The other agents that have a session open in ``here``."""
-        return [one for one in self.sessions.in_checkout(here.root) if not agent_names.related(one, self.agent)]
+        """Return the names of the other agents that have a session open in ``here``."""
+        return [name for name in self.sessions.in_checkout(here.root) if not agent_names.related(name, self.agent)]
 
     def _claims_of_others(self, here: Checkout) -> list[Claim]:
-        """The claims in ``here`` of other agents that have not ended."""
+        """Return the claims in ``here`` that belong to other agents which have not ended."""
         claims = self.claims.machine.in_worktree(here.tree())
         claims = [claim for claim in claims if not self.claims.persons.is_persons(claim)]
         claims = [claim for claim in claims if not self.sessions.is_held_for(self.agent, claim)]
@@ -252,16 +288,19 @@ class CheckContext:
         return [claim for claim in claims if claim.owner in present]
 
 
-# Begins the look-ups for an author in a checkout, outside any tool call.
+# A factory that makes the context for an author in a checkout, for a check outside any tool call.
 NewContext = Callable[[Author, Checkout], CheckContext]
 
 
 def hidden_files(here: Checkout, paths: Collection[str]) -> dict[str, str]:
-    """Those of ``paths`` that are marked ``S`` for skip-worktree, or ``h`` for assume-unchanged."""
+    """Find the files among ``paths`` whose changes Git is told to overlook.
+
+    Map each to ``S`` if it is marked skip-worktree, or to ``h`` if it is marked assume-unchanged.
+    """
     listed = listed_paths(here.root, "ls-files", "-v", "-z", "--", *uncommitted.specs(paths)) if paths else []
     return {line[2:]: "S" if line[0] in "Ss" else "h" for line in listed if line[0] == "S" or line[0].islower()}
 
 
 def listed_paths(directory: str, *arguments: str) -> list[str]:
-    """What Git lists with ``-z``. Raises: CheckoutError."""
+    """Run a Git command that includes ``-z``, and return the entries that it lists. Raises: CheckoutError."""
     return git.output(directory, *arguments).split("\0")[:-1]

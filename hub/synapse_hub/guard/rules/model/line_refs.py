@@ -1,4 +1,10 @@
-"""The refs at one step of a command line, and what a revision means there. `ref_steps` applies the earlier steps."""
+"""Predict where the refs will point at one step of a command line, and what a revision will mean there.
+
+In `git switch dev && git reset --hard HEAD~1`, the guard must know before anything runs that HEAD will be on `dev`.
+`LineRefs` holds such predicted changes on top of the real refs, and `ref_steps` applies each earlier step to it.
+
+Here "line" means the command line, and "present" means the state before that line runs.
+"""
 
 from __future__ import annotations
 
@@ -17,16 +23,20 @@ from synapse_hub.shell.model.effects import UNKNOWN_REVISION
 TAGS = "refs/tags/"
 
 _SELECTORS = {LOCAL: "--branches", TAGS: "--tags", FETCHED: "--remotes"}
+# One suffix that follows first parents: `~3`, `~`, `^` or `^1`, but not `^2` or `^{commit}`.
 _FIRST_PARENTS = re.compile(r"~(?P<count>\d{1,6})|~|\^1?(?![\d{@!-])")
 _EARLIER_CHECKOUT = re.compile(r"-|@\{-(?P<count>[1-9]\d{0,3})\}")
 _UPSTREAM = re.compile(r"(?P<branch>.*)(?P<suffix>@\{(?:u|upstream|push)\})")
 
 
 class ChangedRef(NamedTuple):
-    """A ref that the line has set. ``tip``: None if it is deleted.
+    """A ref that the command line has created, moved or deleted.
 
-    ``present_name``: what a branch is called before the line runs, '' if the line creates it.
-    ``may_be_deleted``: it protects no commit, but may still have some to lose.
+    Attributes:
+        tip: where the ref points, or None if it is deleted.
+        present_name: the branch's name before the command line runs, or '' if the command line creates it.
+        may_be_deleted: the ref may or may not still exist. It cannot be relied on to keep a commit reachable, but a
+            later step may still drop commits from it.
     """
 
     tip: Tip | None
@@ -35,11 +45,12 @@ class ChangedRef(NamedTuple):
 
 
 class LineRefs:
-    """The refs as one checkout will see them. Methods may raise `CheckoutError`.
+    """The refs as one checkout will see them at some step of a command line. Methods may raise `CheckoutError`.
 
-    ``changed``: by full name. The worktrees of a repository share it.
-    ``current``: the branch that is checked out, by its name at that time; '' for a detached HEAD.
-    ``is_certain``: false after a switch that could not be followed. HEAD is then taken to have stayed.
+    Attributes:
+        changed: the refs that earlier steps have changed, by full name. All worktrees of a repository share this.
+        current: the branch that is checked out, under the name that it has at this step. '' for a detached HEAD.
+        is_certain: false after a switch whose result could not be predicted. HEAD is then assumed not to have moved.
     """
 
     def __init__(self, present: PresentRefs, changed: dict[str, ChangedRef]) -> None:
@@ -48,8 +59,8 @@ class LineRefs:
         self.current = present.branch
         self.is_certain = True
         self._detached = Tip.at(present.head)
-        # The branches or commits that HEAD has left, oldest first.
-        self._left: list[str] = []
+        # The branches or commits that HEAD has switched away from, oldest first.
+        self._previous_checkouts: list[str] = []
         self._earlier_heads: dict[str, Tip] = {}
 
     # ---- questions ----
@@ -62,7 +73,7 @@ class LineRefs:
 
     @property
     def files(self) -> Position:
-        """Where the files of the checkout will come from."""
+        """Return the revisions that the checkout's files will come from."""
         return self.head.files if self.is_certain else UNKNOWN_FILES
 
     @property
@@ -70,47 +81,48 @@ class LineRefs:
         return bool(self.current) and not self.present_name(self.current)
 
     def ref(self, full_name: str) -> Tip | None:
-        """Where a ref will point; None if it will not exist."""
+        """Return where a ref will point, or None if it will not exist."""
         if full_name in self.changed:
             return self.changed[full_name].tip
         commit = self.present.commit(full_name)
         return Tip.at(commit) if commit else None
 
     def present_name(self, branch: str) -> str:
-        """Undo the line's renames of a branch. One that the line creates has no name yet."""
+        """Return the name that ``branch`` has before the command line runs, or '' if the command line creates it."""
         changed = self.changed.get(LOCAL + branch)
         return changed.present_name if changed else branch
 
     def find(self, revision: str) -> Tip:
-        """What ``revision`` will mean."""
+        """Return the commit that ``revision`` will name, or `UNKNOWN_TIP` if that cannot be predicted."""
         name = revision if revision.startswith(":") else re.split(r"[~^]", revision)[0]
-        tip = self._named(self.spelled_out(name))
+        tip = self._find_name(self.spelled_out(name))
         suffix = revision.removeprefix(name)
-        back = 0
+        steps_back = 0
         while parents := _FIRST_PARENTS.match(suffix):
-            back += int(parents["count"] or 1)
+            steps_back += int(parents["count"] or 1)
             suffix = suffix[parents.end() :]
-        while back and tip.parent:
+        # First walk back through the commits that the command line makes. Git can only resolve the remaining distance.
+        while steps_back and tip.parent:
             tip = tip.parent
-            back -= 1
-        if not back and suffix in ("", "^0", "^{commit}"):
+            steps_back -= 1
+        if not steps_back and suffix in ("", "^0", "^{commit}"):
             return tip
         if not tip.commit or tip.parent:
             return UNKNOWN_TIP
-        ancestor = Tip.at(self.present.commit(f"{tip.commit}~{back}{suffix}"))
+        ancestor = Tip.at(self.present.commit(f"{tip.commit}~{steps_back}{suffix}"))
         if tip.is_exact:
             return ancestor
         return replace(ancestor, files=UNKNOWN_FILES, copied=tip.copied, is_exact=False)
 
     def resolve(self, revision: str) -> str:
-        """Rewrite a revision or a range so that Git can look it up now, without the commits that the line makes."""
+        """Rewrite a revision or a range so that Git can look it up now. Leave out commits that the line will make."""
         for dots in ("...", ".."):
             if dots in revision:
                 return dots.join(self.resolve(end or "HEAD") for end in revision.split(dots))
         return self.find(revision).commit or revision
 
     def planned(self, revision: str) -> Revision:
-        """Resolve a revision or a range for a trial merge, which can also make the line's own commits."""
+        """Resolve a revision or a range for a trial merge, which can also simulate the commits that the line makes."""
         if ".." in revision:
             return self.resolve(revision)
         return self.find(revision).revision or revision
@@ -121,16 +133,18 @@ class LineRefs:
         if not earlier:
             return name
         count = int(earlier["count"] or 1)
-        if count <= len(self._left):
-            return self._left[-count]
-        before_line = f"@{{-{count - len(self._left)}}}"
+        if count <= len(self._previous_checkouts):
+            return self._previous_checkouts[-count]
+        before_line = f"@{{-{count - len(self._previous_checkouts)}}}"
         branch = self.present.full_name(before_line).removeprefix(LOCAL)
         return branch or self.present.commit(before_line) or UNKNOWN_REVISION
 
     def holders(self, without: Collection[str] = (), kinds: Collection[str] = tuple(_SELECTORS)) -> list[str]:
-        """The arguments of ``git rev-list`` for all that the refs will hold.
+        """Return arguments for ``git rev-list`` that select all commits which the refs will keep.
 
-        ``without``: the full names of refs that do not count. ``kinds``: the prefixes of those that do.
+        Args:
+            without: the full names of refs to leave out.
+            kinds: the prefixes of the refs to include, such as ``refs/tags/``.
         """
         arguments = ["--ignore-missing"]
         for prefix in kinds:
@@ -144,7 +158,7 @@ class LineRefs:
         return arguments
 
     def abandoned_tips(self) -> set[str]:
-        """The commits at which a ref points now, but from which the line has moved it."""
+        """Return the commits that a ref points at now, but that the command line moves the ref away from."""
         abandoned = set()
         for name, (tip, _, _) in self.changed.items():
             commit = self.present.commit(name)
@@ -152,7 +166,8 @@ class LineRefs:
                 abandoned.add(commit)
         return abandoned
 
-    def _named(self, name: str) -> Tip:
+    def _find_name(self, name: str) -> Tip:
+        """Resolve a revision that has no ``~`` or ``^`` suffix."""
         if name in ("", UNKNOWN_REVISION):
             return UNKNOWN_TIP
         if name in ("HEAD", "@"):
@@ -161,7 +176,8 @@ class LineRefs:
             return self._earlier_heads[name]
         if upstream := _UPSTREAM.fullmatch(name):
             return self._upstream(upstream["branch"], upstream["suffix"])
-        for prefix in ("", "refs/", TAGS, LOCAL, FETCHED):  # in Git's order
+        # Try the prefixes in the same order as Git.
+        for prefix in ("", "refs/", TAGS, LOCAL, FETCHED):
             if changed := self.changed.get(prefix + name):
                 return changed.tip or UNKNOWN_TIP
         if commit := self.present.commit(name):
@@ -172,13 +188,13 @@ class LineRefs:
         if branch in ("", "HEAD"):
             branch = self.current
         if present_name := self.present_name(branch):
-            return self._named(self.present.full_name(present_name + suffix))
+            return self._find_name(self.present.full_name(present_name + suffix))
         return self.ref(self.present.fetched_ref(branch)) or UNKNOWN_TIP
 
     # ---- changes ----
 
     def set_ref(self, full_name: str, tip: Tip | None, *, may_be_deleted: bool = False) -> None:
-        """Move or create a ref, or delete it with None."""
+        """Move or create a ref. If ``tip`` is None, delete the ref."""
         is_branch = full_name.startswith(LOCAL) and self.ref(full_name) is not None
         present_name = self.present_name(full_name.removeprefix(LOCAL)) if is_branch else ""
         self.changed[full_name] = ChangedRef(tip, present_name, may_be_deleted)
@@ -202,9 +218,9 @@ class LineRefs:
         self._earlier_heads["ORIG_HEAD"] = self.head
 
     def check_out(self, branch: str, detached: Tip = UNKNOWN_TIP) -> None:
-        """Switch to ``branch``, or without one to the commit ``detached``."""
+        """Switch to ``branch``. If ``branch`` is '', detach HEAD at ``detached``."""
         self._earlier_heads["HEAD@{1}"] = self.head
-        self._left.append(self.current or self.head.commit)
+        self._previous_checkouts.append(self.current or self.head.commit)
         self.current = branch
         self._detached = detached
         self.is_certain = True

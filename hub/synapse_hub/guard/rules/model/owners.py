@@ -1,4 +1,9 @@
-"""Whose something is, seen from the agent that acts: a row of the table of rights, and a name for the texts."""
+"""Describe who owns a piece of work, from the viewpoint of the agent whose call is being checked.
+
+An `Owner` has a `Relation`, which selects a row in the permission table of `rights`, and a name to show in messages. An
+agent is "live" until its session ends. A "successor" is an agent that has been handed another's work. In names,
+"person" means the user.
+"""
 
 from __future__ import annotations
 
@@ -14,10 +19,12 @@ from synapse_git.history.lines.writers import YOU, Writer, sessions_of
 class Owner:
     """The holder of lines, a commit, a stash entry, an operation, a worktree or a process.
 
-    ``name``: of a live agent, of a sibling, or of the session that has left lines over.
-    ``guess``: if the writer is only a guess that this agent may correct, its name for `adopt`.
-    ``may_be_persons``: the lines count as a live agent's, although the person may have saved them.
-    ``ended``: the ended session that made it. ``giver``: who has passed it on. These two only change the words.
+    Attributes:
+        name: the name of a live agent, of a sibling subagent, or of the ended session that has left the lines behind.
+        guess: if the writer is only a guess that the acting agent may correct, the name to pass to `synapse-git adopt`.
+        may_be_persons: the lines count as a live agent's, although the user may have saved them.
+        ended: the ended session that made the work. It only affects the wording of messages.
+        giver: the agent that handed the work to its holder. It only affects the wording of messages.
     """
 
     relation: Relation
@@ -29,7 +36,7 @@ class Owner:
 
     @property
     def is_live(self) -> bool:
-        """Is it another agent whose session has not ended?"""
+        """Return true if the owner is another agent whose session has not ended."""
         return self.relation.is_live
 
 
@@ -38,13 +45,16 @@ PERSON = Owner(Relation.PERSONS)
 
 
 def of_live(name: str, view: Viewpoint) -> Owner:
-    """The owner for another agent that is known to be there. A script that only holds claims counts as working."""
+    """Return the owner for another agent that is known to be present.
+
+    A script that only holds claims counts as a working agent.
+    """
     relation = view.relation_to(name)
     return Owner(relation if relation.is_live else Relation.WORKING, name)
 
 
 def of_named(name: str, view: Viewpoint, root: str) -> Owner:
-    """The owner for a writer that one of our commands names, in the checkout at ``root``."""
+    """Return the owner for the writer that a synapse-git command names, in the checkout at ``root``."""
     if name == YOU:
         return PERSON
     if view.may_act_for(name, root):
@@ -53,29 +63,31 @@ def of_named(name: str, view: Viewpoint, root: str) -> Owner:
 
 
 def of_writer(writer: Writer, view: Viewpoint) -> Owner:
-    """Find the relation of the viewing agent to a line's writer, and add how sure that writer is."""
+    """Return the owner of a line that ``writer`` wrote, including how certain that attribution is."""
     agent, relation = view.agent, view.relation(writer)
     if successor := view.successor(writer):
         if agent_names.related(successor, agent):
             return OWN if relation is Relation.OWN else Owner(Relation.PASSED, giver=writer.name)
         writer = Writer((successor,))
+    # A change that the agent has adopted still counts as the work of those who probably wrote it.
     if writer.adopted_from and writer.may_be(agent):
         return replace(of_writer(Writer(writer.adopted_from, "probably"), view), guess="")
     if writer.how == "git":
         return Owner(Relation.GIT)
 
     others = [name for name in writer.agents if not agent_names.related(name, agent)]
-    live = [of_live(name, view) for name in others if view.is_open(name)]
+    live_others = [of_live(name, view) for name in others if view.is_open(name)]
     sessions = " or ".join(sessions_of(writer.agents))
     is_unsure = writer.is_guess or writer.is_uncertain
     guess = sessions if others and is_unsure else ""
-    if writer.is_doubtful:  # it may be the person's, so it is never the agent's own or left over
-        if live and len(others) == len(writer.agents):
-            return replace(_best_protected(live), may_be_persons=True)
+    # The user may have made a doubtful change, so it never counts as the agent's own, or as left by an ended session.
+    if writer.is_doubtful:
+        if live_others and len(others) == len(writer.agents):
+            return replace(_best_protected(live_others), may_be_persons=True)
         return Owner(Relation.DOUBTFUL)
     if not writer.may_be(agent):
-        if live:
-            return replace(_best_protected(live), guess=guess)
+        if live_others:
+            return replace(_best_protected(live_others), guess=guess)
         if relation is Relation.LEFT_OVER:
             return Owner(Relation.LEFT_OVER, sessions)
         return Owner(Relation.PERSONS, ended=sessions)

@@ -1,4 +1,7 @@
-"""Which of some files Git's pathspecs cover. Plain paths are compared here; Git is asked about wildcards and magic."""
+"""Work out which files a Git command's pathspecs match.
+
+Plain paths are compared here. Git is only run for pathspecs with wildcards or magic, such as ``*.py`` or ``:!docs``.
+"""
 
 from __future__ import annotations
 
@@ -15,41 +18,51 @@ _LITERAL = ":(literal)"
 
 
 def matching(here: Checkout, directory: str, pathspecs: Sequence[str], paths: Collection[str]) -> list[str]:
-    """Those of ``paths`` that ``pathspecs`` cover, which were typed in ``directory``. Raises: CheckoutError."""
-    if UNKNOWN_PATHSPEC in pathspecs:  # exclusions alone would cover everything else
-        pathspecs = [one for one in pathspecs if one and not one.startswith((":!", ":^", ":(exclude"))]
+    """Return the ``paths`` that match ``pathspecs``, for a command that runs in ``directory``.
+
+    Raises: CheckoutError.
+    """
+    # Drop pathspecs whose value is unknown. Drop the exclusions too, since on their own they would match all other
+    # files.
+    if UNKNOWN_PATHSPEC in pathspecs:
+        pathspecs = [spec for spec in pathspecs if spec and not spec.startswith((":!", ":^", ":(exclude"))]
     if not paths or not pathspecs:
         return []
-    plain = _plain(here, directory, pathspecs)
-    if plain is not None:
-        return [path for path in paths if not plain.isdisjoint(repo_paths.upwards(here.fold(path)))]
+    plain_paths = _as_plain_paths(here, directory, pathspecs)
+    if plain_paths is not None:
+        return [path for path in paths if not plain_paths.isdisjoint(repo_paths.upwards(here.fold(path)))]
     if not os.path.isdir(directory):
         return []
     head = ["--with-tree=HEAD"] if refs.head(here.git_dir) else []
-    asked = ["ls-files", "-z", "--full-name", "--cached", "--others", "--exclude-standard", *head, "--", *pathspecs]
-    # Git dies of a wrong pathspec, and so will the command.
-    listed = set(git.output(directory, *asked, ok=(0, 128)).split("\0"))
+    arguments = ["ls-files", "-z", "--full-name", "--cached", "--others", "--exclude-standard", *head, "--", *pathspecs]
+    # Git exits with status 128 on an invalid pathspec. The agent's command will fail in the same way, so nothing
+    # matches.
+    listed = set(git.output(directory, *arguments, ok=(0, 128)).split("\0"))
     return [path for path in paths if path in listed]
 
 
 def name_files(directory: str, pathspecs: Sequence[str]) -> bool:
-    """Does each of them name one file?"""
-    known = (one for one in pathspecs if one != UNKNOWN_PATHSPEC)
-    return all(_is_plain(one) and not os.path.isdir(joined(directory, one.removeprefix(_LITERAL))) for one in known)
+    """Return true if each known pathspec names a single file, rather than a directory or a pattern."""
+    known = (spec for spec in pathspecs if spec != UNKNOWN_PATHSPEC)
+    return all(_is_plain(spec) and not os.path.isdir(joined(directory, spec.removeprefix(_LITERAL))) for spec in known)
 
 
-def _plain(here: Checkout, directory: str, pathspecs: Sequence[str]) -> set[str] | None:
-    if ":/" in pathspecs and all(one == ":/" or _is_plain(one) for one in pathspecs):
+def _as_plain_paths(here: Checkout, directory: str, pathspecs: Sequence[str]) -> set[str] | None:
+    """Convert the pathspecs to paths relative to the checkout's root. Return None if Git is needed to match them."""
+    if ":/" in pathspecs and all(spec == ":/" or _is_plain(spec) for spec in pathspecs):
         return {repo_paths.ROOT}
     if not all(map(_is_plain, pathspecs)):
         return None
     root, start = os.path.realpath(here.root), os.path.realpath(directory)
-    inner = [os.path.relpath(_within(root, joined(start, one.removeprefix(_LITERAL))), root) for one in pathspecs]
-    return {repo_paths.ROOT if path == "." else here.fold(path) for path in inner}
+    relative_paths = [
+        os.path.relpath(_resolve_if_outside(root, joined(start, spec.removeprefix(_LITERAL))), root)
+        for spec in pathspecs
+    ]
+    return {repo_paths.ROOT if path == "." else here.fold(path) for path in relative_paths}
 
 
-def _within(root: str, path: str) -> str:
-    """An absolute path may reach the checkout through a link."""
+def _resolve_if_outside(root: str, path: str) -> str:
+    """Resolve symbolic links in ``path`` if it seems to be outside ``root``. A link may lead into the checkout."""
     return path if repo_paths.covers(root, path) else os.path.realpath(path)
 
 
@@ -58,7 +71,7 @@ def _is_plain(pathspec: str) -> bool:
 
 
 def unquoted(path: str) -> str:
-    """Git prints a name with a quote, a backslash or a control character as a string of C."""
+    """Decode a path that Git has printed as a C string because it has a quote, a backslash or a control character."""
     if not path.startswith('"'):
         return path
     return os.fsdecode(os.fsencode(path[1:-1]).decode("unicode_escape").encode("latin-1"))

@@ -8,7 +8,12 @@ from synapse_git.repo import ancestry, commit_lists, git, ref_lists, refs, remot
 
 
 class PresentRefs:
-    """``branch``: '' for a detached HEAD. ``head``: '' before the first commit. Methods may raise `CheckoutError`."""
+    """A cached view of one checkout's refs. Methods may raise `CheckoutError`.
+
+    Attributes:
+        branch: the current branch, or '' for a detached HEAD.
+        head: the commit at HEAD, or '' before the first commit.
+    """
 
     def __init__(self, root: str, git_dir: str) -> None:
         self.root = root
@@ -21,13 +26,13 @@ class PresentRefs:
         self._push_ref = cache(ref_lists.push_ref)
 
     def commit(self, revision: str) -> str:
-        """The commit that ``revision`` names, '' if there is none."""
+        """Return the commit that ``revision`` names, or '' if there is none."""
         if revision in ("HEAD", f"refs/heads/{self.branch}"):
             return self.head
         return self._commit_id(self.root, revision)
 
     def full_name(self, revision: str) -> str:
-        """The ref behind a name such as ``@{-1}`` or ``main@{upstream}``, '' if there is none."""
+        """Return the full name of the ref that a name like ``@{-1}`` or ``main@{upstream}`` stands for, or ''."""
         name = self._output(
             self.root, "rev-parse", "--verify", "--quiet", "--symbolic-full-name", revision, ok=(0, 1, 128)
         )
@@ -37,16 +42,16 @@ class PresentRefs:
         return self._merge_base(self.root, ours, theirs, missing="empty")
 
     def listed(self, *revisions: str) -> list[str]:
-        """The commits that ``git cherry-pick`` would take for these revisions and ranges."""
+        """Return the commits that ``git cherry-pick`` would take for these revisions and ranges."""
         return list(self._ids(self.root, *revisions, untrusted=True, ancestors=False, missing="empty"))
 
     def fetched_ref(self, branch: str) -> str:
-        """The remote branch from which a switch would create ``branch``. It need not exist."""
+        """Return the remote-tracking ref from which ``git switch`` would create ``branch``. The ref may not exist."""
         at_origin = f"refs/remotes/origin/{branch}"
         if self.commit(at_origin):
             return at_origin
         return f"refs/remotes/{remotes.primary(self.root)}/{branch}"
 
     def push_ref(self, branch: str) -> str:
-        """The remote branch to which a bare ``git push`` sends ``branch``, '' if Git's settings name none."""
+        """Return the remote branch to which a bare ``git push`` sends ``branch``, or '' if Git's settings name none."""
         return self._push_ref(self.root, branch or "HEAD")

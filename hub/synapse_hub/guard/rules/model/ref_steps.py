@@ -1,7 +1,10 @@
-"""Apply the steps of a command line to its refs, so that ``A && B`` is judged as B is after A has run.
+"""Simulate how the steps of a command line change the refs, without running them.
 
-A step that may have failed still counts where it takes something away, as a reset or a deletion does. It does not count
-where it would make a later step harmless, as a commit, a merge or a push does.
+In ``A && B``, the guard has to judge B against the refs that A will leave behind. Start at `RefSteps.apply`.
+
+In ``A; B``, step B runs even if A fails, so the simulation assumes the worse case. A step that takes something away,
+such as a reset or a deletion, is still applied. A step that would make a later step harmless, such as a commit, a merge
+or a push, is not.
 """
 
 from __future__ import annotations
@@ -35,7 +38,7 @@ from synapse_hub.shell.model.effects import (
 
 
 def moves_refs(step: Step) -> bool:
-    """Can the step move a ref in a way that its words tell?"""
+    """Return true if the step may move a ref in a way that can be predicted from the command line."""
     return bool(step.effects) and (step.is_git or step.name == OWN_COMMIT)
 
 
@@ -44,16 +47,16 @@ def _is_forced(step: Step) -> bool:
 
 
 class RefSteps:
-    """Changes ``refs`` by the steps that run in its checkout. Methods may raise `CheckoutError`.
+    """A simulator that updates ``refs`` for the steps that run in one checkout. Methods may raise `CheckoutError`.
 
-    ``has_succeeded``: may later steps rely on this one?
+    ``has_succeeded`` returns true for a step that can be assumed to have succeeded.
     """
 
     def __init__(self, refs: LineRefs, has_succeeded: Callable[[Step], bool] = lambda _: True) -> None:
         self.refs = refs
         self._has_succeeded = has_succeeded
         self._before_bisection = UNKNOWN_REVISION
-        # What a soft reset or a squash has left for the next commit.
+        # The changes that a soft reset or a squash merge has left for the next commit.
         self._uncommitted = UNKNOWN_TIP
         self._has_committed = False
 
@@ -63,13 +66,14 @@ class RefSteps:
             self._commit(step, amends=Rewinds in kinds)
         elif step.is_git:
             for effect in step.effects:
-                self._apply_to_names(step, effect)
+                self._apply_to_named_refs(step, effect)
                 self._apply_to_head(step, effect)
 
-    def _apply_to_names(self, step: Step, effect: Effect) -> None:
+    def _apply_to_named_refs(self, step: Step, effect: Effect) -> None:
         refs = self.refs
         match effect:
-            case Keeps("", ref):  # Git may refuse, as in `git branch -d x || git branch -D x`
+            # The ref is deleted, but Git may refuse that, as in `git branch -d x || git branch -D x`.
+            case Keeps("", ref):
                 refs.set_ref(ref, refs.ref(ref), may_be_deleted=True)
             case Keeps(revision, ref) if self._creates(step, ref):
                 refs.set_ref(ref, refs.find(revision))
@@ -103,7 +107,10 @@ class RefSteps:
                 self.refs.move_head(replace(self.refs.head, files=UNKNOWN_FILES))
 
     def _creates(self, step: Step, ref: str) -> bool:
-        """Will the branch or tag be there? If the step runs at all, it fails only on a name that is taken."""
+        """Return true if the step is sure to create the branch or tag ``ref``.
+
+        A step that runs unconditionally can only fail if the name is already taken.
+        """
         always_runs = not step.order.succeeded
         return (always_runs and self.refs.ref(ref) is None) or self._has_succeeded(step)
 
@@ -168,16 +175,18 @@ class RefSteps:
             self._lose_track()
 
     def _lose_track(self) -> None:
+        """Record a switch whose result is unknown. HEAD is assumed to stay where it is."""
         refs = self.refs
         refs.check_out(refs.current, refs.head)
         refs.is_certain = False
 
     def _begin_branch(self, step: Step, name: str, start: str) -> None:
         refs = self.refs
-        if _is_forced(step):  # -B has set it already
+        # With `git checkout -B`, the step's `MovesBranch` effect has already set the branch.
+        if _is_forced(step):
             refs.check_out(name)
             return
-        # A switch to another commit can also fail on an edited file.
+        # If the branch starts at another commit, an uncommitted edit can also make the switch fail.
         is_created = self._creates(step, LOCAL + name) if start == "HEAD" else self._has_succeeded(step)
         if is_created:
             refs.set_ref(LOCAL + name, refs.find(start))
@@ -198,7 +207,7 @@ class RefSteps:
         else:
             commit = self.refs.find("HEAD^").child().with_copy_of(head)
         parent = commit.parent or UNKNOWN_TIP
-        # The line's first commit stands for all of its commits of uncommitted work.
+        # If the command line makes several commits, simulate the first as containing all of the uncommitted work.
         work_root = "" if self._has_committed else self.refs.present.root
         plan = PlannedCommit(parent.revision, self._staged(), work_root)
         self.refs.move_head(replace(commit.with_copy_of(self._uncommitted), files=head.files, plan=plan))
@@ -206,13 +215,14 @@ class RefSteps:
         self._has_committed = True
 
     def _staged(self) -> Revision:
-        """The commit with whose files the next commit begins."""
+        """Return the revision whose files the next commit starts from."""
         return self._uncommitted.plan or self.refs.head.revision
 
     def _reset(self, reset: Rewinds) -> None:
         refs = self.refs
         target = refs.find(reset.to)
-        if target == UNKNOWN_TIP:  # the branch may still have all its commits
+        # The target of the reset is unknown, so the branch may still have all its commits.
+        if target == UNKNOWN_TIP:
             target = replace(refs.head, files=UNKNOWN_FILES, is_exact=False)
         if not reset.with_content:
             self._uncommitted = replace(self._uncommitted.with_copy_of(refs.head), plan=self._staged())
@@ -221,7 +231,10 @@ class RefSteps:
         refs.move_head(target)
 
     def _update(self, step: Step, move: MovesHead) -> None:
-        """Follow a pull or a rebase, by the last fetch. The branch's present commits stand for their copies."""
+        """Simulate a pull or a rebase, using the remote branches as of the last fetch.
+
+        The branch's existing commits stand in for the copies that a rebase would make.
+        """
         tip = self.refs.head
         theirs = self.refs.find(move.brings.removeprefix("./"))
         files = tip.files.with_merged(theirs.files)
@@ -245,6 +258,7 @@ class RefSteps:
         self._move_inexactly(tip, files)
 
     def _merged(self, merge: Merges) -> Tip:
+        """Return the commit that HEAD will be at after a successful merge."""
         head = self.refs.head
         incoming = []
         for theirs in map(self.refs.find, merge.revisions):
@@ -260,7 +274,7 @@ class RefSteps:
         return commit
 
     def _picked(self, pick: Merges) -> Tip:
-        """Add a commit for each one that is picked or reverted."""
+        """Return HEAD with one new commit for each commit that is cherry-picked or reverted."""
         refs = self.refs
         tip = refs.head
         commits = refs.present.listed(*map(refs.resolve, pick.revisions))
@@ -269,20 +283,24 @@ class RefSteps:
             tip = replace(tip.child(), plan=plan)
         if pick.verb == "revert" or not commits or not tip.contents:
             return tip
-        # Only a pick of all that a branch has ahead makes that branch dispensable.
+        # `Tip.copied` also covers the ancestors of its commits, so that their branch can be deleted without loss. That
+        # is only true if the cherry-pick takes every commit that the branch has ahead of HEAD.
         ahead = refs.present.listed(*commits, *(f"^{commit}" for commit in tip.contents))
         if set(ahead) <= set(commits):
             return replace(tip, copied=tip.copied.union(ahead))
         return tip
 
     def _plan(self, merge: Merges) -> Revision:
-        if not merge.may_conflict and merge.brings == UNKNOWN_REVISION:  # a strategy such as `ours` decides
+        """Describe how a trial merge can reproduce the files that this merge, cherry-pick or revert produces."""
+        # A merge strategy such as `ours` decides the result, so a plain merge would not reproduce it.
+        if not merge.may_conflict and merge.brings == UNKNOWN_REVISION:
             return self._staged()
         sources = tuple(map(self.refs.planned, merge.revisions))
         return PlannedMerge(self._staged(), merge.verb, sources, merge.mainline)
 
     def _contains(self, tip: Tip, other: Tip) -> bool:
-        """Is ``other`` in the history of ``tip``?"""
+        """Return true if ``other`` is in the history of ``tip``."""
+        # Only a commit that the command line makes has a `parent`. Git can be asked about any other commit.
         if not other.parent:
             bases = (self.refs.present.merge_base(commit, other.commit) for commit in tip.ancestors)
             return other.commit in bases

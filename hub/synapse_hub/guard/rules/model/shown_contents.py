@@ -1,4 +1,8 @@
-"""Add to a question about uncommitted work the content that its holder has in those files now."""
+"""Record which uncommitted changes exist when the user is asked to approve a call.
+
+If the user lets Ben discard Ana's changes in a.py, the approval must not cover lines that Ana adds later. So the
+`ApprovalItem` stores the changes that the holder, Ana, has at the time of the question.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +35,10 @@ class WorkSources(Protocol):
 
 
 def added_to(sources: WorkSources, agent: str, item: ApprovalItem) -> ApprovalItem:
-    """``item``, which a call of ``agent`` needs, with its ``contents``. The history must be up to date."""
+    """Return ``item`` with its ``contents`` filled in. The edit history must already be up to date.
+
+    ``agent`` is the agent whose call needs the approval.
+    """
     view = sources.sessions.viewpoint(agent)
 
     def is_holder(writer: Writer) -> bool:
@@ -40,11 +47,13 @@ def added_to(sources: WorkSources, agent: str, item: ApprovalItem) -> ApprovalIt
             return session_of(owner.name) == item.holder
         if item.holder != PERSON or owner.relation is Relation.GIT:
             return False
-        # A commit may take what its own script has perhaps written. Nothing is lost by that.
+        # A change may be either the user's or the output of the agent's own script. Count it as the user's only if the
+        # call could destroy it. A commit may include such a change, since that loses nothing.
         may_be_lost = owner.relation is Relation.DOUBTFUL and item.degree > Degree.KEEP
         return may_be_lost or not writer.may_be(agent)
 
-    with suppress(CheckoutError):  # without a history, the names of the files are all that is known
+    # If the edit history cannot be read, the approval is based on the names of the files alone.
+    with suppress(CheckoutError):
         if here := CheckoutLookup(sources.checkouts).around(item.root):
             recorder = sources.work.checkout(here).recorder
             files = shown_work.of_files(recorder, is_holder, item.paths, with_rest=item.lasts)

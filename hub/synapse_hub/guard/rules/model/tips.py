@@ -1,4 +1,8 @@
-"""Describe where a ref will point, in terms of commits that exist before the command line runs. Pure."""
+"""Describe where a ref will point after some steps of a command line. Pure.
+
+The guard checks a command line before it runs, so the commits that it will make have no ids yet. A `Tip` describes such
+a commit in terms of commits that already exist.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +14,10 @@ from synapse_hub.shell.model.effects import UNKNOWN_REVISION
 
 
 class Position(NamedTuple):
-    """The files of the revision ``start``, with those of ``merged`` merged in. Each may be unknown."""
+    """A set of files: those of the revision ``start``, with the revisions ``merged`` merged in.
+
+    Any of these revisions may be `UNKNOWN_REVISION`.
+    """
 
     start: str
     merged: tuple[str, ...] = ()
@@ -25,13 +32,16 @@ UNKNOWN_FILES = Position(UNKNOWN_REVISION)
 
 @dataclass(frozen=True)
 class Tip:
-    """An existing commit, or one that the command line makes on top of it.
+    """An existing commit, or a future commit that the command line makes on top of an existing one.
 
-    ``commit``: that existing commit, '' if it is unknown. ``parent``: the first parent, if the line makes this commit.
-    ``merged``: existing commits that the line has merged in.
-    ``copied``: existing commits whose changes it has, with those of their ancestors, as after an amend or a squash.
-    ``is_exact``: no step had a part in it whose result only Git knows, such as a pull or a rebase.
-    ``plan``: how the line makes it; '' for an existing commit.
+    Attributes:
+        commit: the id of the existing commit, or '' if it is unknown.
+        parent: the first parent of a future commit. None for an existing commit.
+        merged: the existing commits that the command line has merged in.
+        copied: existing commits whose changes this commit contains, as after an amend or a squash. That includes the
+            changes of their ancestors.
+        is_exact: false if the commit depends on a step whose exact result only Git knows, such as a pull or a rebase.
+        plan: how a trial merge can build the future commit. '' for an existing commit.
     """
 
     commit: str = ""
@@ -44,26 +54,29 @@ class Tip:
 
     @classmethod
     def at(cls, commit: str, name: str = "") -> Tip:
-        """Make the tip for an existing commit. ``name``: its ref, whose reflog tells whether it was rewritten."""
+        """Return the tip for an existing commit.
+
+        ``name`` is the ref that points at the commit. Its reflog tells whether the ref was rewritten.
+        """
         return cls(commit, Position(name or commit)) if commit else cls()
 
     @property
     def revision(self) -> Revision:
-        """This commit as a trial merge takes it; '' if it is unknown."""
+        """Return this commit in the form that a trial merge accepts, or '' if it is unknown."""
         return self.plan or self.commit
 
     @property
     def ancestors(self) -> list[str]:
-        """The existing commits from which it descends."""
+        """Return the existing commits that this tip is, or directly builds on."""
         return sorted({self.commit, *self.merged} - {""})
 
     @property
     def contents(self) -> list[str]:
-        """The existing commits whose changes it has."""
+        """Return the existing commits whose changes this tip contains."""
         return sorted(self.copied.union(self.ancestors))
 
     def child(self) -> Tip:
-        """Add a new commit."""
+        """Return a future commit whose parent is this tip."""
         return replace(self, parent=self)
 
     def with_merged(self, theirs: Tip) -> Tip:

@@ -1,1 +1,1 @@
-"""Whose stash entry a command takes."""
+"""Find out which stash entries a command would apply or delete, and who owns them."""

@@ -1,6 +1,8 @@
-"""Follow the stash through the earlier steps of a command line, to tell which entries a later step may take.
+"""Simulate the stash through the earlier steps of a command line, to predict which entries a later step may take.
 
-A step may fail, be skipped, or find nothing to put aside. So the result is every state that the stash can be in.
+In `git stash; git stash pop`, the first step creates no entry if there are no changes. The pop then takes an older
+entry, which may be somebody else's. A step may also fail or be skipped. So `possible` returns every state that the
+stash can be in.
 """
 
 from __future__ import annotations
@@ -32,7 +34,10 @@ _MAX_STATES = 64
 
 
 class Push(NamedTuple):
-    """An entry that the command line makes in ``place``. ``paths``: the files that it is known to have, absolute."""
+    """A stash entry that the command line itself creates, in the checkout ``place``.
+
+    ``paths`` has the absolute paths of the files that the entry is known to contain.
+    """
 
     place: Checkout
     step: Step
@@ -40,15 +45,19 @@ class Push(NamedTuple):
     paths: frozenset[str]
 
 
-# An entry that exists already is known by its commit.
+# An entry that already exists is identified by the id of its commit.
 Entry: TypeAlias = str | Push
 
 
 class StashState(NamedTuple):
-    """``entries``: newest first. ``applied``: those whose changes the line has brought back into the files.
+    """One possible state of the stash and of the files, partway through a command line.
 
-    ``written`` and ``cleaned``: the absolute paths that the line has changed, and those that it may have made clean.
-    ``is_ordered``: False if any number may stand for any of the entries.
+    Attributes:
+        entries: the stash entries, newest first.
+        applied: the entries whose changes the command line has reapplied to the files.
+        written: the absolute paths of the files that the command line has changed.
+        cleaned: the absolute paths of the files whose uncommitted changes the command line may have removed.
+        is_ordered: false if the order of the entries is unknown, so that ``stash@{N}`` may be any of them.
     """
 
     entries: tuple[Entry, ...]
@@ -59,7 +68,7 @@ class StashState(NamedTuple):
 
 
 def possible(ctx: CheckContext, here: Checkout) -> set[StashState]:
-    """The states that the current step may find. Raises: CheckoutError."""
+    """Return all states that the stash may be in when the current step runs. Raises: CheckoutError."""
     states = {StashState(tuple(refs.stash(here.common_dir)))}
     for step in ctx.earlier:
         there = ctx.checkout(step.directory) if step.directory else here
@@ -74,7 +83,7 @@ def possible(ctx: CheckContext, here: Checkout) -> set[StashState]:
 
 
 def candidates(here: Checkout, step: Step, effect: TakesStash, state: StashState) -> tuple[Entry, ...]:
-    """The entries that ``effect`` may take in ``state``. Raises: CheckoutError."""
+    """Return the entries that ``effect`` may take in ``state``. Raises: CheckoutError."""
     if effect.verb == "clear" or effect.entry == UNKNOWN_REVISION or not state.is_ordered:
         return state.entries
     numbered = _NUMBERED.fullmatch(effect.entry)
@@ -82,6 +91,7 @@ def candidates(here: Checkout, step: Step, effect: TakesStash, state: StashState
         commit = git.commit_id(here.root, effect.entry)
         return (commit,) if commit in state.entries else ()
     rest = state.entries[int(numbered[1] or 0) :]
+    # A pop or a drop in a loop may take every entry from this position on, unless each iteration pushes an entry too.
     if rest and step.order.repeats and effect.verb != "apply":
         is_pushed_each_round = isinstance(rest[0], Push) and rest[0].step.order.repeats
         if not is_pushed_each_round:
@@ -101,28 +111,31 @@ def stashed_files(here: Checkout, entry: str) -> list[str]:
 
 
 def _after(ctx: CheckContext, here: Checkout, step: Step, effect: Effect, state: StashState) -> list[StashState]:
+    """Return the states that may follow ``state`` after one effect of ``step``."""
     match effect:
         case Discards(source="stash") if not step.name.startswith("git stash"):
-            return [state]  # an autostash comes back by itself
+            return [state]  # Git reapplies an autostash itself, so no entry remains.
         case Discards(source="stash"):
             push = Push(here, step, effect, _changed_files(ctx, here, step, effect, state))
-            pushed = _cleaned(state, push.paths)._replace(entries=(push, *state.entries))
+            pushed = _after_cleaning(state, push.paths)._replace(entries=(push, *state.entries))
             if not state.is_ordered:
                 return [pushed]
             return [pushed] if push.paths and _is_certain(ctx, step) else [pushed, state]
         case TakesStash() if state.is_ordered:
-            taken = [_taken(here, effect, entry, state) for entry in candidates(here, step, effect, state)]
-            return taken if taken and _is_certain(ctx, step) else [*taken, state]
+            states_after = [
+                _after_taking(here, effect, entry, state) for entry in candidates(here, step, effect, state)
+            ]
+            return states_after if states_after and _is_certain(ctx, step) else [*states_after, state]
         case Discards():
-            return [_cleaned(state, _changed_files(ctx, here, step, effect, state))]
+            return [_after_cleaning(state, _changed_files(ctx, here, step, effect, state))]
         case Commits():
             everything = _changed_files(ctx, here, step, Discards(files="unignored"), state)
-            return [_cleaned(state, everything)._replace(applied=state.applied)]
+            return [_after_cleaning(state, everything)._replace(applied=state.applied)]
         case GivesUp() | Cleans():
-            return [_cleaned(state, _changed_files(ctx, here, step, Discards(files="unignored"), state))]
+            return [_after_cleaning(state, _changed_files(ctx, here, step, Discards(files="unignored"), state))]
         case Removes(paths):
             removed = _changed_files(ctx, here, step, Discards(paths, "unignored"), state)
-            return [_cleaned(state, removed)] if removed else [state]
+            return [_after_cleaning(state, removed)] if removed else [state]
         case Writes(path):
             return [state._replace(written=state.written | {path})]
         case _:
@@ -130,11 +143,12 @@ def _after(ctx: CheckContext, here: Checkout, step: Step, effect: Effect, state:
 
 
 def _is_certain(ctx: CheckContext, step: Step) -> bool:
-    """A step in an unknown directory may be about another repository."""
+    """Return true if ``step`` has certainly succeeded. A step in an unknown directory may be in another repository."""
     return bool(step.directory) and ctx.has_succeeded(step)
 
 
-def _taken(here: Checkout, effect: TakesStash, entry: Entry, state: StashState) -> StashState:
+def _after_taking(here: Checkout, effect: TakesStash, entry: Entry, state: StashState) -> StashState:
+    """Return the state after ``effect`` has applied, popped, dropped or cleared ``entry``."""
     if effect.verb == "clear":
         return state._replace(entries=())
     if effect.verb != "drop":
@@ -142,21 +156,21 @@ def _taken(here: Checkout, effect: TakesStash, entry: Entry, state: StashState) 
             paths = [os.path.relpath(path, entry.place.root) for path in entry.paths]
         else:
             paths = stashed_files(here, entry)
-        back = {f"{here.root}/{path}" for path in paths}
-        state = StashState(state.entries, state.applied | {entry}, state.written | back, state.cleaned - back)
+        restored = {f"{here.root}/{path}" for path in paths}
+        state = StashState(state.entries, state.applied | {entry}, state.written | restored, state.cleaned - restored)
     if effect.verb == "apply":
         return state
     return state._replace(entries=tuple(other for other in state.entries if other != entry))
 
 
-def _cleaned(state: StashState, paths: frozenset[str]) -> StashState:
+def _after_cleaning(state: StashState, paths: frozenset[str]) -> StashState:
     return state._replace(applied=frozenset(), written=state.written - paths, cleaned=state.cleaned | paths)
 
 
 def _changed_files(
     ctx: CheckContext, here: Checkout, step: Step, effect: Discards, state: StashState
 ) -> frozenset[str]:
-    """The absolute paths of the files with changes that ``effect`` covers in ``state``."""
+    """Return the absolute paths of the files that have uncommitted changes in ``state``, and that ``effect`` covers."""
     directory = step.directory or here.root
     prefix = f"{here.root}/"
     changed = {prefix + path for path in file_lookups.discarded_files(ctx, here, directory, effect)} - state.cleaned
@@ -169,7 +183,7 @@ def _changed_files(
 
 
 def _unordered(states: set[StashState]) -> StashState:
-    """One state that stands for all of ``states``."""
+    """Merge ``states`` into one state that has all their entries, in an unknown order."""
     entries: set[Entry] = set()
     for state in states:
         entries.update(state.entries)

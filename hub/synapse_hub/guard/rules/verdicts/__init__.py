@@ -1,1 +1,5 @@
-"""From facts to objections, and from those to one verdict. Nothing here knows Git or wording."""
+"""Decide whether a call may run, given the facts about whose work it would touch.
+
+`objections` lists the harm that each fact implies, and `decision` reaches one verdict. Neither runs Git or writes
+messages.
+"""

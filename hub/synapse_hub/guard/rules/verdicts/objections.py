@@ -1,6 +1,10 @@
-"""Turn each finding into an objection: whose work the call would touch, and with which verb. Pure.
+"""Turn each finding about a call into an objection, which lists whose work the call would touch and how. Pure.
 
-Nothing here knows what a holder's relation allows. `decision` looks that up.
+Say Ben runs `git reset --hard` while Ana has changes in a.py. The finding is a `Loss`, and its objection has one
+`Harm`: Ana, `Verb.DISCARD`, a.py. This module does not know whether a harm is allowed. `decision` looks that up in the
+permission table.
+
+A "holder" is whoever owns the work. In names, "person" means the user.
 """
 
 from __future__ import annotations
@@ -65,7 +69,7 @@ _IDENTITY = ("user", "author", "committer")
 
 
 class Final(Enum):
-    """The only reasons for which no approval helps. docs/reference/consent.md lists them in this order."""
+    """The reasons for a refusal that no approval can override. docs/reference/consent.md lists them in this order."""
 
     HOLDER_WORKS = auto()
     CLAIMED = auto()
@@ -76,7 +80,10 @@ class Final(Enum):
 
 
 class Harm(NamedTuple):
-    """What a call would do to one holder. ``item``: the file, stash entry or PID, if it is about a single one."""
+    """What a call would do to one holder's work.
+
+    ``item`` is the path, the stash entry or the PID, if the harm concerns a single one.
+    """
 
     holder: Owner
     verb: Verb
@@ -85,10 +92,12 @@ class Harm(NamedTuple):
 
 @dataclass(frozen=True)
 class Objection:
-    """What may stand against a call. ``final``: it is refused whoever the holders are.
+    """A finding, together with the harms that it implies.
 
-    ``names_holder``: the call names the holder, so it is no accident. ``anybody_asks``: then an agent that nobody
-    attends may ask too.
+    Attributes:
+        final: set if the call is refused regardless of who the holders are.
+        names_holder: the call names the holder explicitly, so the harm is not an accident.
+        anybody_asks: with ``names_holder``, even an agent that no user is attending may ask for approval.
     """
 
     finding: Finding
@@ -103,39 +112,39 @@ class Objection:
 
 
 def collect(findings: Iterable[Finding]) -> list[Objection]:
-    """Make the objections to one call."""
+    """Return the objections for all findings about one call."""
     return [for_finding(finding) for finding in _with_signals_joined(findings)]
 
 
 def for_finding(finding: Finding) -> Objection:
-    """Make the objection for one finding. It may be empty."""
+    """Return the objection for one finding. It may have no harms and no ``final`` reason."""
     fact = finding.fact
     harms = tuple(dict.fromkeys(_harms(fact)))
     if isinstance(fact, NamedWork):
         return Objection(finding, harms, names_holder=True, anybody_asks=fact.is_joint)
-    return Objection(finding, harms, _final(fact))
+    return Objection(finding, harms, _final_reason(fact))
 
 
 def _harms(fact: Fact) -> Iterable[Harm]:  # noqa: C901 - one case for each kind of fact
     match fact:
         case Loss():
-            return _of_loss(fact)
+            return _harms_of_loss(fact)
         case ChangedLines():
-            return _of_lines(fact)
+            return _harms_of_lines(fact)
         case Claimed(held=files):
-            return _in_files(files, Verb.EDIT if fact.is_edit else Verb.SET_ASIDE)
+            return _harms_in_files(files, Verb.EDIT if fact.is_edit else Verb.SET_ASIDE)
         case GitChange(work=work):
             return of_commit(work)
         case NamedWork():
-            return _of_named_work(fact)
+            return _harms_of_named_work(fact)
         case Stash():
-            return _of_stash(fact)
+            return _harms_of_stash(fact)
         case HeadMove():
-            return _of_head_move(fact)
+            return _harms_of_head_move(fact)
         case Conflict(paths=paths, at_work=at_work):
-            return _under(at_work) if paths else ()
+            return _harms_of_changing_base(at_work) if paths else ()
         case Rewind():
-            return _of_rewind(fact)
+            return _harms_of_rewind(fact)
         case DroppedCommits(authors=authors):
             return [Harm(author, Verb.DISCARD) for author in sorted(authors)]
         case Operation(owner=owner, untouched=untouched):
@@ -156,7 +165,8 @@ def _harms(fact: Fact) -> Iterable[Harm]:  # noqa: C901 - one case for each kind
             assert_never(fact)
 
 
-def _final(fact: Fact) -> Final | None:
+def _final_reason(fact: Fact) -> Final | None:
+    """Return why ``fact`` is refused regardless of the holders, or None if it is not."""
     match fact:
         case Privileged() | Damage() | ForeignWorktree() | CheckedOutBranch():
             return Final.ALWAYS_DENIED
@@ -169,19 +179,19 @@ def _final(fact: Fact) -> Final | None:
         case Unchecked():
             return Final.UNCHECKED
         case Claimed(problem=problem, held=()) | GitChange(problem=problem) if problem:
-            return _of_problem(problem)
+            return _final_reason_for_problem(problem)
         case _:
             return Final.CLAIMED if _meets_explicit_claim(fact) else None
 
 
-def _of_problem(problem: Mapping[str, Any]) -> Final:
+def _final_reason_for_problem(problem: Mapping[str, Any]) -> Final:
     if problem.get("conflicts"):
         return Final.CLAIMED if problems.explicit_conflicts(problem) else Final.HOLDER_WORKS
     return Final.UNCHECKED if problems.lacks_verdict(problem) else Final.NEEDS_CORRECTION
 
 
 def _meets_explicit_claim(fact: Fact) -> bool:
-    """Would the call change a whole checkout in which an agent has typed a claim?"""
+    """Return true if the call would change a whole checkout in which another agent holds an explicit claim."""
     match fact:
         case HeadMove(at_work=at_work, spares_agents=False) | UsedWorktree(at_work=at_work):
             return at_work.has_typed_claim
@@ -210,17 +220,17 @@ def _is_forbidden(setting: Setting) -> bool:
 # ---- uncommitted work ----
 
 
-def _in_files(files: Iterable[File], verb: Verb) -> Iterator[Harm]:
+def _harms_in_files(files: Iterable[File], verb: Verb) -> Iterator[Harm]:
     for file in files:
         for owner in sorted(file.owners):
             yield Harm(owner, verb, file.path)
 
 
-def _of_loss(loss: Loss) -> Iterator[Harm]:
+def _harms_of_loss(loss: Loss) -> Iterator[Harm]:
     if isinstance(loss.effect, Writes) and loss.effect.in_place and not loss.uncopied:
-        return  # `ChangedLines` and `Claimed` cover an edit in place
+        return  # An in-place edit is judged by its `ChangedLines` and `Claimed` facts instead.
     for file in loss.files:
-        yield from _in_files([file], _verb_of_loss(loss, file))
+        yield from _harms_in_files([file], _verb_of_loss(loss, file))
 
 
 def _verb_of_loss(loss: Loss, file: File) -> Verb:
@@ -231,21 +241,22 @@ def _verb_of_loss(loss: Loss, file: File) -> Verb:
         return Verb.SET_ASIDE
     if loss.comes_back == "clean" or (file.survives and loss.comes_back not in ("unstaged", "cut off")):
         return Verb.SET_ASIDE
-    is_stash = isinstance(effect, Discards) and effect.source == "stash"  # as mild as naming each file
+    # A stash can be undone, so it is treated as leniently as a command that names each file.
+    is_stash = isinstance(effect, Discards) and effect.source == "stash"
     return Verb.TAKE if loss.by_name or is_stash else Verb.DISCARD
 
 
-def _of_lines(changed: ChangedLines) -> Iterator[Harm]:
+def _harms_of_lines(changed: ChangedLines) -> Iterator[Harm]:
     for line in changed.lines:
         for holder in sorted(line.holders):
             yield Harm(holder, Verb.BUILD_ON if line.is_built_on else Verb.EDIT, changed.path)
 
 
 def of_commit(commit: Commit) -> Iterator[Harm]:
-    """List whose changes a commit takes, and whether it means to."""
+    """Yield a harm for each owner of each file in the commit. Its verb says whether the inclusion looks deliberate."""
     for file in commit.files:
         for owner in sorted(file.owners):
-            # Where one has rewritten the other's lines, neither's changes can be committed alone.
+            # If one agent has rewritten the other's lines, their changes can only be committed together.
             if commit.names_writers and owner in file.joined and owner.relation is not Relation.STARTER:
                 yield Harm(owner, Verb.BUILD_ON, file.path)
             elif _counts_as_named(owner, file, commit):
@@ -255,23 +266,25 @@ def of_commit(commit: Commit) -> Iterator[Harm]:
 
 
 def _counts_as_named(owner: Owner, file: StagedFile, commit: Commit) -> bool:
-    """Is it clear that the commit is meant to have this owner's lines?"""
+    """Return true if the commit is clearly meant to include the lines of ``owner`` in ``file``."""
     if commit.persons_index:
         return True
-    if owner == PERSON:  # an agent that has lines in the file may have named it only for those
+    # If the agent has its own lines in the file, it may have named the file only to commit those.
+    if owner == PERSON:
         return file.touched_up or (file.named and not file.shared)
     if owner.relation is Relation.LEFT_OVER and (file.shared or not commit.has_own_work):
         return True
     return file.named
 
 
-def _of_named_work(work: NamedWork) -> Iterator[Harm]:
+def _harms_of_named_work(work: NamedWork) -> Iterator[Harm]:
     yield Harm(work.holder, Verb.TAKE)
-    if work.action == "adopt":  # who wrote a line is the person's to say, whoever has it now
+    # Only the user may decide who wrote a line, so `adopt` needs the user's approval whoever holds the line now.
+    if work.action == "adopt":
         yield Harm(PERSON, Verb.TAKE)
 
 
-def _of_stash(stash: Stash) -> Iterator[Harm]:
+def _harms_of_stash(stash: Stash) -> Iterator[Harm]:
     if stash.effect.verb == "apply" and stash.certain:
         return
     for entry in stash.entries:
@@ -281,11 +294,14 @@ def _of_stash(stash: Stash) -> Iterator[Harm]:
         for file in entry.files:
             owners = frozenset(owner for owner in file.owners if owner.relation is not Relation.BACKGROUND)
             if not file.survives:
-                yield from _in_files([file._replace(owners=owners)], Verb.DISCARD)
+                yield from _harms_in_files([file._replace(owners=owners)], Verb.DISCARD)
 
 
 def _verb_for_maker(entry: StashEntry) -> Verb:
-    """Where the lines of an entry are not known, they count as its maker's."""
+    """Return what taking a stash entry does to the one who made the entry.
+
+    If it is not known whose lines are in the entry, they count as the maker's.
+    """
     if entry.is_lost:
         return Verb.TAKE if entry.files else Verb.DISCARD
     writers = {owner.name for file in entry.files for owner in file.owners}
@@ -296,14 +312,15 @@ def _verb_for_maker(entry: StashEntry) -> Verb:
 # ---- HEAD and branches ----
 
 
-def _under(at_work: AtWork) -> Iterator[Harm]:
+def _harms_of_changing_base(at_work: AtWork) -> Iterator[Harm]:
+    """Yield the harms of changing the commit that others' uncommitted work is based on."""
     for agent in at_work.agents:
         yield Harm(agent, Verb.TAKE)
     for path in at_work.edited:
         yield Harm(PERSON, Verb.TAKE, path)
 
 
-def _of_head_move(move: HeadMove) -> Iterator[Harm]:
+def _harms_of_head_move(move: HeadMove) -> Iterator[Harm]:
     how, edited = move.effect.how, move.at_work.edited
     if not move.spares_agents:
         for agent in move.at_work.agents:
@@ -311,16 +328,17 @@ def _of_head_move(move: HeadMove) -> Iterator[Harm]:
     if how == "pull":
         edited = tuple(path for path in edited if path in move.incoming)
     if not move.in_place and how != "rename":
-        yield from _under(AtWork(edited=edited))
+        yield from _harms_of_changing_base(AtWork(edited=edited))
 
 
-def _of_rewind(rewind: Rewind) -> Iterator[Harm]:
-    """Somebody else's commit is also the base of the uncommitted work in that checkout."""
+def _harms_of_rewind(rewind: Rewind) -> Iterator[Harm]:
+    """Yield the harms of removing commits from the current branch."""
     for author in sorted(rewind.authors):
         yield Harm(author, Verb.REWRITE_COMMIT)
+    # Removing somebody else's commit also changes the base of the uncommitted work in that checkout.
     if _has_others_commit(rewind):
         edited = rewind.at_work.edited if PERSON in rewind.authors else ()
-        yield from _under(rewind.at_work._replace(edited=edited))
+        yield from _harms_of_changing_base(rewind.at_work._replace(edited=edited))
 
 
 def _has_others_commit(rewind: Rewind) -> bool:
