@@ -1,1 +1,4 @@
-"""The words for a decision: the refusal for the agent, and the question for the person. No rule is decided here."""
+"""Write the messages for a decision: the refusal that the agent reads, and the question that the user is asked.
+
+Nothing in this package decides whether a call is allowed.
+"""

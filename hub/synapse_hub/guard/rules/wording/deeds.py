@@ -1,4 +1,9 @@
-"""What a call would do to one live agent's work, for the person's question and for that agent's notice. Pure."""
+"""Describe what a call would do to the work of another agent whose session is still open. Pure.
+
+`of` returns `Impact`s, which the code also calls "deeds". `in_words` turns them into a phrase such as "delete its
+uncommitted work in a.py". That phrase goes into the question for the user, and into the notice for the affected agent,
+the "holder".
+"""
 
 from __future__ import annotations
 
@@ -41,11 +46,15 @@ _VERBS_OF_EDITS = {
 
 
 class Impact(NamedTuple):
-    """``verb`` and ``thing`` complete "This would … its …". Without a thing it is the uncommitted work in ``paths``.
+    """One thing that a call would do to a holder's work. It is shown as "This would VERB its THING".
 
-    ``ids``: of the commits, stash entries or processes that an approval covers, under ``topic``.
-    ``lasts``: an approval also covers the holder's other lines, for this turn. ``warning``: a further sentence.
-    ``commits``: the work in ``paths`` may go into a commit.
+    Attributes:
+        thing: what is affected. If '', it is the uncommitted work in ``paths``.
+        ids: the ids of the commits, stash entries or processes that an approval covers.
+        topic: the topic under which an approval of ``ids`` is stored.
+        lasts: an approval also covers the holder's other lines, until the acting agent's turn ends.
+        warning: an extra sentence for the question.
+        commits: the work in ``paths`` may be committed.
     """
 
     verb: str
@@ -61,7 +70,7 @@ class Impact(NamedTuple):
 
 
 def of(finding: Finding, harms: Sequence[Harm]) -> list[Impact]:  # noqa: C901 - one case for each kind of work
-    """``harms``: those of the finding to one live agent."""
+    """Return the impacts of ``finding`` on one agent. ``harms`` must be the finding's harms to that agent only."""
     command, fact = finding.command, finding.fact
     items = tuple(dict.fromkeys(harm.item for harm in harms))
     lasts = not any(harm.holder.may_be_persons for harm in harms)
@@ -106,12 +115,12 @@ def of(finding: Finding, harms: Sequence[Harm]) -> list[Impact]:  # noqa: C901 -
 
 
 def in_words(deeds: Sequence[Impact], whose: str = "its") -> str:
-    """Such as ``delete its uncommitted work in a.py, and drop its commit "Add a tax"``."""
+    """Return a phrase such as ``delete its uncommitted work in a.py, and drop its commit "Add a tax"``."""
     dropped = {deed.ids for deed in deeds if deed.degree is Degree.DISCARD}
     parts = []
     for deed in deeds:
         if deed.degree is Degree.KEEP and deed.topic is Topic.BRANCH and deed.ids in dropped:
-            continue  # a hard reset both rewrites and drops
+            continue  # A hard reset both rewrites and drops the same commits. Mention only the drop.
         thing = deed.thing or "uncommitted work"
         paths = sorted(
             {path for other in deeds if (other.verb, other.thing) == (deed.verb, "") for path in other.paths}
@@ -123,7 +132,7 @@ def in_words(deeds: Sequence[Impact], whose: str = "its") -> str:
 
 
 def degree_of(loss: Loss) -> Degree:
-    """How much harm an approval of this loss covers."""
+    """Return the degree of harm that the user has to approve for this loss."""
     match loss.effect:
         case Discards(source="stash"):
             return Degree.KEEP
@@ -136,12 +145,12 @@ def degree_of(loss: Loss) -> Degree:
 
 
 def degree_of_action(work: NamedWork) -> Degree:
-    """The same for one of our commands."""
+    """Return the degree of harm that the user has to approve for a synapse-git command such as `undo`."""
     return {"commit": Degree.KEEP, "redo": Degree.EDIT, "split": Degree.EDIT}.get(work.action, Degree.DISCARD)
 
 
 def squash_warning(rewind: Rewind) -> str:
-    """Name the uncommitted work that an approved squash covers too; '' if there is none."""
+    """Return a warning that approving a squash also lets uncommitted work be committed, or '' if there is none."""
     if not rewind.unfinished:
         return ""
     files = phrases.paths(rewind.unfinished, _MAX_NAMED_FILES)
@@ -150,7 +159,8 @@ def squash_warning(rewind: Rewind) -> str:
 
 def _of_loss(loss: Loss, paths: tuple[str, ...], *, lasts: bool) -> Impact:
     degree, verb = degree_of(loss), phrases.verb(loss)
-    if (degree, verb) == (Degree.EDIT, "discard"):  # the question keeps that word for the worst
+    # Questions reserve the word "discard" for the highest degree of harm.
+    if (degree, verb) == (Degree.EDIT, "discard"):
         verb = "delete"
     if loss.uncopied:
         return Impact(verb, degree, loss.place.root, paths, warning=phrases.NO_COPY)
@@ -183,14 +193,14 @@ def _of_rewind(rewind: Rewind, harms: Sequence[Harm]) -> Impact:
         )
     commits = _commits_of(rewind.commits, harms)
     ids = tuple(commit.id for commit in commits)
-    deed = Impact("rewrite", Degree.KEEP, root, rewind.paths, _named(commits), ids, Topic.BRANCH, commits=True)
+    deed = Impact("rewrite", Degree.KEEP, root, rewind.paths, _commits_phrase(commits), ids, Topic.BRANCH, commits=True)
     return deed._replace(warning=squash_warning(rewind))
 
 
 def _of_dropped_commits(dropped: DroppedCommits, harms: Sequence[Harm]) -> Impact:
     commits = _commits_of(dropped.commits, harms)
     branch, remote = texts.safe(dropped.branch), phrases.remote(dropped.remote)
-    thing = _named(commits)
+    thing = _commits_phrase(commits)
     if remote:
         thing += f" from {texts.safe(remote)}/{branch}"
     elif branch:
@@ -202,11 +212,14 @@ def _of_dropped_commits(dropped: DroppedCommits, harms: Sequence[Harm]) -> Impac
 
 
 def _commits_of(commits: Sequence[NamedCommit], harms: Sequence[Harm]) -> Sequence[NamedCommit]:
-    """A commit that another has amended is listed under one of its makers only."""
+    """Return the ``commits`` of the holder that ``harms`` are about, or all of them if none is listed as the holder's.
+
+    A commit that somebody else has amended has several makers, but is listed under only one.
+    """
     return [commit for commit in commits if commit.owner.name == harms[0].holder.name] or commits
 
 
-def _named(commits: Sequence[NamedCommit]) -> str:
+def _commits_phrase(commits: Sequence[NamedCommit]) -> str:
     noun = "commit" if len(commits) == 1 else "commits"
     if commits and all(commit.is_repeat for commit in commits):
         return f"{len(commits)} {noun} named above"

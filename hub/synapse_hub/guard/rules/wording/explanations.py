@@ -1,4 +1,8 @@
-"""Put a decision into words for the agent: each reason once, then the best ways on."""
+"""Turn the guard's decision into the refusal that the agent reads. Start at `explain`.
+
+A refusal gives each reason once, and then suggests next steps, which the code calls "ways". The ``reader`` is the
+refused agent. A "holder" is an agent whose work or claim blocks the call.
+"""
 
 from __future__ import annotations
 
@@ -17,24 +21,27 @@ from synapse_hub.guard.rules.wording import advice, git_changes, holder_advice, 
 from synapse_hub.guard.rules.wording.holder_advice import SCOPE_CONFLICT, RefusedAgent
 from synapse_hub.shell.git.forge_commands import DELETING_MERGE
 
-# A wait ends with the turns of these files' writers, so it need not name every file.
+# A wait lasts until the agents that write these files end their turns. So its command need not name every file.
 _MAX_AWAITED_FILES = 10
 KEEP_THE_BRANCH = "To merge the pull request and change nothing here, leave out --delete-branch."
 
 
 def explain(decision: Decision, reader: RefusedAgent) -> Explanation:
-    """Word a decision that is not to allow. The way to an approval is for the caller to add."""
+    """Return the refusal for a decision that does not allow the call.
+
+    The caller adds the suggestion about getting the user's approval.
+    """
     parts = [_of_ruling(ruling, reader) for ruling in repeated_commits.marked(decision).rulings]
-    lines = _each_once(line for part in parts for line in (part.reason, *part.details))
+    lines = _without_duplicates(line for part in parts for line in (part.reason, *part.details))
     code = next((part.code for part in parts if part.code), "")
-    ways = _each_once(way for part in parts for way in part.ways)
-    notes = _each_once(note for part in parts for note in part.notes)
+    ways = _without_duplicates(way for part in parts for way in part.ways)
+    notes = _without_duplicates(note for part in parts for note in part.notes)
     holder_ways = tuple(_holder_ways(decision, reader))
     return Explanation(lines[0], ways=ways, details=lines[1:], code=code, holder_ways=holder_ways, notes=notes)
 
 
 def who_is_idle(decision: Decision) -> str:
-    """Such as ``claude-1 is idle.``; '' if no idle agent is in the way."""
+    """Return a sentence such as ``claude-1 is idle.``, or '' if no idle agent blocks the call."""
     holders = [harm.holder for ruling in decision.rulings for harm in ruling.objection.harms]
     idle = [holder for holder in holders if holder.relation is Relation.IDLE]
     return f"{phrases.with_verb(idle, 'is', 'are')} idle." if idle else ""
@@ -45,10 +52,12 @@ def _of_ruling(ruling: Ruling, reader: RefusedAgent) -> Explanation:
     part = reasons.of(objection, reader)
     is_about_lines = isinstance(objection.fact, Loss | ChangedLines | GitChange)
     if is_about_lines and ruling.verdict >= Permission.CONFIRM and not part.code:
-        part = part._replace(code=SCOPE_CONFLICT)  # the code of a refusal that is about the claim on those lines
+        # Use the same code as a refusal that is caused by the claim on those lines.
+        part = part._replace(code=SCOPE_CONFLICT)
     if isinstance(objection.fact, NamedWork) and ruling.verdict is Permission.FINAL:
         part = part._replace(code="NOT_OWNER")
-    if objection.finding.command == DELETING_MERGE:  # gh has none of the options that a correction adds
+    # A correction suggests adding a Git option, but `gh` accepts none of those options.
+    if objection.finding.command == DELETING_MERGE:
         return part._replace(ways=(KEEP_THE_BRANCH, *part.ways))
     correction = objection.finding.correction
     if correction and ruling.why is Final.NEEDS_CORRECTION:
@@ -67,9 +76,10 @@ def _wait_for_writers(move: HeadMove, reader: RefusedAgent) -> str:
 
 
 def _holder_ways(decision: Decision, reader: RefusedAgent) -> Sequence[str]:
-    """Advise on one holder: the first whose work or claim has caused the verdict."""
+    """Suggest how to deal with one holder: the first whose work or claim has caused the verdict."""
     if any(map(_has_other_update, decision.rulings)):
-        return ()  # a message would only cost both agents a call
+        # The agent has a command that works without the holder. Messaging the holder would waste a tool call of each.
+        return ()
     for ruling in decision.rulings:
         if ruling.verdict is Permission.FINAL:
             ways = _about_final(ruling, reader, is_alone=len(decision.rulings) == 1)
@@ -83,15 +93,20 @@ def _holder_ways(decision: Decision, reader: RefusedAgent) -> Sequence[str]:
 
 
 def _has_other_update(ruling: Ruling) -> bool:
-    """Is it a refused pull for which the agent gets another command?"""
+    """Return true if the ruling refuses a pull, and the refusal suggests another command for it."""
     move = ruling.objection.fact
     return isinstance(move, HeadMove) and bool(move.update and advice.instead_of_moving_head(move))
 
 
 def _about_final(ruling: Ruling, reader: RefusedAgent, *, is_alone: bool) -> Sequence[str]:
-    fact, holder = ruling.objection.fact, _foremost_agent(ruling)
+    """Suggest how to deal with the holder behind a refusal that no approval can override.
+
+    ``is_alone`` is true if this is the only ruling against the call.
+    """
+    fact, holder = ruling.objection.fact, _best_protected_agent(ruling)
     if isinstance(fact, Claimed):
-        # Whoever stashes, resets or removes more than claimed files would gain nothing by a wait for those.
+        # If a stash, reset or removal is refused for more than the claimed files, waiting for those files would not
+        # help.
         return holder_advice.about_claims(reader, fact, offers_wait=fact.is_edit or is_alone)
     if isinstance(fact, GitChange) and fact.problem:
         return git_changes.about_holders(fact, ruling.objection.harms, reader)
@@ -105,8 +120,11 @@ def _about_final(ruling: Ruling, reader: RefusedAgent, *, is_alone: bool) -> Seq
 
 
 def _about_idle(ruling: Ruling, reader: RefusedAgent) -> Sequence[str]:
-    """Only an edit may be a part of the holder's task, or be worth a wait."""
-    fact, holder = ruling.objection.fact, _foremost_agent(ruling)
+    """Suggest waiting for an idle holder, or taking over its task.
+
+    This only applies to an edit, since no other call can be part of the holder's task or be worth waiting for.
+    """
+    fact, holder = ruling.objection.fact, _best_protected_agent(ruling)
     is_edit = isinstance(fact, ChangedLines) or (isinstance(fact, Claimed) and fact.is_edit)
     if not holder or not is_edit:
         return ()
@@ -116,9 +134,10 @@ def _about_idle(ruling: Ruling, reader: RefusedAgent) -> Sequence[str]:
     return [*filter(None, [wait]), takeover(holder.name)]
 
 
-def _foremost_agent(ruling: Ruling) -> Owner | None:
+def _best_protected_agent(ruling: Ruling) -> Owner | None:
+    """Return the best protected of the harmed agents whose sessions are open, or None."""
     return max((harm.holder for harm in ruling.objection.harms if harm.holder.is_live), default=None)
 
 
-def _each_once(lines: Iterable[str]) -> tuple[str, ...]:
+def _without_duplicates(lines: Iterable[str]) -> tuple[str, ...]:
     return tuple(dict.fromkeys(lines))

@@ -1,4 +1,8 @@
-"""The words for the objections that are the same whoever works in the checkout. Pure."""
+"""Write the refusals whose text does not depend on who is working in the checkout. Pure.
+
+An example is the refusal of a push to main. `of` selects the function for each kind of fact. Each function returns an
+`Explanation`: a reason, and suggestions ("ways") for what to do instead.
+"""
 
 from __future__ import annotations
 
@@ -56,7 +60,7 @@ FixedFact: TypeAlias = (
 
 
 def of(command: str, fact: FixedFact) -> Explanation:  # noqa: C901 - one case for each kind of fact
-    """Word a fact that needs neither the harms nor the reader."""
+    """Explain why ``command`` is refused, using nothing but the ``fact`` that was found about it."""
     match fact:
         case RemovedRepositories() | RemovedFolders():
             return unrecoverable(command, fact)
@@ -205,7 +209,7 @@ def stray_entries(command: str, strays: StrayEntries) -> Explanation:
 def setting(command: str, forbidden: Setting) -> Explanation:
     key, value = forbidden.effect.key, forbidden.effect.value
     if key in ("core.hookspath", "core"):
-        refusal = _past_the_guard(command, "core.hooksPath as it is")
+        refusal = _bypass_refusal(command, "core.hooksPath as it is")
         way = "To turn the project's own hooks on, name the directory that has them:  git config core.hooksPath DIR"
         is_lasting = forbidden.effect.scope != "command"
         return refusal._replace(ways=(way, *refusal.ways)) if is_lasting else refusal
@@ -231,7 +235,7 @@ def privileged(command: str, forbidden: Privileged) -> Explanation:
             reason = f"{command} is for the user to type, in a terminal of their own."
             return Explanation(reason, (advice.users_command(forbidden.effect),))
         case "uninstall":
-            return _past_the_guard(command, "its hooks as they are")
+            return _bypass_refusal(command, "its hooks as they are")
 
 
 def foreign_worktree(command: str, foreign: ForeignWorktree) -> Explanation:
@@ -255,7 +259,7 @@ def damage(command: str, damaged: Damage) -> Explanation:
     path = repo_paths.show(damaged.path)
     match damaged.part:
         case "git hooks":
-            return _past_the_guard(command, "its hooks as they are")
+            return _bypass_refusal(command, "its hooks as they are")
         case "agent hooks":
             reason = f"{command} would remove {path}, which holds the guard's agent hooks."
             folder = texts.shell(os.path.basename(os.path.dirname(damaged.path)))
@@ -275,6 +279,7 @@ def damage(command: str, damaged: Damage) -> Explanation:
     return Explanation(reason, (way,))
 
 
-def _past_the_guard(command: str, left: str) -> Explanation:
+def _bypass_refusal(command: str, left: str) -> Explanation:
+    """Refuse a command that would disable the guard. ``left`` completes the sentence "Leave …"."""
     reason = f"{command} would bypass the guard, which protects everybody's work. Leave {left}."
     return Explanation(reason, ("If the guard seems broken:  synapse-git doctor",))

@@ -1,4 +1,15 @@
-"""What the author of a refused change reads: who works on what until when, and what to type next."""
+"""Write the refusal of a commit, merge or push: who is working on which files, and what to run instead.
+
+Say Ben runs `git commit -a` while Ana has uncommitted lines in a.py. The refusal names Ana, and suggests a command that
+commits only Ben's work. Start at `explain`.
+
+Names used throughout:
+
+- ``holders``: for each file, the other agents or the user whose uncommitted lines would be included.
+- ``held``: the files of the change that somebody else has claimed.
+- ``problem``: the hub's refusal because of claims, as a JSON object. Its ``conflicts`` describe those claims.
+- ``way``: a suggested next step. An operation's ``way_out`` is the command that aborts it, if there is one.
+"""
 
 from __future__ import annotations
 
@@ -25,15 +36,15 @@ from synapse_hub.guard.rules.wording.holder_advice import RefusedAgent
 from synapse_hub.guard.rules.wording.phrases import Holders
 from synapse_hub.shell.model.effects import CommitOptions
 
-_PATTERNS = frozenset("*?[\\")
-# How many names a command has that people can still read, and one that only agents do.
-_MOST, _MOST_FOR_AGENTS = 10, 100
+_WILDCARDS = frozenset("*?[\\")
+# The most paths to list in a command: one that a human has to read, and one that only an agent reads.
+_MAX_PATHS, _MAX_PATHS_FOR_AGENTS = 10, 100
 
 
 def explain(change: GitChange, harms: Sequence[Harm], reader: RefusedAgent) -> Explanation:
-    """Word the refusal of a change that meets claims, or the ``harms`` to others' unfinished work, or both."""
+    """Return the refusal of a change that conflicts with claims, includes others' uncommitted work, or both."""
     context, holders = change.context, phrases.by_file(harms)
-    held = _held(change.problem.get("conflicts") or [], context)
+    held = _claimed_files(change.problem.get("conflicts") or [], context)
     explanation = _reason(change, holders, held, reader)
     details = [*explanation.details, *_earlier_tasks(change.work, holders)]
     if restaged := [repo_paths.show(path) for path in dict.fromkeys([*held, *holders]) if path in context.by_hook]:
@@ -48,7 +59,7 @@ def explain(change: GitChange, harms: Sequence[Harm], reader: RefusedAgent) -> E
 
 
 def about_holders(change: GitChange, harms: Sequence[Harm], reader: RefusedAgent) -> list[str]:
-    """How to reach or await the holder of a claim, or how to release the claim of an ended one."""
+    """Suggest how to contact or wait for a claim's holder, or how to release the claim if its holder has ended."""
     context = change.context
     problem = Spelling(context.here).problem(change.problem)
     conflicts = problem.get("conflicts")
@@ -56,20 +67,24 @@ def about_holders(change: GitChange, harms: Sequence[Harm], reader: RefusedAgent
         return ended
     if not conflicts:
         return []
-    holder, is_commands = str(conflicts[0]["owner"]), texts.ends_with_command(conflicts[0])
+    holder, is_held_by_command = str(conflicts[0]["owner"]), texts.ends_with_command(conflicts[0])
     if not context.by_agent:
-        way = holder_advice.about_command(conflicts[0]) if is_commands else holder_advice.ask(holder)
+        way = holder_advice.about_command(conflicts[0]) if is_held_by_command else holder_advice.ask(holder)
         return [way, *(texts.takeover(conflict) for conflict in conflicts if conflict.get("quiet_s"))]
-    # Files that were only swept up are left out, not waited for.
+    # If the commit includes others' files by accident, the agent should leave those out instead of waiting for them. It
+    # then only waits for explicit claims.
     awaited = problems.explicit_conflicts(problem) if harms else conflicts
     wait = holder_advice.background_wait(reader, context.here, awaited) if context.here else ""
-    if is_commands:
+    if is_held_by_command:
         return [holder_advice.about_command(conflicts[0]), *filter(None, [wait])]
     return holder_advice.before_wait(reader, holder, wait) if wait else holder_advice.about_name(reader, holder)
 
 
 def question(change: GitChange, harms: Sequence[Harm], *, names_way_out: bool) -> str:
-    """What the person is asked about a commit. ``names_way_out``: also say how the agent's part can go in alone."""
+    """Return the question that asks the user to approve a commit.
+
+    With ``names_way_out``, also say how the agent can commit its own part if the user declines.
+    """
     context, work, holders = change.context, change.work, phrases.by_file(harms)
     at_stake = f"git {context.operation.name} {_would_include(holders)}"
     if context.operation.way_out or not names_way_out:
@@ -87,7 +102,7 @@ def _reason(change: GitChange, holders: Holders, held: Collection[str], reader: 
     name, problem = change.context.operation.name, change.problem
     if not problem:
         return Explanation(f"git {name} {_would_include(holders)}")
-    if _lines_say_it_all(problem, held, holders):
+    if _claims_add_nothing(problem, held, holders):
         return Explanation(f"{name} refused: it {_would_include(holders)}")
     claims = holder_advice.of_problem(reader, _for_reader(problem, change.context), name)
     details = claims.details
@@ -102,8 +117,8 @@ def _would_include(holders: Holders) -> str:
     return f"would include unfinished work of others: {phrases.with_owners(holders)}"
 
 
-def _lines_say_it_all(problem: Mapping[str, Any], held: Collection[str], holders: Holders) -> bool:
-    """Do the claims in the way only repeat that other agents have lines in these files?"""
+def _claims_add_nothing(problem: Mapping[str, Any], held: Collection[str], holders: Holders) -> bool:
+    """Return true if the conflicting claims only repeat that other agents have uncommitted lines in these files."""
     if not held or problems.explicit_conflicts(problem) or not set(held).issubset(holders):
         return False
     names = {owner.name for owners in holders.values() for owner in owners}
@@ -116,60 +131,67 @@ def _earlier_tasks(work: Commit, holders: Holders) -> list[str]:
 
 
 def _ways(change: GitChange, holders: Holders, held: Collection[str]) -> list[str]:
-    """What the author can do without anybody else, best first."""
+    """Suggest what the author can do without anybody's help, best first."""
     context, work = change.context, change.work
-    others = [path for path in holders if path not in held]
-    mixed = [file for file in work.files if file.path in holders and file.shared]
-    may_name = not mixed and all(max(owners).relation in rights.MAY_BE_PERSONS for owners in holders.values())
-    if context.operation.way_out and others:
-        return [*advice.correct_guesses(work.place, holders), *_way_on(others, held, context, may_name=may_name)]
+    unclaimed = [path for path in holders if path not in held]
+    mixed_files = [file for file in work.files if file.path in holders and file.shared]
+    # Naming a file explicitly only lets it into the commit if the changes may be the user's, and the author has no
+    # lines of its own in any of these files.
+    may_name = not mixed_files and all(max(owners).relation in rights.MAY_BE_PERSONS for owners in holders.values())
+    if context.operation.way_out and unclaimed:
+        return [
+            *advice.correct_guesses(work.place, holders),
+            *_ways_for_others_work(unclaimed, held, context, may_name=may_name),
+        ]
     if context.operation.way_out:
         return [f"Abort the {context.operation.name}:  {context.operation.way_out}"]
 
     ways = _to_commit_own(change, holders, held)
     is_staged = os.path.basename(context.index_file) == "index" and not work.persons_index
-    swept = [file.path for file in mixed if PERSON not in file.owners and file.path not in context.unstaged]
-    if swept and is_staged:
-        unstage = f"{_git(context, swept)} reset --quiet -- {as_arguments(swept, _MOST_FOR_AGENTS)}"
+    to_unstage = [file.path for file in mixed_files if PERSON not in file.owners and file.path not in context.unstaged]
+    if to_unstage and is_staged:
+        unstage = f"{_git(context, to_unstage)} reset --quiet -- {as_arguments(to_unstage, _MAX_PATHS_FOR_AGENTS)}"
         ways.append(f"Their lines are staged too, and would stop later commits. Unstage them:  {unstage}")
     if left_over := _left_over(holders):
         is_built_on = any(session.is_built_on for session in work.earlier)
         ways.insert(0 if is_built_on else len(ways), advice.adopt_left_overs(work.place, left_over))
     ways += advice.correct_guesses(work.place, holders)
-    if others:
-        ways += _way_on(others, held, context, may_name=may_name)
+    if unclaimed:
+        ways += _ways_for_others_work(unclaimed, held, context, may_name=may_name)
     return ways
 
 
 def _to_commit_own(change: GitChange, holders: Holders, held: Collection[str]) -> list[str]:
+    """Suggest a command that commits the author's own work, and leaves out the work of others as far as possible."""
     context, work = change.context, change.work
     partners = {owner for file in work.files if file.path in holders for owner in file.joined}
     if partners and all(partner.relation is Relation.IDLE for partner in partners):
         return [advice.commit_with_partners(work, sorted({partner.name for partner in partners}))]
     if "--of" in work.options.selection and any(partner.relation is Relation.WORKING for partner in partners):
         return [advice.commit_in_order(work)]
-    is_only_lines = not change.problem or _lines_say_it_all(change.problem, held, holders)
-    has_free_others = not set(held).issuperset(holders)
-    # `synapse-git commit` repeats such a hook in a private copy, which has nobody else's changes.
+    is_only_lines = not change.problem or _claims_add_nothing(change.problem, held, holders)
+    has_unclaimed_others = not set(held).issuperset(holders)
+    # If the project's pre-commit hook has staged others' files, it would do so again. `synapse-git commit` avoids that
+    # by running the hook in a private copy, which has nobody else's changes.
     is_staged_by_hook = not set(context.by_hook).isdisjoint([*held, *holders])
-    if is_staged_by_hook or (_advises_own_lines(work, holders) and (is_only_lines or has_free_others)):
+    if is_staged_by_hook or (_advises_own_lines(work, holders) and (is_only_lines or has_unclaimed_others)):
         return [advice.commit_own_lines(work)]
-    if has_free_others:
+    if has_unclaimed_others:
         return _only_own([*dict.fromkeys([*held, *holders])], context)
     if change.problem.get("conflicts") and context.index_file:
-        return [_without_them(held, change.problem, context)]
+        return [_way_without_claimed(held, change.problem, context)]
     return []
 
 
 def _advises_own_lines(work: Commit, holders: Holders) -> bool:
-    """Is `synapse-git commit` the way on, in place of a `git commit` of whole files?"""
+    """Return true if the refusal should suggest `synapse-git commit` rather than a `git commit` of whole files."""
     if any(file.shared for file in work.files if file.path in holders):
         return True
     return bool(_left_over(holders)) and not git_only_options(work.options)
 
 
 def _left_over(holders: Holders) -> dict[str, list[str]]:
-    """By ended session, the files in which only left-over work is in the way."""
+    """Return, for each ended session, the files in which only uncommitted work of ended sessions blocks the commit."""
     files: dict[str, list[str]] = {}
     for path, owners in holders.items():
         if max(owners).relation is Relation.LEFT_OVER:
@@ -179,6 +201,7 @@ def _left_over(holders: Holders) -> dict[str, list[str]]:
 
 
 def _for_reader(problem: Mapping[str, Any], change: ChangeContext) -> dict[str, Any]:
+    """Return ``problem`` with readable paths, and with a suggested command that works from the reader's directory."""
     here = change.here
     spelled = Spelling(here).problem(problem)
     if here and (change.root or here.prefix):
@@ -186,41 +209,49 @@ def _for_reader(problem: Mapping[str, Any], change: ChangeContext) -> dict[str, 
     return spelled
 
 
-def _way_on(others: Sequence[str], held: Collection[str], change: ChangeContext, *, may_name: bool) -> list[str]:
-    """What an agent does about unfinished work of ``others`` in its commit. ``may_name``: naming lets it in."""
-    named = f"{_git(change, others)} add -- {as_arguments(others, _MOST_FOR_AGENTS)}"
+def _ways_for_others_work(
+    others: Sequence[str], held: Collection[str], change: ChangeContext, *, may_name: bool
+) -> list[str]:
+    """Suggest what an agent can do about the files ``others``, which bring others' uncommitted work into its commit.
+
+    ``may_name`` is true if naming those files explicitly would allow the commit.
+    """
+    add_by_name = f"{_git(change, others)} add -- {as_arguments(others, _MAX_PATHS_FOR_AGENTS)}"
     operation = change.operation.name
     if change.operation.way_out and any(path in change.conflicted for path in others):
-        begun = f"A {operation} is under way: leave it to whoever began it."
-        finish = f"If you were asked to finish it, resolve its conflicts, and name the files to include:  {named}"
-        return [begun, finish] if may_name else [begun]
-    if change.operation.way_out and (apart := [path for path in others if path not in change.brought]):
-        unstage = f"{_git(change, apart)} reset --quiet -- {as_arguments(apart, _MOST_FOR_AGENTS)}"
+        leave_it = f"A {operation} is under way: leave it to whoever began it."
+        finish = f"If you were asked to finish it, resolve its conflicts, and name the files to include:  {add_by_name}"
+        return [leave_it, finish] if may_name else [leave_it]
+    if change.operation.way_out and (unrelated := [path for path in others if path not in change.brought]):
+        unstage = f"{_git(change, unrelated)} reset --quiet -- {as_arguments(unrelated, _MAX_PATHS_FOR_AGENTS)}"
         return [f"Unstage it, and go on without adding it again:  {unstage}"]
     if change.operation.way_out:
-        mixed = f"The {operation} has changed it too, and unstaging it would take that out."
-        return [mixed, f"To include their edit, name it:  {named}"] if may_name else [mixed]
-    free = [path for path in change.listed if path not in held]
-    every = _commit(free, change) if len(free) <= _MOST_FOR_AGENTS else named
+        warning = f"The {operation} has changed it too, and unstaging it would take that out."
+        return [warning, f"To include their edit, name it:  {add_by_name}"] if may_name else [warning]
+    unclaimed = [path for path in change.listed if path not in held]
+    commit_all = _commit(unclaimed, change) if len(unclaimed) <= _MAX_PATHS_FOR_AGENTS else add_by_name
     if change.index_file.endswith("/index") and not held and any(path in change.unstaged for path in others):
-        refresh = named.replace(" add -- ", " add --refresh -- ", 1)
-        every = f"{refresh}; {git_commit(_git(change), change.options)}"  # only what is staged
-    return [f"If you were asked to commit it too, name it:  {every}"] if may_name else []
+        refresh = add_by_name.replace(" add -- ", " add --refresh -- ", 1)
+        commit_all = f"{refresh}; {git_commit(_git(change), change.options)}"  # Commits only what is already staged.
+    return [f"If you were asked to commit it too, name it:  {commit_all}"] if may_name else []
 
 
 def refused_revert(reverted: Reverted, root: str) -> Explanation:
-    """Say what a commit after a reset would take out, and how to squash without that."""
+    """Refuse a commit that would revert what a reset brought in, and suggest how to squash without reverting it."""
     by_user = "If the user wants them taken out, they can run the same commit in their terminal."
-    return Explanation(f"commit refused: it would take out {_reverted(reverted)}", (_squash(reverted, root), by_user))
+    return Explanation(
+        f"commit refused: it would take out {_describe_reverted(reverted)}", (_squash(reverted, root), by_user)
+    )
 
 
 def revert_warning(reverted: Reverted, root: str) -> str:
-    """The same for a commit that goes in."""
-    return f"warning: this commit takes out {_reverted(reverted)}\n{_squash(reverted, root)}"
+    """Return the warning that replaces `refused_revert` when such a commit is allowed."""
+    return f"warning: this commit takes out {_describe_reverted(reverted)}\n{_squash(reverted, root)}"
 
 
-def _reverted(reverted: Reverted) -> str:
-    return f"changes that the reset to {texts.safe(reverted.target)} brought in: {phrases.paths(reverted.paths, _MOST)}"
+def _describe_reverted(reverted: Reverted) -> str:
+    target = texts.safe(reverted.target)
+    return f"changes that the reset to {target} brought in: {phrases.paths(reverted.paths, _MAX_PATHS)}"
 
 
 def _squash(reverted: Reverted, root: str) -> str:
@@ -229,7 +260,7 @@ def _squash(reverted: Reverted, root: str) -> str:
 
 
 def _only_own(left_out: Sequence[str], change: ChangeContext) -> list[str]:
-    """How an agent commits what is its own, if there is any."""
+    """Suggest a commit of the agent's own files, without ``left_out``. Return nothing if it has no such files."""
     way = _commit_without(left_out, change)
     own = set(change.listed).difference(left_out)
     if change.index_file.endswith("/index") and not own.isdisjoint(change.unstaged):
@@ -238,13 +269,14 @@ def _only_own(left_out: Sequence[str], change: ChangeContext) -> list[str]:
 
 
 def _commit_without(left_out: Sequence[str], change: ChangeContext) -> str:
-    """The command that commits all other files of the change; '' if there are none."""
+    """Return a command that commits the change's files except ``left_out``, or '' if no files remain."""
     own = [path for path in change.listed if path not in left_out]
-    # A long list is shorter as "all but", which must also leave out the changed files that were never in the commit.
+    # A long list of files is shorter in the form "everything except …". That form must also exclude the changed files
+    # that were never part of this commit.
     bystanders = {*change.new, *change.unstaged}.difference(change.listed, [""])
     excluded = [*left_out, *sorted(bystanders)]
     takes_index = os.path.basename(change.index_file) in ("index", "index.lock")
-    if takes_index and len(own) > _MOST >= len(excluded):
+    if takes_index and len(own) > _MAX_PATHS >= len(excluded):
         git = _git(change)
         rest = "-- :/ " + as_arguments([f":(top,exclude,literal){path}" for path in excluded])
         add = f"{git} add {rest} && " if any(path in change.new for path in own) else ""
@@ -253,44 +285,45 @@ def _commit_without(left_out: Sequence[str], change: ChangeContext) -> str:
 
 
 def _commit(paths: Sequence[str], change: ChangeContext) -> str:
-    """The command that commits these files and no others."""
-    most = _MOST_FOR_AGENTS if change.by_agent else _MOST
+    """Return a command that commits ``paths`` and no other files."""
+    most = _MAX_PATHS_FOR_AGENTS if change.by_agent else _MAX_PATHS
     git, new = _git(change, paths[:most]), [path for path in paths if path in change.new]
     add = f"{git} add -- {as_arguments(new, most)} && " if new else ""
     return add + _commit_by_path(git, f"-- {as_arguments(paths, most) or 'PATH…'}", change)
 
 
 def _commit_by_path(git: str, pathspecs: str, change: ChangeContext) -> str:
-    """Word a `git commit` with paths.
-
-    Its pre-commit hook gets a temporary index. If that formats and stages a file, the real index keeps the
-    unformatted version, which the next commit would take. A reset brings it up to date.
-    """
+    """Return a `git commit` command with these pathspecs."""
     command = f"{git_commit(git, change.options)} {pathspecs}"
     skips_hook = "--no-verify" in change.options.flags or "-n" in change.options.flags
+    # With pathspecs, Git gives the pre-commit hook a temporary index. If the hook formats and stages a file, the real
+    # index keeps the unformatted version, which the next commit would pick up. The reset updates the real index.
     if change.here and not skips_hook and project_hooks.exists(change.here, "pre-commit"):
         return f"{command} && {git} reset --quiet {pathspecs}"
     return command
 
 
 def _commit_lines(paths: Sequence[str], change: ChangeContext) -> str:
-    """The command that commits the author's lines in these files."""
+    """Return a command that commits only the author's lines in ``paths``."""
     command = commit_lines(Place(change.root, is_current=not change.root), change.options, paths)
     return command if paths else f"{command} -- PATH…"
 
 
 def git_commit(git: str, options: CommitOptions) -> str:
-    """The refused ``git commit`` without its choice of files. ``git``: the program, with its own options."""
+    """Rebuild the refused ``git commit`` without its selection of files.
+
+    ``git`` is the start of the command, such as ``git -C DIR``.
+    """
     return with_options(git, [*options.settings, "commit", *options.message, *options.flags])
 
 
-def as_arguments(paths: Sequence[str], most: int = _MOST) -> str:
-    """As one types them behind a command."""
+def as_arguments(paths: Sequence[str], most: int = _MAX_PATHS) -> str:
+    """Quote ``paths`` for a shell command. Return a placeholder if there are more than ``most``."""
     return " ".join(map(texts.shell, paths)) if len(paths) <= most else "PATH…"
 
 
 def brief(problem: Mapping[str, Any], here: Checkout) -> str:
-    """In half a line: who works on what, or what else stands against a change."""
+    """Summarise a refusal in a short phrase, such as ``ana is working on a.py``."""
     problem = Spelling(here).problem(problem)
     conflicts = problem.get("conflicts")
     if not conflicts:
@@ -301,51 +334,60 @@ def brief(problem: Mapping[str, Any], here: Checkout) -> str:
     return f"{texts.safe(conflicts[0]['owner'])} is working on {path}{more}"
 
 
-def _without_them(held: Collection[str], problem: Mapping[str, Any], change: ChangeContext) -> str:
-    """How to commit the rest, in one command that works."""
-    kind, total = os.path.basename(change.index_file), problem.get("changed_total", 0)
-    by_writer = kind.startswith("synapse-index-")  # the private index of `synapse-git commit`
-    if by_writer or kind.startswith("next-index-") or kind == "index.lock":  # the commit names its files, or takes all
+def _way_without_claimed(held: Collection[str], problem: Mapping[str, Any], change: ChangeContext) -> str:
+    """Suggest a single command that lets the author commit without the claimed files."""
+    index_name, total = os.path.basename(change.index_file), problem.get("changed_total", 0)
+    # The name of the index file shows the kind of commit. `synapse-git commit` uses a private index with this prefix.
+    by_writer = index_name.startswith("synapse-index-")
+    # Git uses `next-index-*` for a commit that names its files, and `index.lock` for one that takes all, as with `-a`.
+    if by_writer or index_name.startswith("next-index-") or index_name == "index.lock":
         if len(held) == len(change.listed):
             return "Every file in this commit is claimed by someone else."
-        free = [name for name in change.listed if name not in held] if len(held) >= total else []
-        return f"Commit the rest:  {_commit_lines(free, change) if by_writer else _commit(free, change)}"
+        unclaimed = [name for name in change.listed if name not in held] if len(held) >= total else []
+        return f"Commit the rest:  {_commit_lines(unclaimed, change) if by_writer else _commit(unclaimed, change)}"
     alone = "Nothing else is staged.\n" if len(held) == len(change.listed) else ""
     more = f"\n{total - len(held)} more are claimed: commit again to see them." if len(held) < total else ""
     return f"{alone}Leave it out:  {_unstage(held, problem['conflicts'], change)}{more}"
 
 
 def _unstage(held: Collection[str], conflicts: Sequence[Mapping[str, Any]], change: ChangeContext) -> str:
-    """The command that takes what is ``held`` out of the index: by names, or by the directories that are claimed."""
-    verb, with_directories = ("rm --cached", " -r") if change.unborn else ("restore --staged", "")
-    claimed = dict.fromkeys(path for item in conflicts for path in _claimed(item))
+    """Return a command that unstages the ``held`` files, either by their names or by the claimed directories."""
+    verb, recursive_option = ("rm --cached", " -r") if change.unborn else ("restore --staged", "")
+    claimed = dict.fromkeys(path for item in conflicts for path in _paths_of_conflict(item))
     folders = [path or "." for path in claimed if any(repo_paths.covers(path, name) for name in held)]
-    for names, more in ((held, ""), (folders, with_directories)):
-        # In a submodule, or where case does not count, Git has other names for what is claimed.
+    for names, option in ((held, ""), (folders, recursive_option)):
+        # In a submodule, or on a case-insensitive file system, claims spell directories differently than Git does.
         git_knows_them = names is held or change.listed == change.spelled
-        if 0 < len(names) <= _MOST and git_knows_them:
-            return f"{_git(change, names)} {verb}{more} -- {' '.join(map(texts.shell, names))}"
+        if 0 < len(names) <= _MAX_PATHS and git_knows_them:
+            return f"{_git(change, names)} {verb}{option} -- {' '.join(map(texts.shell, names))}"
     return f"{_git(change)} {verb} -- PATH…"
 
 
-def _held(conflicts: Sequence[Mapping[str, Any]], change: ChangeContext) -> dict[str, None]:
-    """Git's names of the paths in the way, in their order."""
-    own = Paths([path for item in conflicts if item["worktree"] for path in _claimed(item)])
-    shared = Paths([path for item in conflicts if not item["worktree"] for path in _claimed(item)])
+def _claimed_files(conflicts: Sequence[Mapping[str, Any]], change: ChangeContext) -> dict[str, None]:
+    """Return the change's paths that the claims in ``conflicts`` cover, in order and as Git spells them."""
+    in_worktree = Paths(
+        [path for conflict in conflicts if conflict["worktree"] for path in _paths_of_conflict(conflict)]
+    )
+    in_all_worktrees = Paths(
+        [path for conflict in conflicts if not conflict["worktree"] for path in _paths_of_conflict(conflict)]
+    )
     return {
         name: None
         for name, path in zip(change.listed, change.spelled, strict=True)
         if path not in change.exempt_paths
-        if own.touch(path) or shared.touch(repo_paths.fold(path, case=True, compose=True))
+        if in_worktree.touch(path) or in_all_worktrees.touch(repo_paths.fold(path, case=True, compose=True))
     }
 
 
-def _claimed(item: Mapping[str, Any]) -> list[str]:
+def _paths_of_conflict(item: Mapping[str, Any]) -> list[str]:
     return [repo_paths.from_wire(path) for path in item["paths"] or [repo_paths.ROOT]]
 
 
 def _git(change: ChangeContext, names: Collection[str] = ()) -> str:
-    """Git, told to take each of ``names`` for that one file, should it look like more; from wherever it is typed."""
+    """Return the start of a Git command that works from the reader's directory.
+
+    Add ``--literal-pathspecs`` if Git would otherwise take one of ``names`` for a pattern.
+    """
     there = f" -C {texts.shell(change.root)}" if change.root else ""
-    literal = any(name.startswith(":") or not _PATTERNS.isdisjoint(name) for name in names)
+    literal = any(name.startswith(":") or not _WILDCARDS.isdisjoint(name) for name in names)
     return f"git{there}{' --literal-pathspecs' if literal else ''}"

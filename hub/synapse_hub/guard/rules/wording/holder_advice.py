@@ -1,4 +1,8 @@
-"""What a refused agent can do about whoever is in its way: ask, wait, or take the task over."""
+"""Tell a refused agent what to do about the agent that blocks it: message it, wait, or take over its task.
+
+The ``reader`` is the refused agent. The "holder" is the agent whose claim or uncommitted lines block the call. Most
+functions return "ways", which are the lines of a refusal that suggest a next step.
+"""
 
 from __future__ import annotations
 
@@ -24,9 +28,13 @@ Conflicts = Sequence[Mapping[str, Any]]
 
 
 class RefusedAgent(NamedTuple):
-    """The agent that reads a refusal. ``env`` leads to the hub's state directory.
+    """The agent that reads a refusal, with the state that is needed to advise it.
 
-    ``actors``: the hub's. ``is_woken``: its program wakes it when a background command ends.
+    Attributes:
+        env: the environment variables that locate the hub's state directory.
+        actors: the sessions that the hub knows.
+        is_woken: the agent's program wakes it when a background command ends.
+        waits: which agents are waiting for which.
     """
 
     env: Mapping[str, str]
@@ -37,17 +45,20 @@ class RefusedAgent(NamedTuple):
 
 
 def ask(holder: str) -> str:
-    """The line that says how to send ``holder`` a message."""
+    """Suggest sending ``holder`` a message."""
     return f"Ask {texts.safe(holder)}:  synapse-git send --to {texts.shell(holder)} TEXT"
 
 
 def about_owner(reader: RefusedAgent, holder: Owner) -> list[str]:
-    """Say how to reach a live holder whose work no approval opens."""
+    """Suggest how to contact a holder whose session is open, and whose work no approval can unlock."""
     return about_name(reader, holder.name)
 
 
 def about_name(reader: RefusedAgent, holder: str) -> list[str]:
-    """Say whether the holder would answer, and what to do then. An idle one reads no message and commits nothing."""
+    """Say whether ``holder`` would answer a message, and suggest what to do.
+
+    An idle agent neither reads messages nor commits, so there is no point in asking it.
+    """
     if has_ended(reader.env, holder):
         return [f"The session {texts.safe(holder)} has ended. To see its claims:  synapse-git status", takeover(holder)]
     activity = reader.actors.activity(holder)
@@ -61,7 +72,10 @@ def about_name(reader: RefusedAgent, holder: str) -> list[str]:
 
 
 def about_lines(reader: RefusedAgent, changed: ChangedLines, holder: Owner) -> list[str]:
-    """The same for an edit of its lines. A holder that goes on by itself is worth a wait."""
+    """Suggest what to do about an edit that is refused because it changes the lines of ``holder``.
+
+    Add a suggestion to wait if the holder will continue without a prompt from the user.
+    """
     if way := _instead_of_waiting(reader, [holder.name]):
         return [way]
     ways = about_owner(reader, holder)
@@ -73,7 +87,7 @@ def about_lines(reader: RefusedAgent, changed: ChangedLines, holder: Owner) -> l
 
 
 def about_claims(reader: RefusedAgent, claimed: Claimed, *, offers_wait: bool) -> list[str]:
-    """Say what to do about the claims that refuse a call."""
+    """Suggest what to do about the claims that block a call."""
     conflicts = claimed.problem.get("conflicts")
     if not conflicts:
         return []
@@ -83,25 +97,32 @@ def about_claims(reader: RefusedAgent, claimed: Claimed, *, offers_wait: bool) -
     wait = background_wait(reader, claimed.here, conflicts) if offers_wait else ""
     if not wait and (ended := ended_holders.advice(reader.env, claimed.problem, for_agent=True)):
         return ended
-    is_commands = texts.ends_with_command(conflicts[0])  # that runs on, even if its holder's last turn has ended
-    if wait and not is_commands:
+    # A claim may be held for a running command. That command continues even if the holder's last turn has ended.
+    is_held_by_command = texts.ends_with_command(conflicts[0])
+    if wait and not is_held_by_command:
         return before_wait(reader, holder, wait)
-    if offers_wait and not wait and (is_commands or not reader.actors.is_idle(holder)):
+    if offers_wait and not wait and (is_held_by_command or not reader.actors.is_idle(holder)):
         files = background_waits.for_conflicts(claimed.here, conflicts).operands
         wait = _short_wait(files, claimed.problem.get(problems.RESERVE, ""))
-    ways = [about_command(conflicts[0])] if is_commands else about_name(reader, holder)
+    ways = [about_command(conflicts[0])] if is_held_by_command else about_name(reader, holder)
     return [*ways, wait] if wait else ways
 
 
 def before_wait(reader: RefusedAgent, holder: str, wait: str) -> list[str]:
-    """The ways for an agent that is told to ``wait`` in the background, and so need not turn to the user."""
+    """Return the suggestions that accompany ``wait``, the advice to wait in the background.
+
+    An agent that can wait in this way is not told to turn to the user.
+    """
     if reader.actors.is_idle(holder):
         return [f"{_will_not_answer(holder)} The user sees it when you wait.", wait, takeover(holder)]
     return [*about_name(reader, holder), wait]
 
 
 def background_wait(reader: RefusedAgent, here: Checkout, conflicts: Conflicts) -> str:
-    """Tell the agent to wait in the background for these claims. Empty if it cannot, or if a holder has ended."""
+    """Suggest waiting in the background for these claims.
+
+    Return '' if the agent cannot wait in that way, or if one of the holders has ended.
+    """
     if not reader.is_woken or not conflicts:
         return ""
     if any(has_ended(reader.env, conflict["owner"]) for conflict in conflicts):
@@ -111,15 +132,16 @@ def background_wait(reader: RefusedAgent, here: Checkout, conflicts: Conflicts) 
 
 
 def about_command(conflict: Mapping[str, Any]) -> str:
-    """The advice about the claim of a `run` or a `with`, whose command reads no message."""
+    """Suggest waiting for the `synapse-git run` or `with` command that has the claim. A command reads no messages."""
     return f"Wait for that command. To see it:  synapse-git status {texts.shell_operand(conflict['task_id'])}"
 
 
 def of_problem(reader: RefusedAgent, problem: Mapping[str, Any], action: str) -> Explanation:
-    """Word what the claims have against an edit or a commit. The claims core knows nothing of turns, but we do."""
+    """Explain why claims block an edit or a commit. ``problem`` is the hub's refusal."""
     reason = str(problem.get("detail", ""))
     conflicts: Conflicts = problem.get("conflicts") or ()
     owners = list(dict.fromkeys(conflict["owner"] for conflict in conflicts))
+    # The code that grants claims does not know whether an agent is working. Reword its reason if the holder is not.
     if len(owners) == 1 and not _is_working(reader, owners[0]):
         reason = refusals.edit_conflict(action, problem["changed_total"], owners, conflicts[0], may_rest=True)
     ways = (texts.safe(problem["fix"], most=None),) if problem.get("fix") else ()
@@ -128,7 +150,7 @@ def of_problem(reader: RefusedAgent, problem: Mapping[str, Any], action: str) ->
 
 
 def _instead_of_waiting(reader: RefusedAgent, holders: Sequence[str]) -> str:
-    """Say what to do if one of ``holders`` waits for the reader; else return ''."""
+    """Say what to do instead of waiting, if one of ``holders`` is itself waiting for the reader. Else return ''."""
     if reader.waits.needs_commit_of(holders, reader.agent):
         return background_waits.WaitEnd.COMMIT_AWAITED.advice
     is_cycle = any(reader.waits.leads_to(holder, reader.agent) for holder in holders)
@@ -144,7 +166,10 @@ def _will_not_answer(holder: str) -> str:
 
 
 def _short_wait(files: str, reserve: str) -> str:
-    """Tell an agent to wait within its turn. ``reserve``: a command that also claims the file, to name instead."""
+    """Suggest waiting for ``files`` without ending the turn.
+
+    If ``reserve`` is set, suggest that command instead. It waits for the file and also claims it.
+    """
     if reserve:
         return f"Do your other work first, or wait for the file and reserve it:  {reserve}"
     return background_waits.short_advice(files)

@@ -1,4 +1,8 @@
-"""What other agents are told once a call has run, where no notice about their lines says it already. Pure."""
+"""Write the notices that tell other agents what a call has done to their work, once it has run. Pure.
+
+Say the user lets Ben drop a commit of Ana's. Ana, the "holder", has to learn of it, or she might restore the commit.
+This module only covers events that the notices about changed lines do not already report. Start at `of`.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +28,10 @@ from synapse_hub.shell.model.effects import Removes
 
 
 class CarriedNotice(NamedTuple):
-    """``text`` is true only if the call has changed the refs of the checkout at ``root``, or made ``paths``."""
+    """A notice about a call that needed no approval, because it moved the holder's work without losing any.
+
+    ``text`` only applies if the call has really changed the refs of the checkout at ``root``, or created ``paths``.
+    """
 
     holder: str
     text: str
@@ -33,7 +40,10 @@ class CarriedNotice(NamedTuple):
 
 
 class ApprovedNotice(NamedTuple):
-    """The person lets ``agent`` do ``harms`` to ``holder``. The words depend on how much of that the call does."""
+    """A notice that the user has allowed ``agent`` to do ``harms`` to the work of ``holder``.
+
+    Its text depends on how much of the approved action the call really carries out.
+    """
 
     holder: str
     agent: str
@@ -41,7 +51,10 @@ class ApprovedNotice(NamedTuple):
     harms: tuple[Harm, ...]
 
     def as_done(self, taken: Collection[str]) -> str:
-        """Word the part that has happened, '' if none has. ``taken``: the ids of what is gone."""
+        """Return the notice for the part that has happened, or '' if nothing has.
+
+        ``taken`` has the ids of the things that are gone, such as commits or stash entries.
+        """
         if not taken:
             return ""
         done = self._limited_to(taken)
@@ -51,21 +64,23 @@ class ApprovedNotice(NamedTuple):
         return f"synapse-git: With the user's approval, {texts.safe(self.agent)} {deed}. Do not undo that."
 
     def as_pending(self) -> str:
-        """Word it for a call that may still take effect."""
+        """Return the notice for a call that has had no effect yet, but still may."""
         return (
             f"synapse-git: The user has allowed {texts.safe(self.agent)} to {self.in_words()}. "
             "That had not happened when its call returned. If it has happened since, do not undo it."
         )
 
     def in_words(self) -> str:
-        """Such as ``drop your commit "Add a tax"``; '' if only uncommitted lines are concerned."""
+        """Return a phrase such as ``drop your commit "Add a tax"``, or '' if only uncommitted lines are affected."""
         return deeds.in_words([deed for deed in deeds.of(self.finding, self.harms) if deed.ids], whose="your")
 
     def _limited_to(self, taken: Collection[str]) -> ApprovedNotice:
+        """Return a copy that only has the commits, stash entries or processes whose ids are in ``taken``."""
         fact, harms = self.finding.fact, self.harms
         match fact:
             case Rewind() | DroppedCommits():
-                # A commit that another has amended is listed under one of its makers only.
+                # A commit that somebody else has amended is listed under only one of its makers. If none is listed as
+                # the holder's, consider all the commits.
                 own = [commit for commit in fact.commits if commit.owner.name == self.holder] or fact.commits
                 commits = tuple(commit for commit in own if commit.id in taken)
                 fact = replace(fact, commits=commits)
@@ -86,7 +101,11 @@ HolderNotice: TypeAlias = CarriedNotice | ApprovedNotice
 
 
 def of(objections: Sequence[Objection], decision: Decision, agent: str) -> list[HolderNotice]:
-    """Word what has passed unasked because it loses nothing, and what the person has approved beyond lines."""
+    """Return the notices for the other agents that a call of ``agent`` affects.
+
+    They report what was allowed without a question because it loses nothing, and what the user has approved apart from
+    changes to uncommitted lines.
+    """
     notices: list[HolderNotice] = []
     for objection in objections:
         for holder, harms in _by_holder(objection):

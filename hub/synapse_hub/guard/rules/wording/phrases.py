@@ -1,6 +1,7 @@
-"""Name what is at stake, so that the person and the agent can both tell whose it is. Pure.
+"""Short phrases that name files, commits and their owners in refusals and questions. Pure.
 
-Both may read the same question, so the person is "the user" and never "you".
+The user and the agent may both read the same question. So these phrases say "the user", and never "you". In names,
+"person" means the user. Owners are ordered by how strongly their work is protected, so `max` gives the best protected.
 """
 
 from __future__ import annotations
@@ -16,12 +17,12 @@ from synapse_hub.guard.rules.verdicts.objections import Harm
 from synapse_hub.shell.model.effects import Discards, Removes, Writes
 
 Holders = Mapping[str, Sequence[Owner]]
-"""For each file, those whose work in it is at stake."""
+"""For each file, the owners whose work in it the call would affect."""
 
 _MAX_NAMED_FILES = 5
 _MAX_NAMED_COMMITS = 3
 _MAX_TITLE_CHARACTERS = 60
-# A remote may be an address with a token in it.
+# Matches the credentials in a remote's URL, such as `TOKEN@` in `https://TOKEN@example.com/repo.git`.
 _CREDENTIALS = re.compile(r"(?:(?<=^https://)|(?<=^http://))[^/]*@")
 CUT_OFF = "A running process still writes there. Git replaces the file, so its further output would be lost."
 
@@ -29,7 +30,7 @@ NO_COPY = "No copy is kept of a file that is too large or excluded, so it could 
 
 
 def by_file(harms: Iterable[Harm]) -> Holders:
-    """Group the harms to files by their paths."""
+    """Group the owners in ``harms`` by the path of the harmed file."""
     holders: dict[str, list[Owner]] = {}
     for harm in harms:
         holders.setdefault(harm.item, []).append(harm.holder)
@@ -37,13 +38,17 @@ def by_file(harms: Iterable[Harm]) -> Holders:
 
 
 def are_persons(holders: Holders) -> bool:
-    """Is the best protected work in each file that of the person, and not of an ended session?"""
-    foremost = [max(owners) for owners in holders.values()]
-    return all(owner.relation is Relation.PERSONS and not owner.ended for owner in foremost)
+    """Return true if the best protected work in each file is the user's own, and not that of an ended session."""
+    best_protected = [max(owners) for owners in holders.values()]
+    return all(owner.relation is Relation.PERSONS and not owner.ended for owner in best_protected)
 
 
 def with_owners(holders: Holders) -> str:
-    """Each path with all other agents that have work in it, or else with its best protected owner."""
+    """List the paths with their owners, such as ``a.py (ana)``.
+
+    Name all other agents with open sessions that have work in the file. If there are none, describe its best protected
+    owner.
+    """
     named = []
     for path, owners in holders.items():
         agents = names(owner for owner in owners if owner.is_live)
@@ -60,7 +65,10 @@ def paths(given: Sequence[str], most: int = _MAX_NAMED_FILES) -> str:
 
 
 def commits(named: Sequence[NamedCommit]) -> str:
-    """Such as ``"Add a review fix" (Carla)``. A commit of an agent has the agent's name instead of Git's author."""
+    """List commits in the form ``"Add a review fix" (Ana)``.
+
+    An agent's commit shows the agent's name instead of the author that Git has recorded.
+    """
     described = []
     for commit in named:
         maker = commit.owner.name or commit.owner.giver or commit.author
@@ -71,12 +79,12 @@ def commits(named: Sequence[NamedCommit]) -> str:
 
 
 def subjects(named: Sequence[NamedCommit]) -> str:
-    """Such as ``"Add a tax", "Add a fee"``."""
+    """List the subjects of commits, such as ``"Add a tax", "Add a fee"``."""
     return _each_once(named, [title(commit.subject) for commit in named])
 
 
 def _each_once(named: Sequence[NamedCommit], described: Sequence[str]) -> str:
-    """List the commits by their descriptions, and only count those that the message has listed before."""
+    """Join the descriptions of the commits. Commits that the message has already listed are only counted."""
     new = [text for commit, text in zip(named, described, strict=True) if not commit.is_repeat]
     parts = [texts.few(new, _MAX_NAMED_COMMITS)] if new else []
     if repeats := len(named) - len(new):
@@ -93,18 +101,18 @@ def names(owners: Iterable[Owner]) -> str:
 
 
 def with_verb(owners: Iterable[Owner], singular: str, plural: str) -> str:
-    """Such as ``ana and bob are``."""
+    """Return the owners' names and the verb form that agrees with them, such as ``ana and ben are``."""
     named = {owner.name: owner for owner in owners}
     return f"{names(named.values())} {singular if len(named) == 1 else plural}"
 
 
 def remote(name: str) -> str:
-    """A remote's name, or its address without credentials."""
+    """Return a remote's name, or its URL without credentials."""
     return _CREDENTIALS.sub("", name)
 
 
 def verb(loss: Loss) -> str:
-    """What the call would do to the work, such as ``overwrite``."""
+    """Return the verb for what the call would do to the work, such as ``overwrite``."""
     if loss.deletes:
         return "delete"
     match loss.effect:

@@ -1,4 +1,11 @@
-"""Put a decision into questions for the person. Each is an `ApprovalItem`, which also says what an approval covers."""
+"""Turn the guard's decision into questions for the user. Start at `of`.
+
+Each result is an `ApprovalItem`, which has the text of a question and records exactly what an approval would cover.
+Several items may share one question.
+
+A "holder" is whoever owns the affected work, and an agent is "live" until its session ends. In names, "person" means
+the user, and a "deed" is one thing that the call would do to an agent's work.
+"""
 
 from __future__ import annotations
 
@@ -38,20 +45,21 @@ _ALSO_ALLOWED = {
 
 
 AddContents = Callable[[ApprovalItem], ApprovalItem]
-"""Adds to an approval item about uncommitted work what its holder has in the files now."""
+"""Adds the holder's current changes to an approval item about uncommitted work."""
 
 
 def of(decision: Decision, reader: RefusedAgent, add_contents: AddContents) -> list[ApprovalItem]:
-    """List what the person has to approve. What no live agent holds is asked about as theirs."""
+    """Return the items that the user has to approve. Work that no live agent holds is treated as the user's."""
     items = []
     by_holder = defaultdict[str, list[Impact]](list)
     for ruling in repeated_commits.marked(decision).rulings:
         objection = ruling.objection
-        persons = tuple(harm for harm in objection.harms if not harm.holder.is_live)
-        is_only_persons = persons == objection.harms
-        # The question about an agent's lines is enough to give them to another writer.
-        if persons and (is_only_persons or not isinstance(objection.fact, NamedWork)):
-            items += _of_person(replace(objection, harms=persons), reader, add_contents, is_alone=is_only_persons)
+        user_harms = tuple(harm for harm in objection.harms if not harm.holder.is_live)
+        harms_only_user = user_harms == objection.harms
+        # Giving an agent's lines to another writer also counts as a harm to the user. The question about that agent's
+        # lines already covers it, so do not ask a second one.
+        if user_harms and (harms_only_user or not isinstance(objection.fact, NamedWork)):
+            items += _of_person(replace(objection, harms=user_harms), reader, add_contents, is_alone=harms_only_user)
         for holder in dict.fromkeys(harm.holder.name for harm in objection.harms if harm.holder.is_live):
             harms = [harm for harm in objection.harms if harm.holder.is_live and harm.holder.name == holder]
             by_holder[session_of(holder)] += deeds.of(objection.finding, harms)
@@ -63,13 +71,17 @@ def of(decision: Decision, reader: RefusedAgent, add_contents: AddContents) -> l
 def _of_person(
     objection: Objection, reader: RefusedAgent, add_contents: AddContents, *, is_alone: bool
 ) -> list[ApprovalItem]:
-    """``is_alone``: no agent's work is in the same objection."""
+    """Return the approval items for the harms to the user's work.
+
+    ``is_alone`` is true if the same objection involves no work of a live agent.
+    """
     fact, paths = objection.fact, {harm.item for harm in objection.harms}
     if isinstance(fact, GitChange):
         question = git_changes.question(fact, objection.harms, names_way_out=is_alone)
         item = add_contents(consent.about_work(PERSON, Degree.KEEP, fact.work.place.root, paths, question))
         item = item._replace(commits=True)
-        # A script may rewrite the files each time that it runs, so only their content counts.
+        # A commit that was not predicted may come from a script that rewrites the files on each run. Setting `as_of` to
+        # 0 makes the approval depend only on the files' content, not on when they last changed.
         return [item if fact.context.is_foreseen else item._replace(as_of=0.0)]
     explanation = reasons.of(objection, reader)
     question = "\n".join([explanation.reason, *explanation.details])
@@ -96,7 +108,7 @@ def _of_person(
 
 
 def _persons_files_in(fact: Fact, items: set[str], question: str, add_contents: AddContents) -> list[ApprovalItem]:
-    """What an approval about a commit or a stash entry means for the person's files."""
+    """Return extra items for the user's files, when the question itself is about commits or a stash entry."""
     if isinstance(fact, Rewind) and fact.paths:
         squashed = consent.about_work(PERSON, Degree.KEEP, fact.place.root, fact.paths, question)
         return [squashed._replace(commits=True, as_of=0.0)]
@@ -112,7 +124,9 @@ def _of_persons_loss(loss: Loss, paths: set[str], question: str, add_contents: A
     items = []
     if edited := paths - ignored:
         items.append(add_contents(consent.about_work(PERSON, degree, root, edited, question)))
-    if ignored:  # a server may write to its database all the time, which must not void each approval
+    # An ignored file may be a database that a server writes to all the time. That must not invalidate the approval, so
+    # `as_of=0` turns off the check for later changes.
+    if ignored:
         items.append(consent.about_work(PERSON, degree, root, ignored, question)._replace(as_of=0.0))
     return items
 
@@ -120,7 +134,7 @@ def _of_persons_loss(loss: Loss, paths: set[str], question: str, add_contents: A
 def _of_agent(
     holder: str, all_deeds: Sequence[Impact], agent: str, add_contents: AddContents
 ) -> Iterator[ApprovalItem]:
-    """One question names all that would happen to the work of this idle session."""
+    """Yield the approval items for an idle session. They share one question, which lists all effects on its work."""
     asked = [deed for deed in all_deeds if deed.degree is not Degree.NONE]
     if not asked:
         return
@@ -140,7 +154,9 @@ def _of_agent(
         item = consent.about_work(holder, degree, root, paths, question)
         yield add_contents(item._replace(lasts=lasts, commits=commits))
     for deed in asked:
-        if deed.ids and deed.paths:  # its content is in those commits, and not in the files yet
+        # The changes to these paths are still in the commits, and not yet in the files. So there are no contents to
+        # add.
+        if deed.ids and deed.paths:
             yield consent.about_work(holder, deed.degree, deed.root, deed.paths, question)._replace(commits=True)
         if deed.ids:
             root = os.path.realpath(deed.root) if deed.root else ""

@@ -9,9 +9,10 @@ from synapse_hub.guard.rules.verdicts.decision import Decision
 
 
 def marked(decision: Decision) -> Decision:
-    """Mark the commits that an earlier ruling has listed as dropped.
+    """Return ``decision`` with ``is_repeat`` set on each commit that an earlier ruling already lists as dropped.
 
-    A hard reset both drops and rewrites commits, and one line may delete a branch here and on the remote.
+    Several rulings can concern the same commits. A hard reset both drops and rewrites them, and one command line may
+    delete a branch both locally and on the remote.
     """
     listed = set[str]()
     rulings = []

@@ -1,4 +1,8 @@
-"""The ids of what a question shows, other than uncommitted work. An approval covers these, and nothing else. Pure."""
+"""Make ids for the things that a question shows to the user, such as commits or worktrees. Pure.
+
+An approval stores these ids, and covers nothing else. If the user agrees to drop two commits, a call that would also
+drop a third needs a new approval. Uncommitted work is not identified in this way.
+"""
 
 from __future__ import annotations
 
@@ -28,7 +32,7 @@ from synapse_hub.guard.rules.verdicts.objections import Harm
 
 
 def of_person(fact: Fact, harms: Sequence[Harm], question: str) -> ApprovalItem:
-    """The approval item for what ``fact`` would do to things that no live agent holds."""
+    """Return the approval item for what ``fact`` would do to things that no agent with an open session owns."""
     match fact:
         case DroppedCommits():
             commits = [commit for commit in fact.commits if not commit.owner.is_live] or fact.commits
@@ -50,21 +54,24 @@ def of_person(fact: Fact, harms: Sequence[Harm], question: str) -> ApprovalItem:
 
 
 def of_dropped(dropped: DroppedCommits, commits: Sequence[NamedCommit]) -> tuple[str, ...]:
-    """Commits that were never fetched are known only by their tip."""
+    """Return the ids for dropping ``commits``. Commits that were never fetched are identified by the branch's tip."""
     ids = [commit.id for commit in commits] or [dropped.tip]
     if not dropped.remote:
         return tuple(ids)
-    # An approval for one branch of a remote is none for another, nor for the local one.
+    # Include the remote and the branch, so that an approval does not extend to another branch or to the local one.
     return tuple(f"{_digest(dropped.remote)}/{dropped.branch} {commit}" for commit in ids)
 
 
 def commit_in(shown_id: str) -> str:
-    """The commit that an id of `of_dropped` names, on whichever branch."""
+    """Return the commit in an id that `of_dropped` has made, without the remote and the branch."""
     return shown_id.rpartition(" ")[2]
 
 
 def is_made_and_lost(stash: Stash) -> bool:
-    """Does the command line drop an entry that it makes itself? That work is still in the files."""
+    """Return true if the command line creates a stash entry and then drops it.
+
+    When the line is checked, the changes of that entry are still in the files.
+    """
     return any(entry.is_lost and not entry.id for entry in stash.entries)
 
 
@@ -93,10 +100,11 @@ def _of_other(fact: Fact) -> tuple[str, ...]:
             return tuple(f"restage {place.root}/{path}" for path in paths)
         case Conflict(place, paths):
             return tuple(f"conflict {place.root}/{path}" for path in paths)
-        case _:  # only the very same finding is covered
+        # For any other fact, an approval only covers an identical finding.
+        case _:
             return (f"{type(fact).__name__} {_digest(repr(fact))}",)
 
 
 def _digest(text: str) -> str:
-    """A remote may be an address with a token in it, which must not be stored."""
+    """Return a short hash of ``text``. A remote's URL may contain a token, which must not be stored."""
     return digests.of("sha256", text.encode(errors="backslashreplace")).hex()[:16]
