@@ -1,1 +1,1 @@
-"""Which agents are there, what they are told, and what the person has allowed them."""
+"""Track the agents' sessions, the notices that they receive, and the approvals that the user has given them."""

@@ -1,4 +1,4 @@
-"""Who makes a change: an agent or a person, under which name."""
+"""Identify who is making a change: an agent or a human, and under which name."""
 
 from __future__ import annotations
 
@@ -14,13 +14,15 @@ from synapse_hub.service.callers import digest
 
 
 class Author(NamedTuple):
-    """The agent or person who makes a change.
+    """The agent or human who makes a change.
 
-    ``session``: the proof of its session; ``has_agents``: it is who agents here work for.
-
-    Somebody who goes by a name of its own in this shell is another person.
-    ``picks_writers``: Git runs for `synapse-git commit`, which has been told whose work to commit.
-    ``mcp_agents``: Git runs below the program that has started the MCP servers of these agents.
+    Attributes:
+        person: the author is a human.
+        session: a digest of the secret that proves which session the author belongs to, or ''.
+        has_agents: the author is the user for whom this machine's agents work. A human who has set a name with
+            ``SYNAPSE_AGENT`` in this shell counts as somebody else.
+        picks_writers: Git was started by `synapse-git commit`, which has been told whose work to commit.
+        mcp_agents: the agents whose MCP servers were started by a program that is also an ancestor of this Git process.
     """
 
     name: str
@@ -32,7 +34,12 @@ class Author(NamedTuple):
 
 
 def of_git_hook(call: HookCall, here: Checkout, state_env: Mapping[str, str]) -> Author:
-    """Who runs Git. ``state_env`` leads to the hub's state directory. Raises: UsageError, CheckoutError."""
+    """Return the author who is running the Git command that called this hook.
+
+    ``state_env`` has the environment variables that locate the hub's state directory.
+
+    Raises: UsageError, CheckoutError.
+    """
     env = {**call.env, **state_env}
     name = agent_names.who(None, env, here.outer.git_dir, call.pid)
     secret = dict(agent_names.session_header(env)).get("Synapse-Session", "")

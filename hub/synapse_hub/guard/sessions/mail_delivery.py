@@ -1,4 +1,8 @@
-"""Put the messages that wait for an agent into the answer to its hook, so that it need not ask for them."""
+"""Deliver an agent's waiting messages in the answer to its hook, so that it need not poll its inbox.
+
+An answer has limited room. `fitting` chooses the messages that fit, and marks them as read only once the answer has
+reached the hook. Parameters named ``told`` are the record of what each agent has already been shown.
+"""
 
 from __future__ import annotations
 
@@ -16,17 +20,20 @@ from synapse_hub.guard.sessions.notices import Notices
 from synapse_hub.guard.transport import receipts
 from synapse_hub.service.services import Services
 
-# How `land` begins a report. Anybody can send one, so only these fixed words are shown as ours.
+# The first line of a report by `synapse-git land`, such as "fix has landed on main". Anybody can send such a report, so
+# only these fixed words are shown as coming from synapse-git.
 _HEADLINE = re.compile(r"(\S+ (?:has landed on \S+|did not land: (?:the tests fail|it has conflicts)))\n> ")
 _MAX_MESSAGES = 5
 _MAX_CHARACTERS = 1000
 _MAX_REPORT_LINES = 50
 _MAX_MESSAGE_TOKENS = 1600
-# For the line that says how many more wait, without its command.
+# Room for the last line, which says how many more messages are waiting. The command in that line is counted separately.
 _LAST_LINE_TOKENS = 10
 
 
 class _Shown(NamedTuple):
+    """A message as the agent sees it. ``is_whole`` is false if the text was truncated."""
+
     text: str
     is_whole: bool
 
@@ -40,50 +47,56 @@ def fitting(
     *,
     is_own: bool = True,
 ) -> list[str]:
-    """The lines for ``agent`` that fit into ``room`` tokens, each message once.
+    """Return the messages for ``agent`` that fit into ``room`` tokens, and that it has not been shown yet.
 
-    Once this hook's answer is delivered, a message that it shows whole counts as read, and so does a needless one.
-    ``is_own``: False if the hook is another's, who reads for its run or its finished subagent.
+    Once the hook's answer is delivered, each message that it shows in full counts as read. So does each message for
+    which ``is_needless`` is true.
+
+    ``is_own`` is false if the hook belongs to another agent, which reads the mail on behalf of its `synapse-git run` or
+    of its finished subagent.
     """
     mail = services.hub.state.mail
-    # What was sent to everyone goes to the session once, and not to its subagents or through its run.
+    # A message to everyone is shown once, to the session itself. It is not repeated for its subagents or for its run.
     if is_own and agent_names.SUBAGENT not in agent:
         waiting = mail.waiting(agent, services.hub.now())
     else:
         waiting = list(mail.box(agent))
     inbox = "synapse-git inbox" if is_own else f"synapse-git inbox --agent {texts.shell(agent)}"
-    new = _not_shown(services, told, agent, waiting)
-    if not new:
+    unseen = _not_shown(services, told, agent, waiting)
+    if not unseen:
         return []
-    useful = [one for one in new if not told.has_told(agent, _withdrawn_key(one)) and not is_needless(one)]
+    useful = [
+        message for message in unseen if not told.has_told(agent, _withdrawn_key(message)) and not is_needless(message)
+    ]
     shown = [_in_words(message, inbox) for message in useful[:_MAX_MESSAGES]]
     while shown and tokens.count(*(message.text for message in shown)) > room - _LAST_LINE_TOKENS - tokens.count(inbox):
         shown.pop()
-    later = useful[len(shown) :]
-    if later and not shown:
+    postponed = useful[len(shown) :]
+    if postponed and not shown:
         return []
-    last = useful[len(shown) - 1] if later else new[-1]
+    last_handled = useful[len(shown) - 1] if postponed else unseen[-1]
 
     def mark_shown() -> None:
-        services.mention(agent, last.seq)
-        # The watermark cannot pass a message that is still to be read in the inbox.
-        if waiting[0] is new[0] and all(message.is_whole for message in shown):
-            services.hub.transact(Acknowledge(agent=agent, seq=last.seq))
+        services.mention(agent, last_handled.seq)
+        # Acknowledging a message also marks all earlier ones as read. So do not acknowledge if an earlier message is
+        # still unread, or if a truncated one has to be read in the inbox.
+        if waiting[0] is unseen[0] and all(message.is_whole for message in shown):
+            services.hub.transact(Acknowledge(agent=agent, seq=last_handled.seq))
         else:
-            told.remember(agent, [_key(last)])
+            told.remember(agent, [_key(last_handled)])
 
     if shown:
         receipts.current().on_delivery(mark_shown)
     else:
         mark_shown()
     lines = [message.text for message in shown]
-    if more := len(later):
+    if more := len(postponed):
         lines.append(f"{more} more {'messages wait' if more > 1 else 'message waits'} for you: {inbox}")
     return lines
 
 
 def withdraw(told: Notices, agent: str, message: Message) -> None:
-    """Keep a notice that is no longer true out of the agent's hooks."""
+    """Keep a message that is no longer true from being shown in the agent's hooks."""
     told.remember(agent, [_withdrawn_key(message)])
 
 
@@ -92,7 +105,7 @@ def _withdrawn_key(message: Message) -> str:
 
 
 def _not_shown(services: Services, told: Notices, agent: str, waiting: Sequence[Message]) -> list[Message]:
-    """The messages after the last one that a hook or `inbox` has shown."""
+    """Return the messages that came after the last one that a hook or `synapse-git inbox` has shown."""
     new = []
     for message in reversed(waiting):
         if message.seq <= services.mentioned.get(agent, 0) or told.has_told(agent, _key(message)):
@@ -102,17 +115,26 @@ def _not_shown(services: Services, told: Notices, agent: str, waiting: Sequence[
 
 
 def _key(message: Message) -> str:
-    """The time is part of the key, since a journal that is restored from a backup gives out its numbers again."""
+    """Return the key under which a message is recorded as shown.
+
+    The key includes the time, because a journal that is restored from a backup reuses its sequence numbers.
+    """
     return f"message {message.seq} {message.sent.at}"
 
 
 def _is_report(message: Message) -> bool:
-    """Has `land` on this machine sent it? Its lines stay apart, since they hold the output of tests."""
+    """Return true if `synapse-git land` on this machine sent the message.
+
+    Such a report keeps its line breaks, since it contains the output of tests.
+    """
     return (message.sent.client_msg_id or "").startswith(LANDING) and not message.sent.origin
 
 
 def _in_words(message: Message, inbox: str) -> _Shown:
-    """Another's words stand on lines that begin with ``>``, so they cannot pass for ours or for the person's."""
+    """Format a message for the agent.
+
+    The sender's words are quoted with ``>``, so that they cannot be mistaken for those of synapse-git or of the user.
+    """
     sent = message.sent
     if _is_report(message):
         lines = sent.body.splitlines()

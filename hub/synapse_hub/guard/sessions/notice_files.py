@@ -1,6 +1,9 @@
-"""Store what waits for each agent and what it has heard: one private file for each, in ``notices/``.
+"""Store each agent's notices on disk, so that they survive a restart of the hub.
 
-A failure here never fails a hook. The hub then knows that agent's notices only until it stops.
+A notice is a text that the guard adds to the answer to an agent's hook. Each agent has one private file in
+``notices/``. It records the notices that are waiting, and what the agent has already been told.
+
+An error here never makes a hook fail. The hub then keeps that agent's notices in memory only.
 """
 
 from __future__ import annotations
@@ -21,18 +24,21 @@ from synapse_hub.guard.sessions.notice_kinds import Notice
 
 FORMAT = Format(version=1, max_bytes=4 << 20)
 MAX_AGENTS = 1000
-# The edit history, to which notices refer, is kept as long.
+# Notices refer to the edit history, which is kept for the same 14 days.
 _KEEP_S = 14 * 86_400.0
 
 log = logging.getLogger("synapse_hub")
 
 
 class Bookmark(msgspec.Struct):
-    """How far an agent has read the history of one checkout, and whom it has heard of there.
+    """How far an agent has been informed about the edit history of one checkout.
 
-    ``unsettled``: entries up to ``last_entry`` whose writer could still change, because a call was open.
-    ``introduced``: the agents that it has heard of; ``with_files``: those of whose files it has heard too.
-    ``changed_files``: the files of whose changes it has heard since the Unix time ``period_began``.
+    Attributes:
+        last_entry: the id of the last history entry that was considered.
+        unsettled: entries up to ``last_entry`` whose writer could still change, because a tool call was running.
+        introduced: the other agents that this agent has been told about.
+        with_files: the other agents whose files it has also been told about.
+        changed_files: the files whose changes it has been told about since the Unix time ``period_began``.
     """
 
     last_entry: int = 0
@@ -44,11 +50,15 @@ class Bookmark(msgspec.Struct):
 
 
 class Record(msgspec.Struct):
-    """One agent's file. ``waiting`` and the keys in ``told`` are oldest first; ``bookmarks`` are by checkout.
+    """The content of one agent's file.
 
-    ``branches``: by checkout, the branch that the agent knows, or of which a waiting notice tells.
-    ``covered``: by topic and file, the entry of the history up to which the guard's notices tell of its changes.
-    ``for_person``: the sentences that the session's hooks have yet to show to the person.
+    Attributes:
+        waiting: the notices that have not been delivered, oldest first.
+        told: the keys of the things that the agent has been told, oldest first.
+        bookmarks: the agent's bookmark for each checkout.
+        branches: for each checkout, the branch that the agent believes it is on, or that a waiting notice announces.
+        covered: for each topic and file, the last history entry that the guard's notices report.
+        for_person: the sentences that the session's hooks still have to show to the user.
     """
 
     waiting: list[Notice] = []
@@ -60,14 +70,14 @@ class Record(msgspec.Struct):
 
 
 class NoticeFiles:
-    """``env`` leads to the hub's state directory. For one thread at a time."""
+    """The folder of notice files in the state directory that ``env`` locates. Not thread-safe."""
 
     def __init__(self, env: Mapping[str, str]) -> None:
         self._env = env
         self._folder = f"{hub_process.state_dir(env)}/notices"
 
     def read(self, agent: str) -> Record:
-        """The agent's record. It is empty if the file is missing, damaged or of a newer format."""
+        """Return the agent's record. It is empty if the file is missing, damaged or in a newer format."""
         try:
             return msgspec.convert(FORMAT.read(self._path(agent)), Record)
         except (NewerFile, msgspec.ValidationError, UnicodeError) as error:
@@ -75,7 +85,7 @@ class NoticeFiles:
             return Record()
 
     def write(self, agent: str, record: Record) -> None:
-        """Replace the agent's file, unless that has a newer format."""
+        """Replace the agent's file, unless the existing file is in a newer format."""
         path, content = self._path(agent), FORMAT.encode(msgspec.to_builtins(record))
         try:
             if len(content) > FORMAT.max_bytes:
@@ -84,7 +94,7 @@ class NoticeFiles:
                 return
             if not FORMAT.read(path):
                 self._make_room()
-            # No fsync: a hook may be waiting, and the edit history is not safe from a power cut either.
+            # Skip fsync, because a hook may be waiting. The edit history does not survive a power cut reliably either.
             with open(path + files.DRAFT, "wb", opener=files.private) as draft:
                 draft.write(content)
             os.rename(path + files.DRAFT, path)
@@ -100,7 +110,7 @@ class NoticeFiles:
                     _remove(path)
 
     def _make_room(self) -> None:
-        """Prepare the folder for one more file. Raises: OSError."""
+        """Create the folder, and delete old files so that one more fits. Raises: OSError."""
         with suppress(FileExistsError):
             os.mkdir(self._folder, 0o700)
         with suppress(OSError, HubUnreachable):
@@ -110,7 +120,11 @@ class NoticeFiles:
             _remove(path)
 
     def _is_of_open_session(self, path: str) -> bool:
-        """Raises: HubUnreachable, if the sessions have a newer format."""
+        """Return true if the file belongs to a session that has not ended.
+
+        Raises:
+            HubUnreachable: if the sessions are stored in a newer format.
+        """
         for session in agent_names.sessions(self._env):
             if os.path.basename(path).startswith(f"{_digest(session.name)}-"):
                 return not session.is_over()
@@ -122,7 +136,10 @@ class NoticeFiles:
 
 
 def _digest(name: str) -> str:
-    """A chosen name may be too long for a file, or differ from another only in case."""
+    """Hash an agent's name for use in a file name.
+
+    A name that the user chose may be too long for a file name, or differ from another only in case.
+    """
     return hashlib.sha256(name.encode(errors="backslashreplace")).hexdigest()[:16]
 
 

@@ -1,7 +1,15 @@
-"""What the guard has to tell each agent, and what each has heard. Both survive a restart of the hub.
+"""Queue notices for agents, and remember what each agent has been told. Both survive a restart of the hub.
 
-`post` queues a value, which waits until a hook delivers it. `say` is for a text that every hook works out afresh.
-Putting either into an answer changes nothing here: that happens once the hook's `Receipt` confirms the delivery.
+A notice is a text that the guard adds to the answer to an agent's hook. There are two ways to send one:
+
+- `Notices.post` queues a notice, which waits until some hook delivers it.
+- `Notices.say` adds a text to the current hook's answer only. It is for texts that every hook computes again.
+
+A text can have "keys", which are strings that identify what it reports. Once the text is delivered, its keys are stored
+as "told", so that the agent does not get the same report twice.
+
+A hook may die before it reads its answer. So a notice only leaves the queue, and its keys only become told, once the
+hook's `Receipt` confirms the delivery. In names, "person" means the user.
 """
 
 from __future__ import annotations
@@ -31,7 +39,8 @@ _MAX_KEYS = 10_000
 _MAX_COVERED = 2000
 _MAX_CHECKOUTS = 100
 _MAX_NOTICE_TOKENS = tokens.MAX_PER_ANSWER // 2
-# How long a hook waits for the agent's previous answer. After that, a notice may be in both.
+# How long a hook waits for the delivery of the agent's previous answer. After this, a notice may appear in both
+# answers.
 _PREVIOUS_ANSWER_S = 1.5 * deadlines.FACTOR
 
 Topic = Literal["change", "loss"]
@@ -40,14 +49,17 @@ log = logging.getLogger("synapse_hub")
 
 
 class NoticeText(NamedTuple):
-    """A text, '' if there is nothing to say, and the keys that count as told once it is delivered."""
+    """The text of a notice ('' if there is nothing to say), and the keys to store once it is delivered."""
 
     text: str
     keys: Collection[str] = ()
 
 
 class Notices:
-    """``env`` leads to the hub's state directory. Safe for several threads. A file is read only once."""
+    """The notices of all agents. Thread-safe.
+
+    ``env`` locates the hub's state directory. Each agent's file is read only once, and is then cached.
+    """
 
     def __init__(self, env: Mapping[str, str]) -> None:
         self._files = NoticeFiles(env)
@@ -59,14 +71,14 @@ class Notices:
     # ---- notices that wait ----
 
     def post(self, agent: str, notice: Notice) -> None:
-        """Queue ``notice``, unless an equal one waits."""
+        """Queue ``notice``, unless an equal notice is already queued."""
         with self._changing(agent) as record:
             if notice not in record.waiting:
                 record.waiting.append(notice)
                 del record.waiting[:-MAX_WAITING]
 
     def add(self, agent: str, text: str) -> None:
-        """Queue a text that stays true."""
+        """Queue a fixed text that cannot go out of date."""
         self.post(agent, Remark(text))
 
     def waiting(self, agent: str) -> list[Notice]:
@@ -86,7 +98,7 @@ class Notices:
     # ---- the answer to the current hook ----
 
     def for_person(self, session: str) -> list[str]:
-        """The texts that this hook shows to the person. They wait until its answer is delivered."""
+        """Return the texts that this hook should show to the user. They stay queued until its answer is delivered."""
         with self._lock:
             shown = list(self._record(session).for_person)
 
@@ -99,12 +111,12 @@ class Notices:
         return shown
 
     def await_previous_answer(self, agent: str) -> None:
-        """Wait until it is known what the agent's previous answer has told it."""
+        """Wait until it is known whether the agent's previous answer was delivered, or until the timeout."""
         if previous := self._last_answers.get(agent):
             previous.wait(_PREVIOUS_ANSWER_S)
 
     def begin_answer(self, agent: str) -> None:
-        """Take turns with the agent's parallel hooks, so that no two of them tell the same."""
+        """Register the current answer, and wait for the previous one, so that parallel hooks do not repeat a notice."""
         with self._lock:
             previous = self._last_answers.pop(agent, None)
             self._last_answers[agent] = receipts.current()
@@ -113,15 +125,18 @@ class Notices:
             previous.wait(_PREVIOUS_ANSWER_S)
 
     def say(self, agent: str, text: str, keys: Collection[str]) -> None:
-        """Put ``text`` into the answer to this very hook. Its ``keys`` count as told once it is delivered.
+        """Add ``text`` to the current hook's answer. Its ``keys`` are stored as told once the answer is delivered.
 
-        If it does not fit or is not delivered, it is dropped, and the caller says it again at a later hook.
+        The text is not queued. If it does not fit or is not delivered, the caller has to say it again in a later hook.
         """
         with self._lock:
             self._said_now(agent).append(NoticeText(text, tuple(keys)))
 
     def fitting(self, agent: str, room: int, word: Callable[[Notice], NoticeText]) -> list[str]:
-        """The texts for this hook's answer, oldest first, as many as fit into ``room`` tokens."""
+        """Return the texts for this hook's answer, oldest first, as many as fit into ``room`` tokens.
+
+        ``word`` produces the text of a queued notice.
+        """
         shown: list[str] = []
         notices: list[Notice] = []
         keys: list[str] = []
@@ -139,14 +154,15 @@ class Notices:
         return shown
 
     def _due(self, agent: str, word: Callable[[Notice], NoticeText]) -> Iterator[tuple[Notice | None, NoticeText]]:
-        """The waiting notices that still hold, then what this hook has said. Outdated notices are withdrawn."""
+        """Yield the queued notices that are still true, and then the texts from `say`. Withdraw outdated notices."""
         for notice in self.waiting(agent):
             try:
                 worded = word(notice)
             except (SynapseError, OSError) as error:
                 log.warning("a notice for %s cannot be checked, and waits: %s", agent, error)
                 continue
-            except Exception:  # it is stored, so it would fail every later hook too
+            # The notice is stored, so keeping it would make every later hook fail too.
+            except Exception:
                 log.exception("a notice for %s is damaged, and is dropped", agent)
                 worded = NoticeText("")
             if worded.text:
@@ -168,15 +184,15 @@ class Notices:
     def _said_now(self, agent: str) -> list[NoticeText]:
         return self._said.setdefault(receipts.current(), {}).setdefault(agent, [])
 
-    # ---- what an agent has heard ----
+    # ---- what an agent has been told ----
 
     def has_told(self, agent: str, key: str) -> bool:
-        """Has ``agent`` heard of ``key``, or has this hook just said it?"""
+        """Return true if ``key`` is stored as told for ``agent``, or if the current hook has passed it to `say`."""
         with self._lock:
             return key in self._record(agent).told or any(key in said.keys for said in self._said_now(agent))
 
     def told_keys(self, agent: str, prefix: str) -> list[str]:
-        """The keys with this prefix for which `has_told` holds."""
+        """Return the keys that start with ``prefix``, and for which `has_told` is true."""
         with self._lock:
             keys = list(self._record(agent).told)
             for said in self._said_now(agent):
@@ -184,14 +200,14 @@ class Notices:
         return list(dict.fromkeys(key for key in keys if key.startswith(prefix)))
 
     def remember(self, agent: str, keys: Collection[str]) -> None:
-        """Count ``keys`` as told: their text was delivered, or waits in the queue."""
+        """Store ``keys`` as told. Call this when their text has been delivered or queued."""
         if keys:
             with self._changing(agent) as record:
                 record.told.update(dict.fromkeys(keys))
                 trim(record.told, _MAX_KEYS)
 
     def remember_if_new(self, agent: str, key: str) -> bool:
-        """`remember` the key of a notice that is about to be queued. Is it a new one?"""
+        """Store the key of a notice that is about to be queued. Return false if the key was already told."""
         with self._lock:
             if self.has_told(agent, key):
                 return False
@@ -199,7 +215,7 @@ class Notices:
             return True
 
     def forget_key(self, agent: str, *keys: str) -> None:
-        """What was told under these keys is news again."""
+        """Forget that ``keys`` were told, so that their notices can be sent again."""
         with self._lock:
             if known := self._record(agent).told.keys() & keys:
                 with self._changing(agent) as record:
@@ -207,7 +223,10 @@ class Notices:
                         del record.told[key]
 
     def mark_reported(self, agent: str, topic: Topic, store: Store, root: str, paths: Collection[str]) -> None:
-        """Note that a notice tells ``agent`` of these files as ``store`` has them now. Raises: CheckoutError."""
+        """Record that a notice informs ``agent`` about ``paths``, up to the newest entry in the edit history ``store``.
+
+        Raises: CheckoutError.
+        """
         if paths:
             entry = store.newest_entry_id()
             with self._changing(agent) as record:
@@ -216,12 +235,12 @@ class Notices:
                 trim(record.covered, _MAX_COVERED)
 
     def last_reported(self, agent: str, topic: Topic, root: str, path: str) -> int:
-        """The history's newest entry at the last `mark_reported` of this file, 0 if there was none."""
+        """Return the id of the history entry that `mark_reported` last recorded for this file, or 0."""
         with self._lock:
             return self._record(agent).covered.get(f"{topic} {root}/{path}", 0)
 
     def branch(self, agent: str, root: str) -> str | None:
-        """The branch on which ``agent`` expects this checkout to be; None if it has not been there."""
+        """Return the branch that ``agent`` expects this checkout to be on, or None if it has not been there."""
         with self._lock:
             return self._record(agent).branches.get(root)
 
@@ -237,12 +256,16 @@ class Notices:
                 record.branches.pop(root, None)
 
     def bookmark(self, agent: str, root: str) -> Bookmark | None:
-        """A copy of the agent's bookmark in this checkout."""
+        """Return a copy of the agent's bookmark, which says how far it has been informed about this checkout."""
         with self._lock:
             return copy.copy(self._record(agent).bookmarks.get(root))
 
     def move_bookmark(self, agent: str, root: str, bookmark: Bookmark, *, passes_news: bool) -> None:
-        """Move it once this hook's answer is delivered. Past entries without news it moves at once, in memory only."""
+        """Replace the agent's bookmark for the checkout at ``root``.
+
+        ``passes_news`` is true if the bookmark moves past something that this answer reports. It is then only stored
+        once the answer is delivered. Otherwise it moves at once, but only in memory.
+        """
 
         def store() -> None:
             with self._changing(agent) as record:
@@ -256,7 +279,7 @@ class Notices:
                 self._record(agent).bookmarks[root] = bookmark
 
     def forget_bookmarks(self, agent: str) -> None:
-        """``agent`` starts with a new context, in which it has heard of nobody, and expects no branch."""
+        """Reset what ``agent`` knows about other agents and about branches, because it starts with an empty context."""
         with self._lock:
             if self._record(agent).bookmarks:
                 with self._changing(agent) as record:
@@ -264,7 +287,7 @@ class Notices:
                     record.branches.clear()
 
     def forget(self, session: str) -> None:
-        """The name goes to another session, to which all this means nothing. So do the names of its subagents."""
+        """Delete all records of ``session`` and its subagents, before another session reuses their names."""
         with self._lock:
             for agent in list(self._records):
                 if agent == session or agent_names.acts_for(session, agent):
@@ -281,6 +304,7 @@ class Notices:
 
     @contextmanager
     def _changing(self, agent: str) -> Iterator[Record]:
+        """Yield the agent's record under the lock, and write it to disk afterwards."""
         with self._lock:
             record = self._record(agent)
             yield record

@@ -1,6 +1,7 @@
-"""What each session has done, kept across restarts of the hub: where it worked, its subagents, its commands' times.
+"""Remember what each session has done: where it worked, its subagents, and when its commands ran.
 
-Only the hub reads these files. What commands need of a session is in its `Actor` record.
+This is stored on disk, so that it survives a restart of the hub. Only the hub reads these files. The data that commands
+need about a session is in its `Actor` record instead.
 """
 
 from __future__ import annotations
@@ -20,12 +21,15 @@ FORMAT = Format(version=1, max_bytes=4 << 20)
 _MAX_COMMANDS = 2000
 _MAX_WORKTREES = 1000
 _MAX_FILE_NAME = 200
-# File systems stamp files with a clock that is a little behind.
+# File systems take their timestamps from a clock that lags slightly. Allow for this much lag.
 _CLOCK_STEP_MS = 20
 
 
 class TurnLog(msgspec.Struct, frozen=True):
-    """Where the program ``harness`` logs an agent's turns. ``subagent``: its id there."""
+    """The transcript file in which the agent program ``harness`` logs an agent's turns.
+
+    ``subagent`` is the id that the program uses for the agent, if the agent is a subagent.
+    """
 
     harness: str
     transcript: str
@@ -33,7 +37,7 @@ class TurnLog(msgspec.Struct, frozen=True):
 
 
 class AgentMemory(msgspec.Struct, frozen=True, omit_defaults=True):
-    """What is remembered of a session or a subagent until it ends."""
+    """The data that is kept about a session or a subagent until it ends."""
 
     # The root of the checkout in which its last hook ran.
     whereabouts: str | None = None
@@ -42,9 +46,10 @@ class AgentMemory(msgspec.Struct, frozen=True, omit_defaults=True):
     log: TurnLog | None = None
     # The processes that take part in its latest turn.
     turn_pids: tuple[int, ...] = ()
-    # While that turn is no more than a prompt: a Unix time just before it. Otherwise 0.
+    # While the latest turn consists of nothing but its prompt, a Unix time just before that prompt. Otherwise 0.
     unanswered_since: float = 0.0
-    # As in `Actor`, for a subagent or a chosen name. Those have no stored record.
+    # The same fields as in `Actor`. They are kept here for subagents and for explicitly named agents, which have no
+    # stored `Actor` record.
     processes: tuple[tuple[int, str], ...] = ()
     places: tuple[str, ...] = ()
     made: tuple[str, ...] = ()
@@ -59,7 +64,7 @@ class _SessionFile(msgspec.Struct):
 
 
 class SessionMemory:
-    """One file for each session, rewritten at each change. Safe for several threads."""
+    """The memory of all sessions. Each session has one file, which is rewritten on every change. Thread-safe."""
 
     def __init__(self, env: Mapping[str, str]) -> None:
         self._folder = f"{hub_process.state_dir(env)}/session-memory"
@@ -99,26 +104,29 @@ class SessionMemory:
                 self.update(agent, worktrees=(*known.worktrees[-_MAX_WORKTREES:], worktree))
 
     def add_command(self, agent: str, began: float, ended: float) -> None:
-        """Note when a command ran, in Unix seconds. That tells what the session has made outside of the checkouts."""
+        """Record when a command ran, in Unix seconds.
+
+        These times show which files outside the checkouts the session has created.
+        """
         with self._changing(agent) as stored:
             stored.commands.append((int(began * 1000), int(ended * 1000) + 1))
             del stored.commands[:-_MAX_COMMANDS]
 
     def ran_command_at(self, agent: str, instant: float) -> bool:
-        """Did the agent's session, or one of its subagents, run a command at that Unix time?"""
+        """Return true if the agent's session or one of its subagents was running a command at this Unix time."""
         with self._lock:
             commands = self._file_of(agent).commands
             return any(began - _CLOCK_STEP_MS <= instant * 1000 <= ended for began, ended in commands)
 
     def end(self, agent: str) -> None:
-        """Drop an agent that has ended, with its subagents. The commands stay, since a session may be resumed."""
+        """Forget an ended agent and its subagents. Keep the command times, since a session may be resumed."""
         with self._changing(agent) as stored:
             stored.agents.pop(agent, None)
             if agent == stored.session:
                 stored.agents.clear()
 
     def forget(self, session: str) -> None:
-        """Delete all about a session, before another gets its name."""
+        """Delete everything about a session, before another session gets its name."""
         with self._lock, suppress(OSError, NewerFile):
             self._files.pop(session, None)
             FORMAT.remove(self._path(session))
@@ -133,9 +141,10 @@ class SessionMemory:
             stored = self._file_of(agent)
             yield stored
             self._files[stored.session] = stored
-            with suppress(OSError, NewerFile):  # the running hub still knows it
+            # If the file cannot be written, the running hub still has the data in memory.
+            with suppress(OSError, NewerFile):
                 os.makedirs(self._folder, mode=0o700, exist_ok=True)
-                # A power cut ends the sessions too, so no hook need wait for the disk.
+                # Skip fsync, so that no hook waits for the disk. A power cut would end the sessions anyway.
                 FORMAT.write(self._path(stored.session), msgspec.to_builtins(stored), sync=False)
 
     def _path(self, session: str) -> str:

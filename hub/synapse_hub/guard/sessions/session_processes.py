@@ -1,6 +1,7 @@
-"""A session may run in several processes at once, as after `claude --continue` in a second terminal.
+"""Track sessions that run in several processes at once, as after `claude --continue` in a second terminal.
 
-It ends with the last of them, and works while any of them is in a turn.
+Such a session ends when its last process does. It counts as working while any of its processes is in a "turn", which
+means that the process is handling a prompt. `Sessions.turn` is unrelated: it is the registry's lock.
 """
 
 from __future__ import annotations
@@ -9,12 +10,13 @@ from synapse_hub.guard.sessions.registry import Sessions
 
 
 def leave(sessions: Sessions, agent: str, pid: int) -> bool:
-    """Take the process ``pid`` out of a session. Returns False, and changes nothing, if no other is left."""
+    """Remove the process ``pid`` from a session. If no other process would remain, change nothing and return false."""
     with sessions.turn:
         session = sessions.get(agent)
         if session is None:
             return False
-        if not pid and not session.other_processes:  # the sender is unknown, and there is only one
+        # The hook's PID is unknown, but the session has only one process, so none would remain.
+        if not pid and not session.other_processes:
             return False
         staying = [process for process in session.running_processes() if process[0] != pid]
         if staying:
@@ -23,7 +25,10 @@ def leave(sessions: Sessions, agent: str, pid: int) -> bool:
 
 
 def drop_exited(sessions: Sessions) -> list[str]:
-    """Forget the processes that have exited without a hook. Returns the sessions that go on without one."""
+    """Forget processes that have exited without running a hook.
+
+    Return the names of the sessions that have lost a process in this way and continue in another.
+    """
     changed = []
     with sessions.turn:
         for session in sessions.known():
@@ -35,18 +40,17 @@ def drop_exited(sessions: Sessions) -> list[str]:
 
 
 def note_work(sessions: Sessions, agent: str, pid: int, *, calls_tool: bool) -> None:
-    """Note a prompt or a tool call in ``pid``, before its turn is stored.
-
-    Beside a running turn a prompt proves nothing: another hook may block it, and then none reports an end.
-    """
+    """Record that the process ``pid`` has received a prompt or calls a tool. Call this before the turn is stored."""
     with sessions.turn:
         working = in_turn(sessions, agent)
+        # While another process is in a turn, only a tool call proves that this process is in one too. Another hook may
+        # block the prompt, and then no hook would ever report the end of its turn.
         if pid not in working and (calls_tool or not working):
             sessions.memory.update(agent, turn_pids=(*working, pid))
 
 
 def leave_turn(sessions: Sessions, agent: str, pid: int) -> bool:
-    """End the turn only in the process ``pid``. Returns False, and changes nothing, if no other is in a turn."""
+    """End the turn in the process ``pid`` only. If no other process is in a turn, change nothing and return false."""
     with sessions.turn:
         session = sessions.get(agent)
         if session is None or not session.other_processes:
@@ -55,7 +59,7 @@ def leave_turn(sessions: Sessions, agent: str, pid: int) -> bool:
         if not others:
             return False
         sessions.memory.update(agent, turn_pids=tuple(others))
-        # Running commands are looked for below the first process.
+        # The hub looks for running commands below the session's first process, so put a working process first.
         working_first = sorted(session.processes, key=lambda process: process[0] not in others)
         sessions.put(session.with_processes(working_first))
         return True

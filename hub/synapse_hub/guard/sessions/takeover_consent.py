@@ -1,4 +1,8 @@
-"""When an agent may take over another session's task or force its claim, and when that needs the person's yes."""
+"""Decide whether an agent may take over another session's task, or force the release of its claim.
+
+A takeover gives the agent the other session's uncommitted work, claims and prompts. So it usually needs the user's
+approval, which names in the code call a "yes".
+"""
 
 from __future__ import annotations
 
@@ -18,16 +22,16 @@ _WILL_BE_TOLD = "That session will be told."
 
 
 class TakeoverConsent:
-    """Words the questions, and checks that the person has said yes to exactly those."""
+    """Writes the questions for the user, and checks that the user has approved exactly those."""
 
     def __init__(self, sessions: Sessions) -> None:
         self._sessions = sessions
 
     def question(self, actor: str, name: str) -> ApprovalItem | None:
-        """What to ask before ``actor`` takes over from the session ``name``; None if nobody need be asked.
+        """Return the question to ask before ``actor`` takes over from the session ``name``, or None if none is needed.
 
         Raises:
-            Rejected: the takeover is not possible, also with a yes.
+            Rejected: the takeover is impossible, even with the user's approval.
         """
         sessions, shown = self._sessions, texts.safe(name)
         task = agent_tasks.of(sessions.env, name)
@@ -38,10 +42,12 @@ class TakeoverConsent:
         if self._is_open(name) and not all(map(sessions.lets_others_build_on, members)):
             fix = "Leave its task to it. If it is stuck, ask the user to interrupt or close it, and then try again"
             raise Rejected("NOT_OWNER", f"{shown} is still working", fix)
-        # A failed turn is not enough: a passing server error looks like a usage limit.
+        # No approval is needed to take over from a session of the same program that had ended before this one began. It
+        # is not enough that its last turn failed, because a temporary server error looks just like a usage limit.
         if sessions.is_left_over([name], actor) and program_of(name) == program_of(actor):
             earlier = sessions.get(name)
-            # Its prompts may be about any checkout in which it has been.
+            # The earlier session's prompts may concern any checkout that it has been in. So each of those must be a
+            # worktree that it created itself, or a checkout of the actor.
             if not earlier or set(earlier.places) <= {*earlier.made, *sessions.places_of(session_of(actor))}:
                 return None
         question = (
@@ -51,12 +57,17 @@ class TakeoverConsent:
         return ApprovalItem(question, Topic.TASK, name, as_of=time.time(), ids=(f"take over for {actor}",))
 
     def check_takeover(self, actor: str, name: str) -> None:
-        """Refuse a takeover that is not possible, or that lacks its yes. Raises: Rejected."""
+        """Refuse a takeover that is impossible, or that lacks the approval it needs. Raises: Rejected."""
         if question := self.question(actor, name):
             self._require_yes(actor, question)
 
     def check_forced_release(self, actor: str, claim: Claim) -> None:
-        """An agent with hooks needs a yes to force the claim of another open session with hooks. Raises: Rejected."""
+        """Require the user's approval before ``actor`` forces the release of another open session's claim.
+
+        This only applies if both agents have hooks.
+
+        Raises: Rejected.
+        """
         holder, sessions = claim.owner, self._sessions
         if session_of(holder) == session_of(actor) or not sessions.has_hooks(actor):
             return

@@ -1,4 +1,8 @@
-"""Teammates in processes of their own. Each reports as a session, and is treated as a subagent of its lead."""
+"""Treat a teammate that runs in a separate process as a subagent of its lead.
+
+An agent program may let one session, the "lead", direct other agents, its "teammates". The hooks of a teammate in a
+separate process report it as an independent session. `as_subagent` rewrites those events.
+"""
 
 from __future__ import annotations
 
@@ -14,13 +18,14 @@ _MAX_TEAMMATES = 200
 
 
 def as_subagent(sessions: Sessions, event: AgentEvent, hook_pid: int) -> AgentEvent:
-    """Turn a teammate's event into what a teammate in the lead's process would report. Any other stays as it is."""
+    """Rewrite a teammate's event as if the teammate ran in the lead's process. Return any other event unchanged."""
     lead = _lead_of(sessions, event, hook_pid)
     if lead is None:
         return event
-    # Its background tasks and its schedules are not the lead's.
+    # The teammate's background tasks and schedules must not be taken for the lead's.
     event = event._replace(left_running=None, schedules=None, has_successor=False)
-    if event.subagent:  # the teammate has started one itself
+    # The event comes from a subagent that the teammate itself has started.
+    if event.subagent:
         return event._replace(session=lead.id, is_teammate=False)
     moment = event.moment
     if moment is Moment.TURN_END:
@@ -29,7 +34,10 @@ def as_subagent(sessions: Sessions, event: AgentEvent, hook_pid: int) -> AgentEv
 
 
 def has_own_process(sessions: Sessions, agent: str) -> bool:
-    """Is it a subagent that runs outside its session's process? Then it neither stops nor ends with a turn there."""
+    """Return true if ``agent`` is a subagent that runs outside its session's process.
+
+    Such a subagent neither stops nor ends when a turn in the session's process does.
+    """
     lead = sessions.get(session_of(agent))
     if lead is None or not lead.teammates:
         return False
@@ -37,7 +45,10 @@ def has_own_process(sessions: Sessions, agent: str) -> bool:
 
 
 def _lead_of(sessions: Sessions, event: AgentEvent, hook_pid: int) -> Actor | None:
-    """Find the open session that leads the sender, and store that, so that the teammate's shell finds it too."""
+    """Return the open session that leads the event's sender, or None if the sender is not a teammate.
+
+    Also store the teammate's id in the lead's record, so that commands in the teammate's shell find the lead too.
+    """
     option = DIALECTS[event.harness].lead_option
     if not option or not event.session or sessions.with_id(event.harness, event.session):
         return None

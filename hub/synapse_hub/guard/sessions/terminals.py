@@ -1,4 +1,4 @@
-"""Tell an agent program that a person uses in a terminal from one that a script or an editor drives."""
+"""Work out whether an agent program is used by a human in a terminal, or is driven by a script or an editor."""
 
 from __future__ import annotations
 
@@ -10,19 +10,19 @@ _USUALLY_HEADLESS = ("-p", "--prompt", "--print", "run")
 
 
 def is_server(pid: int) -> bool:
-    """Does the agent's process serve chats for another program? It may then outlive each of them."""
+    """Return true if the agent's process serves chats for another program. Such a process may outlive each chat."""
     return pid > 0 and not _SERVING.isdisjoint(processes.command_line(pid))
 
 
 def serves_chat(pid: int, dialect: Dialect) -> bool:
-    """Does the agent's process show a chat, or run the hooks for one in a terminal or an editor?"""
+    """Return true if the agent's process shows a chat, or runs the hooks for a chat in a terminal or an editor."""
     if pid and dialect.chat_server and dialect.chat_server in processes.command_line(pid):
         return True
     return shows_chat(pid, dialect)
 
 
 def shows_chat(pid: int, dialect: Dialect) -> bool:
-    """Does the agent's process show its own screen in a terminal?"""
+    """Return true if the agent's process shows its own interactive screen in a terminal."""
     if not pid or not processes.has_terminal(pid):
         return False
     for argument in processes.command_line(pid):

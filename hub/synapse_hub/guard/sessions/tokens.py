@@ -1,6 +1,6 @@
-"""How much text fits into one answer to a hook.
+"""Estimate how much text fits into one answer to a hook.
 
-Codex cuts the middle out of an answer above 2,500 tokens, and estimates a token as four bytes of UTF-8. So 1,000
+If an answer exceeds 2,500 tokens, Codex cuts out its middle. Codex estimates a token as four bytes of UTF-8. So 1,000
 characters are 250 tokens in English, and 750 in Japanese.
 """
 
@@ -12,17 +12,17 @@ _ELLIPSIS = "…"
 
 
 def count(*lines: str) -> int:
-    """With a line end after each. Rounded up."""
+    """Return the number of tokens in ``lines``. Each line is counted with a newline, and is rounded up."""
     return sum(-(-(len(_encoded(line)) + 1) // _BYTES_PER_TOKEN) for line in lines)
 
 
 def in_bytes(tokens: int) -> int:
-    """How long one text may be, so that it has at most so many tokens with its line end."""
+    """Return the most bytes that a text may have, so that it fits into ``tokens`` together with its newline."""
     return tokens * _BYTES_PER_TOKEN - 1
 
 
 def cut(text: str, most: int) -> str:
-    """``text``, or as much of its start as fits into ``most`` tokens together with an ellipsis."""
+    """Return ``text``, truncated with an ellipsis if it has more than ``most`` tokens."""
     if count(text) <= most:
         return text
     kept = _encoded(text)[: (most - count(_ELLIPSIS)) * _BYTES_PER_TOKEN]

@@ -1,4 +1,8 @@
-"""The hub's part in the person's comments: hand them to an agent, and begin and end the hook that waits for them."""
+"""Deliver the comments that the user has left for an agent with `synapse-git comment`.
+
+A working agent gets them in the answer to its next hook. An idle agent may have a hook that blocks until a comment
+arrives, and then wakes the agent. `begin_wait` and `end_wait` manage that hook.
+"""
 
 from __future__ import annotations
 
@@ -18,35 +22,41 @@ log = logging.getLogger("synapse_hub")
 
 
 class UnreadComments:
-    """``env`` leads to the hub's state directory. If that fails, the comments wait and the call is still checked."""
+    """The unread comments of all agents, in the state directory that ``env`` locates.
+
+    If the files cannot be read or written, the comments stay unread, and the agent's call is still checked.
+    """
 
     def __init__(self, env: Mapping[str, str]) -> None:
         self._env = env
 
     def fitting(self, agent: str, room: int) -> list[str]:
-        """The oldest that fit into ``room`` tokens. They count as read once this hook's answer is delivered."""
+        """Return a notice with the oldest comments that fit into ``room`` tokens.
+
+        Those comments are marked as read once this hook's answer is delivered.
+        """
         unread = Unread(self._env, agent)
         if not unread.exists():
             return []
         try:
             with unread.locked():
-                told = comments.fitting(unread.read(), tokens.in_bytes(room))
+                shown = comments.fitting(unread.read(), tokens.in_bytes(room))
         except _FAILURES as error:
             _log(agent, error)
             return []
-        if not told:
+        if not shown:
             return []
-        receipts.current().on_delivery(partial(self._mark_read, agent, told))
-        return [comments.as_notice(told)]
+        receipts.current().on_delivery(partial(self._mark_read, agent, shown))
+        return [comments.as_notice(shown)]
 
-    def _mark_read(self, agent: str, told: Sequence[Comment]) -> None:
+    def _mark_read(self, agent: str, shown: Sequence[Comment]) -> None:
         try:
-            Unread(self._env, agent).drop(lambda comment: comment in told)
+            Unread(self._env, agent).drop(lambda comment: comment in shown)
         except _FAILURES as error:
             _log(agent, error)
 
     def drop_those_in(self, agent: str, prompt: str) -> None:
-        """The command that resumes a session has the comments in its prompt."""
+        """Drop the comments that ``prompt`` contains. The command that resumes a session passes them in its prompt."""
         unread = Unread(self._env, agent)
         try:
             if unread.exists():
@@ -55,11 +65,11 @@ class UnreadComments:
             _log(agent, error)
 
     def begin_wait(self, agent: str) -> str:
-        """The answer to the hook that is about to wait, '' if it cannot."""
+        """Prepare for a hook to wait for comments. Return the answer for that hook, or '' if it cannot wait."""
         return self._call(waiting_hooks.begin, agent)
 
     def end_wait(self, agent: str) -> str:
-        """Returns the comment that has woken the agent, '' if none has."""
+        """End the hook's wait. Return the comment that has woken the agent, or '' if none has."""
         return self._call(waiting_hooks.end, agent)
 
     def forget(self, agent: str) -> None:

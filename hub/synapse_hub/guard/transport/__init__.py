@@ -1,1 +1,1 @@
-"""How a hook's request reaches the hub, and how its answer gets back."""
+"""Carry a hook's request to the hub, and the hub's answer back to the hook."""

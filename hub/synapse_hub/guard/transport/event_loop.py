@@ -16,7 +16,10 @@ T = TypeVar("T")
 
 
 class EventLoop:
-    """Work runs in the order in which it was given. Methods that wait may raise `TimeoutError`."""
+    """A handle through which other threads submit work to the event loop.
+
+    Work runs in the order of submission. Methods that wait may raise `TimeoutError`.
+    """
 
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self._loop = loop

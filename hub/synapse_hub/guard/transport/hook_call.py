@@ -1,7 +1,7 @@
-"""One run of a hook, parsed from its request: which hook, started by whom, where, with what.
+"""Parse the request that a hook script sends to the hub. Start at `parse`.
 
-`hook_protocol` describes the format. Scripts before 0.3.0 send ``synapse 2``, which has the output of ``export -p`` in
-place of the release, the hook's PID and the variables.
+`hook_protocol` describes the format. Scripts that were installed before release 0.3.0 send the older protocol ``synapse
+2``. It has the output of ``export -p`` in place of the release, the hook's PID and the variables.
 """
 
 from __future__ import annotations
@@ -17,9 +17,11 @@ from synapse_git.repo import checkout
 
 _EXPORT_PROTOCOL = b"synapse 2"
 
-# The ways in which shells quote a part of a value, and what they print for an exported variable.
+# One part of a value in shell syntax. The alternatives are: 'single quotes', "double quotes", $'ANSI-C quotes', a
+# character escaped with a backslash, and unquoted text.
 _PART = rb"'([^']*)'|\"((?:[^\"\\]|\\.)*)\"|\$'((?:[^'\\]|\\.)*)'|\\(.)|([^\s'\"\\$]+|\$)"
 _PARTS = re.compile(_PART, re.DOTALL)
+# One variable in the output of `export -p`, such as `export HOME='/home/ana'` or `declare -x HOME="/home/ana"`.
 _EXPORTED = re.compile(
     rb"(?:export|(?:declare|typeset) -\w*x\w*) (?P<name>[^=\n]+)(?:=(?P<value>(?:" + _PART + rb")*+))?(?:\n|$)",
     re.DOTALL,
@@ -29,13 +31,18 @@ _ANSI[b"E"] = _ANSI[b"e"]
 
 
 class Malformed(ValueError):
-    """What came is no question of a hook."""
+    """The bytes that were received are not a valid request from a hook."""
 
 
 class HookCall(NamedTuple):
-    """``name``: Git's name for the hook, or ``agent-hook``; ``pid``: the process that started it; ``given``: its input.
+    """One run of a hook.
 
-    ``release``: the version that wrote the script, '' before 0.3.0. ``hook_pid``: the script's own, 0 if unknown.
+    Attributes:
+        name: Git's name for the hook, or ``agent-hook``.
+        pid: the process that started the hook.
+        given: the hook's standard input.
+        release: the version of synapse-git that wrote the script, or '' if it is older than 0.3.0.
+        hook_pid: the process of the script itself, or 0 if it is unknown.
     """
 
     name: str
@@ -52,20 +59,25 @@ class HookCall(NamedTuple):
         return os.fsdecode(self.given)
 
     def git_env(self) -> dict[str, str]:
-        """The environment for Git in the very repository that the hook runs in: the hub's own program, in English."""
-        # Git's other variables trace, redirect or run something.
-        found = {name: self.env[name] for name in (*GIT_PLACES, *GIT_OBJECTS, *GIT_USER_CONFIG) if name in self.env}
+        """Return the environment in which the hub can run Git on exactly the repository that the hook runs in.
+
+        It uses the hub's own ``PATH``, and makes Git's messages English.
+        """
+        # Copy only these variables. Git's other variables could turn on tracing, redirect output or run programs.
+        hook_variables = {
+            name: self.env[name] for name in (*GIT_PLACES, *GIT_OBJECTS, *GIT_USER_CONFIG) if name in self.env
+        }
         for name in GIT_PLACES:
-            if name in found:
-                found[name] = os.path.normpath(os.path.join(self.directory, found[name]))
-        found.setdefault("GIT_DIR", checkout.at(self.directory, self.env))
-        own = {"PATH": os.environ.get("PATH", os.defpath), "LC_ALL": "C"}
-        # What an object really holds, and not what somebody has it stand for here.
-        return {**found, **own, "GIT_NO_REPLACE_OBJECTS": "1"}
+            if name in hook_variables:
+                hook_variables[name] = os.path.normpath(os.path.join(self.directory, hook_variables[name]))
+        hook_variables.setdefault("GIT_DIR", checkout.at(self.directory, self.env))
+        hub_variables = {"PATH": os.environ.get("PATH", os.defpath), "LC_ALL": "C"}
+        # Ignore `git replace`, so that Git reads what each object really contains.
+        return {**hook_variables, **hub_variables, "GIT_NO_REPLACE_OBJECTS": "1"}
 
 
 def parse(raw: bytes) -> HookCall:
-    """Raises: Malformed."""
+    """Parse the NUL-separated fields of a request. Raises: Malformed."""
     try:
         protocol, name, pid, directory, count, *rest = raw.split(b"\0")
         arguments, rest = rest[: int(count)], rest[int(count) :]
@@ -92,7 +104,10 @@ def parse(raw: bytes) -> HookCall:
 
 
 def parse_loosely(raw: bytes) -> HookCall:
-    """As much as can be told of a request of any protocol, to answer an agent whose call cannot be checked."""
+    """Extract as much as possible from a request, even if it is malformed or uses an unknown protocol.
+
+    The hub needs this to answer an agent whose call it cannot check.
+    """
     with suppress(Malformed):
         return parse(raw)
     name, _, directory = hook_protocol.sender(raw)
@@ -101,22 +116,25 @@ def parse_loosely(raw: bytes) -> HookCall:
 
 
 def environment(printed: bytes) -> dict[str, str]:
-    """The variables that the hub reads, from ``export -p`` of any shell. Lines of another form are skipped."""
-    found: dict[str, str] = {}
-    at = 0
-    while at < len(printed):
-        match = _EXPORTED.match(printed, at)
+    """Parse the output of ``export -p`` from any shell, and return the variables that the hub uses.
+
+    Lines in any other form are skipped.
+    """
+    variables: dict[str, str] = {}
+    position = 0
+    while position < len(printed):
+        match = _EXPORTED.match(printed, position)
         if not match:
-            at = printed.find(b"\n", at) + 1 or len(printed)
+            position = printed.find(b"\n", position) + 1 or len(printed)
             continue
-        at = match.end()
+        position = match.end()
         name = os.fsdecode(match["name"])
         if match["value"] is not None and name in VARIABLES:
-            found[name] = os.fsdecode(_PARTS.sub(_value, match["value"]))
-    return found
+            variables[name] = os.fsdecode(_PARTS.sub(_unquoted, match["value"]))
+    return variables
 
 
-def _value(part: re.Match[bytes]) -> bytes:
+def _unquoted(part: re.Match[bytes]) -> bytes:
     single, double, ansi, escaped, plain = part.groups()
     if double:
         return re.sub(rb"\\([\\\"$`])", rb"\1", double)

@@ -1,8 +1,13 @@
-"""The fast way from a hook script to the hub: files and named pipes, which a shell can use without starting a program.
+"""Answer hook scripts through files and named pipes. This is fast, since a shell needs no other program for it.
 
-``pipes/`` in the state directory has numbered slots. A hook locks one by creating the file ``question`` in it. It
-writes its request there, opens ``answer``, writes the slot's number to ``ring``, and reads up to a line with a single
-dot. The hub then unlinks the request. An empty answer sends the hook to its slow path.
+``pipes/`` in the state directory has numbered directories, called "slots" or "places". An exchange goes like this:
+
+1. The hook locks a slot by creating the file ``question`` in it, and writes its request to that file.
+2. The hook opens the slot's pipe ``answer``, and writes the slot's number to the shared pipe ``ring``.
+3. The hub writes its answer, followed by a line with a single dot. The hook reads up to that line.
+4. The hub deletes ``question``, which frees the slot.
+
+An empty answer tells the hook to fall back to its slower way of reaching the hub.
 """
 
 from __future__ import annotations
@@ -23,19 +28,19 @@ from synapse_hub.guard.transport.receipts import Receipt
 
 log = logging.getLogger("synapse_hub")
 
-# Numbers of two digits: so each ring is three bytes.
+# The slots' numbers all have two digits. With the newline, each write to `ring` is therefore exactly three bytes.
 PLACES = range(10, 42)
 _RING_BYTES = 3
-# Nobody reads the answer to an older question; a hook that was killed has left it.
+# A request that is older than this was left by a hook that has been killed. Nobody will read its answer.
 _OLDEST_S = 30.0
-# How long a hub that ends goes on answering.
+# How long the hub keeps answering while it shuts down.
 _LAST_ANSWERS_S = 2.0
 
 
 def remove_stale(state: str) -> None:
     """Remove the pipes of an earlier hub. Call it with the hub's lock held."""
     shutil.rmtree(hub_process.pipes_dir(state), ignore_errors=True)
-    # Before 0.3.0 they were in hooks/. On macOS that is also where hook scripts are installed, which must stay.
+    # Releases before 0.3.0 kept the pipes in hooks/. On macOS the hook scripts are installed there too, and must stay.
     former = f"{state}/hooks"
     for number in PLACES:
         shutil.rmtree(f"{former}/{number}", ignore_errors=True)
@@ -47,49 +52,58 @@ def remove_stale(state: str) -> None:
 
 
 class HookPipes:
-    """``answer``: from what a hook says to what it is told, called in as many threads as hooks ask."""
+    """The hub's end of the pipes in ``directory``.
+
+    ``answer`` takes a hook's request and returns the reply. It is called concurrently, in one thread for each hook that
+    is waiting.
+    """
 
     def __init__(self, directory: str, answer: Callable[[bytes], str]) -> None:
         self._directory = directory
         self._answer = answer
         self._busy: list[str] = []
-        # By slot, the thread that is to answer there. Whoever takes it out prepares the slot for the next hook.
+        # For each slot, the id of the thread that is answering there. Whoever removes an entry must reset that slot for
+        # the next hook.
         self._answering: dict[str, int] = {}
         self._lock = threading.Lock()
         self._listeners: list[threading.Thread] = []
         self._closed = False
 
     def open(self) -> None:
-        """Listen from now on. Raises: OSError."""
+        """Create the slots and start listening. Raises: OSError."""
         os.makedirs(self._directory, mode=0o700)
         for number in PLACES:
             os.mkdir(f"{self._directory}/{number}")
             os.mkfifo(f"{self._directory}/{number}/answer", 0o600)
         os.mkfifo(self._directory + "/ring", 0o600)
-        # Open for both, so that it does not end when a hook has written to it.
+        # Open the pipe for writing too. Otherwise a read would see the end of the file whenever a hook closes the pipe.
         ring = os.open(self._directory + "/ring", os.O_RDWR | os.O_CLOEXEC)
         self._add_listener(ring)
         self.announce()
 
     def announce(self) -> None:
-        """Have hooks come here: they look whether the process lives whose number they find. Raises: OSError."""
+        """Write the hub's PID file, unless it exists. Hooks only use the pipes if the process in that file is alive.
+
+        Raises: OSError.
+        """
         path = self._directory + "/pid"
         if not self._closed and not os.path.exists(path):
             files.write(path, b"%d\n" % os.getpid(), 0o600)
             with suppress(FileNotFoundError):
-                os.unlink(self._directory + "/hung")  # a hook has renamed the PID file to this
+                # A hook that finds the hub unresponsive renames the PID file to `hung`.
+                os.unlink(self._directory + "/hung")
 
     def close(self) -> None:
-        """Answer what was asked; hooks that come from now on start another hub."""
+        """Stop taking requests, and wait briefly for those in progress. Later hooks will start another hub."""
         self._closed = True
         with suppress(OSError):
             os.unlink(self._directory + "/pid")
-        patience = time.monotonic() + _LAST_ANSWERS_S
-        while self._busy and time.monotonic() < patience:
+        deadline = time.monotonic() + _LAST_ANSWERS_S
+        while self._busy and time.monotonic() < deadline:
             time.sleep(0.01)
 
     def free(self) -> None:
-        """Take slots back from hooks that were killed before they rang, and from checks that hang."""
+        """Reclaim the slots of hooks that were killed before they wrote to ``ring``, and of checks that hang."""
         for number in PLACES:
             place = f"{self._directory}/{number}"
             with suppress(OSError):
@@ -99,6 +113,7 @@ class HookPipes:
                     _renew(place)
 
     def _take_back(self, place: str, thread: int | None) -> bool:
+        """Take the slot away from ``thread``. Return false if that thread was not answering there any more."""
         with self._lock:
             is_answering = thread is not None and self._answering.get(place) == thread
             if is_answering:
@@ -109,14 +124,16 @@ class HookPipes:
         while number := os.read(ring, _RING_BYTES):
             place = f"{self._directory}/{number.decode('ascii', 'replace').strip()}"
             self._busy.append(place)
-            if len(self._busy) >= len(self._listeners):  # the disk that this one is about may never answer
+            # This check may hang, as on an unresponsive disk. Make sure that another thread is free to take the next
+            # request.
+            if len(self._busy) >= len(self._listeners):
                 self._add_listener(ring)
             receipt = Receipt()
             try:
                 with receipts.using(receipt):
                     self._exchange(place, receipt)
             except FileNotFoundError:
-                pass  # the directory was taken away
+                pass  # The pipes' directory has been removed.
             except Exception:
                 log.exception("a bug in the answer to a hook")
             finally:
@@ -128,9 +145,11 @@ class HookPipes:
         thread.start()
 
     def _exchange(self, place: str, receipt: Receipt) -> None:
+        """Read the request in a slot, send the answer, and reset the slot."""
         self._answering[place] = thread = threading.get_ident()
         answer = None
-        # While this hub was stopped, the hook may have given up. Then nothing is to be judged.
+        # The hook may have given up while the hub's process was suspended. Only check the request if the hook still
+        # listens.
         if _deliver(place + "/answer"):
             with open(place + "/question", "rb") as file:
                 question = file.read(min(os.fstat(file.fileno()).st_size, hook_protocol.MAX_REQUEST_BYTES))
@@ -142,14 +161,17 @@ class HookPipes:
 
 
 def _renew(place: str) -> None:
-    """Whoever comes next gets a pipe of its own, which nobody reads from any more."""
+    """Reset a slot. The next hook gets a new pipe, so that no earlier hook can read its answer."""
     os.unlink(place + "/answer")
     os.mkfifo(place + "/answer", 0o600)
     os.unlink(place + "/question")
 
 
 def _deliver(path: str, answer: str | None = None) -> bool:
-    """Does a hook still read from the pipe at ``path``? Then give it ``answer``, if there is one."""
+    """Write ``answer`` to the pipe at ``path``, and return true if a hook is reading from it.
+
+    If ``answer`` is None, only test whether there is a reader.
+    """
     try:
         pipe = os.open(path, os.O_WRONLY | os.O_NONBLOCK | os.O_CLOEXEC)
     except OSError as error:
@@ -159,6 +181,7 @@ def _deliver(path: str, answer: str | None = None) -> bool:
     try:
         if answer is not None:
             os.set_blocking(pipe, True)
+            # A line with a single dot ends the answer, so pad any such line in the text with a space.
             lines = [line if line != "." else ". " for line in answer.split("\n")]
             rest = "\n".join([*lines, ".", ""]).encode("utf-8", "surrogateescape")
             while rest:

@@ -1,4 +1,9 @@
-"""Find out whether an answer has reached its hook, and only then record what it said."""
+"""Delay bookkeeping until an answer has really reached its hook.
+
+A hook may be killed before it reads its answer. If the hub had already marked the notices in that answer as delivered,
+the agent would never see them. So code registers such updates with `current().on_delivery`, and they only run after the
+delivery.
+"""
 
 from __future__ import annotations
 
@@ -16,9 +21,9 @@ log = logging.getLogger("synapse_hub")
 
 
 class Receipt:
-    """The actions that follow once one answer is delivered. If it never is, there is nothing to roll back.
+    """The actions to run once one answer is delivered. If it is never delivered, nothing has to be rolled back.
 
-    ``arrived_at``: when the hook's request came, in Unix seconds.
+    ``arrived_at`` is when the hook's request arrived, in Unix seconds.
     """
 
     def __init__(self) -> None:
@@ -30,8 +35,12 @@ class Receipt:
         self._settled = threading.Event()
 
     def watch(self, hook_pid: int, parent_pid: int) -> None:
-        """Note the hook's process. If it is killed, its children keep the pipe or the socket open."""
-        # If neither is there, they may be in another PID namespace.
+        """Remember the hook's PID for `check_hook`.
+
+        A successful write does not prove that the hook is alive. If it is killed, its children keep the pipe or the
+        socket open.
+        """
+        # If neither process is visible, they may be in another PID namespace, where the hub cannot watch them.
         if _exists(hook_pid) or _exists(parent_pid):
             self._hook_pid = hook_pid
 
@@ -40,38 +49,47 @@ class Receipt:
         self._actions.append(action)
 
     def cancel(self) -> None:
-        """The agent may never read this answer, even if it is sent."""
+        """Drop the actions, because the agent may never read this answer even if it is sent."""
         self._is_cancelled = True
         self._settled.set()
 
     def has_actions(self) -> bool:
-        """Is anything waiting for the delivery?"""
+        """Return true if any action is waiting for the delivery."""
         return bool(self._actions) and not self._is_cancelled
 
     def check_hook(self) -> None:
-        """Cancel if the hook has died. Call it just before the answer is sent, since a hook exits once it has that."""
+        """Cancel the receipt if the hook has died.
+
+        Call this just before sending the answer. Afterwards is too late, since a hook exits once it has its answer.
+        """
         if self.has_actions() and self._hook_pid and not processes.is_running(self._hook_pid, ""):
             self.cancel()
 
     def close(self, *, delivered: bool) -> None:
-        """End one attempt to send the answer. After a failure on the pipe, the hook may still get it on the socket."""
+        """Finish one attempt to send the answer, and run the actions if it was ``delivered``.
+
+        A failed attempt keeps the actions. After a failure on the pipe, the hook may still get the answer on the
+        socket.
+        """
         with self._lock:
             while delivered and self.has_actions():
                 try:
                     self._actions[0]()
                 except Exception:
                     log.exception("a delivered notice was not recorded, and may be repeated")
-                del self._actions[0]  # not earlier: the socket's route cancels a receipt that has no actions
+                # Remove the action only after it has run. The handler of the socket cancels a receipt that has no
+                # actions.
+                del self._actions[0]
             if not self.has_actions():
                 self._settled.set()
 
     def wait(self, timeout_s: float) -> None:
-        """Wait until the answer is recorded, is cancelled, or turns out to have nothing to record."""
+        """Wait until the actions have run, the receipt is cancelled, or it is closed without any actions."""
         self._settled.wait(timeout_s)
 
 
 def _exists(pid: int) -> bool:
-    """Is there such a process of this user's?"""
+    """Return true if the process exists and belongs to this user."""
     if pid <= 1:
         return False
     try:
@@ -95,5 +113,8 @@ def using(receipt: Receipt) -> Iterator[None]:
 
 
 def current() -> Receipt:
-    """The receipt for the hook that this thread answers. Outside of a hook, one that is never delivered."""
+    """Return the receipt for the hook that this thread is answering.
+
+    Outside of a hook, return a new receipt that is never delivered.
+    """
     return _current.get() or Receipt()
