@@ -1,4 +1,8 @@
-"""The definitions and imports in a tree-sitter tree of JavaScript, TypeScript, Go, Rust or Java."""
+"""Extract the definitions and imports from a tree-sitter tree of JavaScript, TypeScript, Go, Rust or Java.
+
+Start at `read`. The `symbols` module documents the result. In this file, ``owner`` is the name of the class or type
+that a member belongs to, or '' for other definitions.
+"""
 
 from __future__ import annotations
 
@@ -19,50 +23,54 @@ _VALUES = re.compile(
     r"(function|function_signature|const|static|mod)_item|(macro|method|(public_)?field)_definition|"
     r"enum_(variant|constant)|function_signature|internal_module"
 )
-# TypeScript merges these, or takes them for overloads.
+# TypeScript allows several such declarations with one name. It merges them, or treats them as overloads.
 _REPEATABLE = frozenset({"function_signature", "interface_declaration", "internal_module", "enum_declaration"})
-# Nothing below these nodes has a name that other code can use.
+# Nothing inside these nodes has a name that other code can use.
 _CLOSED = re.compile(
     r"block|statement_block|constructor_body|.*parameters|parameter_list|token_tree|arrow_function|func_literal|"
     r".*_expression|expression_list|object|array|class|(for|for_in|switch)_statement"
 )
+# Nodes that name a type's bases, such as an `extends` clause.
 _HERITAGE = frozenset({"class_heritage", "superclass", "super_interfaces", "extends_interfaces"})
-# Such a node only lists bases.
+# Nodes that only wrap a list of bases.
 _BASE_LISTS = frozenset({"extends_clause", "implements_clause", "type_list"})
 _MODULE_EXPORTS = ("exports", "module.exports")
 _BUILD_TAG = re.compile(rb"^//(go:build| \+build) ", re.MULTILINE)
 _COMMON_JS = re.compile(rb"\bmodule\.exports\b|\bexports\.\w")
+# Ways to export in which we cannot see the names, such as `exports[key] = value` or `export = value`.
 _EXPORTS_OTHERWISE = re.compile(rb"\bexports\s*[\[,)]|\bexport\s*=")
 
 
 def read(root: Node, family: str) -> Declarations:
-    """``family``: as `parsers.family` names it."""
+    """Return what the file defines and imports. ``family`` is a result of `parsers.family`, such as "Go"."""
     definitions, imports = list[Definition](), tree_imports.Imports()
     content = root.text
     has_unknown_exports = family == "JavaScript" and bool(_EXPORTS_OTHERWISE.search(content))
     package, implicit = "", set[str]()
     if family == "JavaScript" and _COMMON_JS.search(content):
         implicit.add("default")
-    waiting = [(child, "", True) for child in root.named_children]
-    while waiting:
-        node, owner, is_top = waiting.pop()
+    stack = [(child, "", True) for child in root.named_children]
+    while stack:
+        node, owner, is_top = stack.pop()
         if node.type in ("package_clause", "package_declaration"):
             package = text_of(node.named_children[-1])
-        elif node.type == "macro_invocation":  # it may define any name among its arguments
+        # A macro may define any of the names among its arguments.
+        elif node.type == "macro_invocation":
             implicit.update(re.findall(r"\w+", text_of(node.children[-1])))
         elif node.type == "assignment_expression":
             definitions += _assigned(node)
             has_unknown_exports |= _replaces_exports(node)
-            waiting += [(value, owner, False) for value in node.children_by_field_name("right")]
+            stack += [(value, owner, False) for value in node.children_by_field_name("right")]
         elif not _CLOSED.fullmatch(node.type):
             imports.read(node)
-            if node.type == "macro_definition":  # its scope does not follow the modules
+            # The scope of a Rust macro does not follow the modules, so we cannot tell where it is visible.
+            if node.type == "macro_definition":
                 implicit.update(map(text_of, node.children_by_field_name("name")))
             definitions += _defined(node, _receiver(node) or owner, family, is_top=is_top)
             is_top = is_top and node.type not in ("mod_item", "ambient_declaration") and not _has_cfg(node)
             owner = _owner_below(node) or owner
-            waiting += [(child, owner, is_top) for child in node.named_children if child.raw.child_count]
-    definitions += [_imported(place, source, family) for place, source in imports.bound]
+            stack += [(child, owner, is_top) for child in node.named_children if child.raw.child_count]
+    definitions += [_imported(node_with_name, source, family) for node_with_name, source in imports.bound]
     return Declarations(
         tuple(definitions),
         frozenset(imports.found),
@@ -80,6 +88,11 @@ def _definition(name: Node, statement: Node, owner: str = "") -> Definition:
 
 
 def _defined(node: Node, owner: str, family: str, *, is_top: bool) -> Iterator[Definition]:
+    """Yield the definitions that ``node`` itself makes.
+
+    ``is_top`` is false inside an inline module, a ``declare`` block or an item with ``#[cfg]``. Names there are not
+    checked for duplicates.
+    """
     if node.type == "export_specifier":
         name, alias = node.child_by_field_name("name") or node, node.children[-1]
         source = Import(text_of(alias), source_of(node), text_of(name))
@@ -95,33 +108,37 @@ def _defined(node: Node, owner: str, family: str, *, is_top: bool) -> Iterator[D
     is_importable = not owner and _is_exported(node)
     for field in node.children_by_field_name("name") or node.children_by_field_name("property"):
         for name in _identifiers(field):
-            found = _definition(name, node, owner)._replace(bases=tuple(_bases(node)))
-            identity = _identity(node, found, family) if is_top and not _has_cfg(node) else ""
+            definition = _definition(name, node, owner)._replace(bases=tuple(_bases(node)))
+            identity = _identity(node, definition, family) if is_top and not _has_cfg(node) else ""
             is_required = tree_imports.is_required(node)
-            yield found._replace(is_importable=is_importable, is_import=is_required, identity=identity)
+            yield definition._replace(is_importable=is_importable, is_import=is_required, identity=identity)
 
 
 def _export(name: Node, statement: Node) -> Definition:
     return _definition(name, statement)._replace(is_importable=True, is_export_only=True)
 
 
-def _imported(place: Node, source: Import, family: str) -> Definition:
-    statement = place.enclosing(is_import) or place
-    is_top = not place.enclosing(tree_imports.is_inline_module) and not _has_cfg(statement)
+def _imported(name_node: Node, source: Import, family: str) -> Definition:
+    """Return the definition that an import makes by binding a name at ``name_node``."""
+    statement = name_node.enclosing(is_import) or name_node
+    is_top = not name_node.enclosing(tree_imports.is_inline_module) and not _has_cfg(statement)
     identity = ""
     if family == "JavaScript":
         identity = f".{source.alias}"
-    elif family == "Rust" and is_top:  # two paths may end in one name, such as a trait and a macro
+    elif family == "Rust" and is_top:
+        # Two imports may bind the same name, such as a trait and a macro. Only the same path twice is a duplicate.
         identity = f"use {source.module}.{source.name} as {source.alias}"
-    found = _definition(place, place)
-    return found._replace(name=source.alias, is_import=True, identity=identity, source=source)
+    definition = _definition(name_node, name_node)
+    return definition._replace(name=source.alias, is_import=True, identity=identity, source=source)
 
 
 def _bases(node: Node) -> Iterator[str]:
-    """See `Definition.bases`."""
+    """Yield the types from which ``node`` gets further members. For a Rust member, yield its trait."""
     if node.parent and node.parent.type == "declaration_list" and node.parent.parent:
         yield from map(text_of, node.parent.parent.children_by_field_name("trait"))
-    if node.type in ("record_declaration", "enum_declaration"):  # the compiler adds members
+    # The compiler adds members to records and enums, and Lombok adds some to classes. A made-up base stands for those
+    # members.
+    if node.type in ("record_declaration", "enum_declaration"):
         yield node.type
     if node.type == "class_declaration" and _uses_lombok(node):
         yield "lombok"
@@ -137,13 +154,13 @@ def _bases(node: Node) -> Iterator[str]:
 
 
 def _uses_lombok(declaration: Node) -> bool:
-    """It generates the members of a class of Java, such as getters."""
+    """Return true if the Java file uses Lombok, a library that generates members such as getters."""
     root = [*ancestors(declaration)][-1]
     return b"lombok." in root.text
 
 
 def _embedded(spec: Node) -> Iterator[Node]:
-    """The types that a struct of Go embeds."""
+    """Yield the types that a Go struct embeds."""
     for struct in spec.children_by_field_name("type"):
         for field in struct.named_children[0].named_children if struct.type == "struct_type" else ():
             if not field.child_by_field_name("name"):
@@ -151,7 +168,7 @@ def _embedded(spec: Node) -> Iterator[Node]:
 
 
 def _identifiers(name: Node) -> Iterator[Node]:
-    """The name itself, or those that a destructuring pattern binds."""
+    """Yield ``name`` if it is an identifier, or the identifiers that it binds if it is a destructuring pattern."""
     if name.type.endswith(("identifier", "identifier_pattern")):
         yield name
     elif name.type.endswith("_pattern"):
@@ -161,28 +178,32 @@ def _identifiers(name: Node) -> Iterator[Node]:
 
 
 def _identity(node: Node, definition: Definition, family: str) -> str:
+    """Return a key that is equal for two definitions that cannot coexist, or '' if this one may be repeated."""
     name = f"{definition.owner}.{definition.name}"
     match family:
-        case "Java":  # every name is in a class, and methods differ by their parameters' types
+        case "Java":
+            # Every name is inside a class, and overloaded methods differ by the types of their parameters.
             scopes = [text_of(scope) for above in ancestors(node) for scope in above.children_by_field_name("name")]
             name = ".".join([*reversed(scopes), definition.name])
             parameters = node.child_by_field_name("parameters")
             if parameters is None:
                 return name
-            types = [text_of(one.child_by_field_name("type") or one) for one in parameters.named_children]
+            types = [
+                text_of(parameter.child_by_field_name("type") or parameter) for parameter in parameters.named_children
+            ]
             return f"{name}({','.join(types)})"
         case "Go":
             return "" if name == ".init" or node.type == "field_declaration" else name
     if definition.owner or node.type in _REPEATABLE or node.type == "macro_definition":
         return ""
     if tree_imports.is_required(node) and node.parent and node.parent.type == "variable_declaration":
-        return ""  # `var` may load a module again
+        return ""  # `var fs = require("fs")` may be repeated
     is_only_type = bool(_TYPES.fullmatch(node.type) or node.type == "mod_item") and "class" not in node.type
     return f"type {name}" if is_only_type else name
 
 
 def _has_cfg(node: Node) -> bool:
-    """Is it an item of Rust that is compiled only under a condition?"""
+    """Return true if ``node`` is a Rust item with a ``#[cfg]`` attribute, which is compiled only under a condition."""
     above = node.prev_sibling if node.type.endswith(("_item", "use_declaration")) else None
     while above and above.type in ("attribute_item", "line_comment", "block_comment"):
         if text_of(above).startswith("#[cfg"):
@@ -192,6 +213,7 @@ def _has_cfg(node: Node) -> bool:
 
 
 def _is_exported(node: Node) -> bool:
+    """Return true if the declaration is exported by name. ``export default`` does not count."""
     statement = node.parent
     while statement and statement.type in ("lexical_declaration", "variable_declaration", "ambient_declaration"):
         statement = statement.parent
@@ -201,13 +223,14 @@ def _is_exported(node: Node) -> bool:
 
 
 def _owner_below(node: Node) -> str:
+    """Return the name of the type whose members are inside ``node``, or '' if there is none."""
     if node.type == "impl_item":
         return _type_name(node.child_by_field_name("type"))
     return _type_name(node.child_by_field_name("name")) if _TYPES.fullmatch(node.type) else ""
 
 
 def _receiver(node: Node) -> str:
-    """The type of a method of Go."""
+    """Return the name of the receiver's type if ``node`` is a Go method, and otherwise ''."""
     receiver = node.child_by_field_name("receiver")
     if receiver is None or not receiver.named_children:
         return ""
@@ -223,6 +246,7 @@ def _type_name(node: Node | None) -> str:
 
 
 def _assigned(assignment: Node) -> Iterator[Definition]:
+    """Yield the exports or the member that an assignment defines, as in ``exports.total = 1``."""
     target, value = assignment.child_by_field_name("left"), assignment.child_by_field_name("right")
     if target is None or value is None:
         return
@@ -231,15 +255,15 @@ def _assigned(assignment: Node) -> Iterator[Definition]:
             key = entry.child_by_field_name("key") or entry.child_by_field_name("name") or entry
             if key.type.endswith("identifier"):
                 yield _export(key, entry)
-    elif (holder := target.child_by_field_name("object")) and (name := target.child_by_field_name("property")):
-        if text_of(holder) in _MODULE_EXPORTS:
+    elif (target_object := target.child_by_field_name("object")) and (name := target.child_by_field_name("property")):
+        if text_of(target_object) in _MODULE_EXPORTS:
             yield _export(name, assignment)
         else:
-            yield _definition(name, assignment, _type_name(holder))
+            yield _definition(name, assignment, _type_name(target_object))
 
 
 def _replaces_exports(assignment: Node) -> bool:
-    """Does it export something other than a plain list of names?"""
+    """Return true if the assignment sets ``module.exports`` or ``exports`` to anything but a plain list of names."""
     target, value = assignment.child_by_field_name("left"), assignment.child_by_field_name("right")
     if target is None or value is None or text_of(target) not in _MODULE_EXPORTS:
         return False

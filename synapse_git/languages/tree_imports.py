@@ -1,4 +1,4 @@
-"""The imports in a tree-sitter tree of JavaScript, TypeScript, Go, Rust or Java."""
+"""Extract the imports from a tree-sitter tree of JavaScript, TypeScript, Go, Rust or Java."""
 
 from __future__ import annotations
 
@@ -9,12 +9,18 @@ from synapse_git.languages.symbols import Import
 from synapse_git.languages.tree_names import required, text_of, unquoted
 from synapse_git.languages.tree_nodes import Node
 
-# By convention, the name of a Go package lacks these parts of its path.
+# By convention, a Go package's name omits these parts of its path. So "gopkg.in/yaml.v3" is the package `yaml`.
 _GO_AFFIXES = re.compile(r"[./]v\d+$|(?<=/)go-|[-.]go$")
 
 
 class Imports:
-    """Collects what `read` is given. ``bound``: where an import statement binds each name."""
+    """Collects the imports in the nodes that are passed to `read`.
+
+    Attributes:
+        found: all named imports, including those through ``require``.
+        bound: each name that an import statement binds, with its node.
+        wildcards: the modules from which all names are imported, or in JavaScript re-exported.
+    """
 
     def __init__(self) -> None:
         self.found = set[Import]()
@@ -50,9 +56,9 @@ class Imports:
             else:
                 waiting += node.named_children
 
-    def _bind(self, place: Node, module: str, name: str, alias: str = "") -> None:
-        source = Import(alias or text_of(place), module, name)
-        self.bound.append((place, source))
+    def _bind(self, name_node: Node, module: str, name: str, alias: str = "") -> None:
+        source = Import(alias or text_of(name_node), module, name)
+        self.bound.append((name_node, source))
         self.found.add(source)
 
     def _read_require(self, declarator: Node) -> None:
@@ -72,12 +78,14 @@ class Imports:
             self.wildcards.add(module)
         elif name != "_":
             self._bind(spec, module, "", name)
-        if alias is None:  # api/v1 may also be the package v1
+        # The convention is not a rule: the package at "api/v1" may also be called `v1`.
+        if alias is None:
             self.found.add(Import(module.rpartition("/")[2], module))
 
     def _read_paths(self, declaration: Node) -> None:
         for path, alias in paths(declaration):
             *module, name = map(text_of, path)
+            # Inside an inline module, such as `mod tests { … }`, `super` refers to this same file.
             if module[:1] == ["super"] and declaration.enclosing(is_inline_module):
                 module[0] = "self"
             is_enum = declaration.type == "use_declaration" and module and module[-1][0].isupper()
@@ -92,7 +100,7 @@ def is_inline_module(node: Node) -> bool:
 
 
 def paths(declaration: Node) -> Iterator[tuple[list[Node], str]]:
-    """The segments of each path in a ``use`` of Rust or an ``import`` of Java, and its alias if it has one."""
+    """Yield each path in a Rust ``use`` or a Java ``import``, as its segments and its alias ('' if it has none)."""
     if argument := declaration.child_by_field_name("argument"):
         yield from _branches(argument, [])
     elif declaration.type == "import_declaration":
@@ -102,6 +110,7 @@ def paths(declaration: Node) -> Iterator[tuple[list[Node], str]]:
 
 
 def _branches(node: Node, prefix: list[Node]) -> Iterator[tuple[list[Node], str]]:
+    """Expand a nested Rust path, such as ``a::{b, c as d}``, into its single paths and their aliases."""
     match node.type:
         case "use_list":
             for child in node.named_children:
@@ -126,4 +135,5 @@ def _segments(node: Node | None) -> list[Node]:
 
 
 def is_required(declarator: Node) -> bool:
+    """Return true if the variable's value is ``require(PATH)`` or ``import(PATH)``."""
     return bool(required(declarator.child_by_field_name("value")))

@@ -1,4 +1,8 @@
-"""What a name does at its place in a tree-sitter tree. The five grammars call most things alike."""
+"""Classify an occurrence of a name in a tree-sitter tree: is it defined, used or imported there?
+
+Start at `mentions_at`. `Role` lists the possible results. This one module serves JavaScript, TypeScript, Go, Rust and
+Java, because their grammars use similar names for most nodes.
+"""
 
 from __future__ import annotations
 
@@ -9,14 +13,14 @@ from itertools import islice
 from synapse_git.languages.source import Mention, Role
 from synapse_git.languages.tree_nodes import Node
 
-# The field `name` of these nodes defines something.
+# In these nodes, the field `name` is the name that is being defined.
 _DECLARATION = re.compile(
     r".*(declaration|declarator|definition|_item|_spec|parameter|signature|_elem|_alias|_statement)|"
     r"enum_(variant|constant|assignment)|function(_expression)?|class|resource"
 )
 # Every name directly below these nodes is a new variable.
 _PATTERN = re.compile(r".*_pattern|(formal|inferred|closure)_parameters|catch_clause")
-# And so is the name in this field of these nodes, also as one of several.
+# For each of these nodes, the field that has a new variable, or a list of new variables.
 _BINDING_FIELDS = {
     "short_var_declaration": "left",
     "range_clause": "left",
@@ -29,7 +33,7 @@ _BINDING_FIELDS = {
     **dict.fromkeys(("required_parameter", "optional_parameter"), "pattern"),
 }
 _MEMBERS = frozenset({"property_identifier", "private_property_identifier", "field_identifier"})
-# The field with the member in these nodes, where that is a plain identifier.
+# These nodes access a member whose name is a plain identifier. The value is the field that has the member.
 _MEMBER_FIELDS = {
     "field_access": "field",
     **dict.fromkeys(("scoped_identifier", "scoped_type_identifier", "qualified_type", "method_invocation"), "name"),
@@ -39,7 +43,12 @@ _LOCAL_SCOPE = re.compile(r"block|statement_block|constructor_body|.*parameters|
 
 
 def mentions_at(node: Node, module_name: Callable[[str], str]) -> Iterator[Mention]:
-    """``node``: the smallest one around a word. ``module_name``: gives the name of the module at a path."""
+    """Yield a `Mention` for each role that a name has at one occurrence.
+
+    Args:
+        node: the smallest node around the name.
+        module_name: a function that returns the name of the module at a path.
+    """
     text, row = text_of(node), node.start_point[0]
     if "string" in node.type:
         yield from _in_string(node, module_name(text.strip('"').removesuffix(".go")), row)
@@ -56,7 +65,9 @@ def mentions_at(node: Node, module_name: Callable[[str], str]) -> Iterator[Menti
 
 
 def _roles(node: Node, parent: Node) -> list[Role]:
-    if node.enclosing(is_import):  # a path, as in Rust and Java
+    """Return the roles of an identifier that is not part of a JavaScript import."""
+    # This is a segment of an imported path, as in Rust's `use a::b` or Java's `import a.b`.
+    if node.enclosing(is_import):
         is_last = node.next_sibling is None or node.next_sibling.type not in (".", "::", "as")
         return [Role.LOADS, Role.REACHES, Role.BINDS] if is_last else [Role.LOADS, Role.REACHES]
     if is_field(node, parent, "name") and _DECLARATION.fullmatch(parent.type):
@@ -69,13 +80,14 @@ def _roles(node: Node, parent: Node) -> list[Role]:
         return [Role.USES] if _is_local(node) else [Role.USES, Role.OFFERS]
     if node.type in _MEMBERS or is_field(node, parent, _MEMBER_FIELDS.get(parent.type, "")):
         return _member_roles(node, parent)
-    if parent.type == "token_tree" and node.prev_sibling and node.prev_sibling.type in (".", "::"):  # in a macro
+    # A Rust macro's arguments are not parsed, so recognise a member by the token before it.
+    if parent.type == "token_tree" and node.prev_sibling and node.prev_sibling.type in (".", "::"):
         return [Role.REACHES]
     return [Role.USES]
 
 
 def _is_exported(node: Node, parent: Node) -> bool:
-    """Is it a name that ``export`` or an assignment to ``exports`` makes public?"""
+    """Return true if ``export``, or an assignment to ``exports``, makes this name public."""
     if parent.type == "export_specifier":
         return node.next_named_sibling is None
     if _is_local(node):
@@ -107,7 +119,11 @@ def _defining_roles(node: Node, declaration: Node) -> list[Role]:
 
 
 def _is_in_impl(declaration: Node) -> bool:
-    """In Rust, a method needs its receiver or type. So ``fn fmt`` does not hide the module ``fmt``."""
+    """Return true if the declaration is directly inside a Rust ``impl`` or ``trait``.
+
+    Such a name is used only through its receiver or its type. So the method ``fn fmt`` does not hide the module
+    ``fmt``.
+    """
     owner = declaration.parent and declaration.parent.parent
     return declaration.type.endswith("_item") and owner is not None and owner.type in ("impl_item", "trait_item")
 
@@ -133,18 +149,22 @@ def _is_new_variable(node: Node, parent: Node) -> bool:
 
 
 def _imported(node: Node, parent: Node, module: str, specifier: str) -> Iterator[Mention]:
-    """A name in an import of JavaScript."""
+    """Yield the mentions for a name in a JavaScript import."""
     name, row = text_of(node), node.start_point[0]
     is_named = parent.type in ("import_specifier", "export_specifier") and is_field(node, parent, "name")
     is_key = node.type == "shorthand_property_identifier_pattern" or is_field(node, parent, "key")
     if is_named or is_key:
         yield Mention(name, Role.IMPORTS, row, module, specifier)
-    if node.next_named_sibling is None or parent.type in ("object_pattern", "import_clause"):  # it has no alias
+    # The import binds this name, unless an alias follows it.
+    if node.next_named_sibling is None or parent.type in ("object_pattern", "import_clause"):
         yield Mention(name, Role.BINDS, row)
 
 
 def source_of(node: Node) -> str:
-    """The path from which a name of JavaScript is imported, or taken out of a ``require``. '' if it is not."""
+    """Return the path from which a JavaScript name is imported, or '' if ``node`` is not part of an import.
+
+    A name that is destructured from a ``require`` counts too.
+    """
     statement = node.enclosing(_has_source)
     return _source(statement) if statement else ""
 
@@ -160,7 +180,7 @@ def _source(node: Node) -> str:
 
 
 def required(call: Node | None) -> str:
-    """The path in ``require(PATH)`` or ``import(PATH)``; '' for any other node."""
+    """Return PATH if the node is ``require(PATH)`` or ``import(PATH)``, and otherwise ''."""
     if call and call.type == "await_expression":
         call = call.children[-1]
     if call is None or call.type != "call_expression":
@@ -172,7 +192,7 @@ def required(call: Node | None) -> str:
 
 
 def loaded_by(fragment: Node) -> str:
-    """The path of an import of JavaScript or Go, if ``fragment`` is the text of its string."""
+    """Return the imported path if ``fragment`` is the text of the string in a JavaScript or Go import, or else ''."""
     string = fragment.parent
     statement = string.parent if string else None
     if string is None or statement is None:
@@ -187,8 +207,10 @@ def unquoted(string: Node | None) -> str:
 
 
 def _in_string(node: Node, name: str, row: int) -> Iterator[Mention]:
+    """Yield the mentions of the module ``name``, if the string around ``node`` is the path of an import."""
     for ancestor in islice(ancestors(node), 2):
-        if ancestor.type == "import_spec" and ancestor.child_by_field_name("name") is None:  # a package of Go
+        # A Go import without an alias binds the package's name.
+        if ancestor.type == "import_spec" and ancestor.child_by_field_name("name") is None:
             yield Mention(name, Role.BINDS, row)
     if specifier := loaded_by(node):
         yield Mention(name, Role.LOADS, row, specifier=specifier)

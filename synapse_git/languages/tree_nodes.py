@@ -1,7 +1,7 @@
-"""A tree-sitter tree whose nodes know their parents.
+"""Wrap tree-sitter's nodes so that each node remembers its parent.
 
-Tree-sitter finds a parent or a sibling by descending from the root. A chain of calls is as deep
-as it is long, so walking up from each of its names would take cubic time.
+Tree-sitter finds a parent or a sibling by descending from the root. A long chain of calls, such as ``a().b().c()``,
+makes an equally deep tree. Walking up from each of its names would then take cubic time.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ import tree_sitter
 
 
 class Node:
-    """Has the attributes of tree-sitter's node that we use. Children are wrapped at first use."""
+    """A tree-sitter node, with the attributes that we use. Its children are wrapped when they are first needed."""
 
     def __init__(self, raw: tree_sitter.Node, parent: Node | None = None, index: int = 0) -> None:
         self.raw = raw
@@ -71,21 +71,27 @@ class Node:
         return sibling
 
     def enclosing(self, test: Callable[[Node], bool]) -> Node | None:
-        """The nearest ancestor that passes ``test``. Answers are cached by it, so pass no lambda."""
-        passed = []
+        """Return the nearest ancestor for which ``test`` is true, or None.
+
+        Results are cached with ``test`` as the key. So pass a named function: a new lambda would never hit the cache.
+        """
+        visited = []
         node = self
         while test not in node._enclosing:
             if node.parent is None or test(node.parent):
                 node._enclosing[test] = node.parent
             else:
-                passed.append(node)
+                visited.append(node)
                 node = node.parent
-        for below in passed:
+        for below in visited:
             below._enclosing[test] = node._enclosing[test]
         return node._enclosing[test]
 
     def walk_to(self, start: int, end: int) -> Node:
-        """The smallest node of the tree around these bytes. It is found fastest from a near one."""
+        """Return the smallest node in the whole tree that spans the bytes from ``start`` to ``end``.
+
+        The search begins at this node, so it is fastest if this node is nearby.
+        """
         node = self
         while node.parent and not node.start_byte <= start < end <= node.end_byte:
             node = node.parent

@@ -1,4 +1,7 @@
-"""The scopes around a name in a tree-sitter tree. In doubt, a variable gets the wider scope."""
+"""Find the scopes (functions, classes and blocks) around a name in a tree-sitter tree.
+
+Where the rules are unclear, a variable is given the wider scope.
+"""
 
 from __future__ import annotations
 
@@ -19,11 +22,12 @@ _PYTHON_SCOPE = re.compile(r"(function|class)_definition|lambda|.*_comprehension
 
 
 def around(name: Node) -> Scopes:
-    """List the scopes of a name in JavaScript, TypeScript, Go, Rust or Java."""
+    """Return the scopes around a name in JavaScript, TypeScript, Go, Rust or Java, outermost first."""
     scopes = []
     scope = name.enclosing(_is_function if _is_declared_by_var(name) else _is_scope)
     while scope:
-        # The name of a function expression is known only inside of it.
+        # A function's own name belongs to the scope outside it. The exception is a function expression, whose name is
+        # visible only inside it.
         if not _is_name_of(name, scope) or scope.type == "function_expression":
             scopes.append(scope.start_point)
         scope = scope.enclosing(_is_scope)
@@ -31,7 +35,7 @@ def around(name: Node) -> Scopes:
 
 
 def in_python(name: Node) -> Scopes:
-    """List the scopes of a name in Python, where a method does not see the body of its class."""
+    """Return the scopes around a name in Python, outermost first. A method does not see the body of its class."""
     scopes: list[tuple[int, int]] = []
     scope = name.enclosing(_is_python_scope)
     while scope:
@@ -47,7 +51,7 @@ def _is_name_of(name: Node, scope: Node) -> bool:
 
 
 def _is_declared_by_var(name: Node) -> bool:
-    """JavaScript's ``var`` declares a name for the whole function."""
+    """Return true if JavaScript's ``var`` declares the name. Its scope is then the whole function, not the block."""
     while name.parent and name.parent.type.endswith("_pattern"):
         name = name.parent
     if name.prev_sibling:

@@ -1,4 +1,8 @@
-"""JavaScript, TypeScript, Go, Rust and Java, by their tree-sitter grammars."""
+"""Implement `Source` for JavaScript, TypeScript, Go, Rust and Java, using their tree-sitter grammars.
+
+`TreeSource` reports a file's syntax errors, its names, and each line's "anchor": the line that encloses it, that it
+continues, or that it decorates. Rows count from 0.
+"""
 
 from __future__ import annotations
 
@@ -26,12 +30,13 @@ _GRAMMARS = {
     "Python": ("tree_sitter_python", "language"),
 }
 _WORD = re.compile(rb"[\w$\x80-\xff]+")
-# A node with one of these tokens is a list of units, and so are the kinds below.
+# A node is a "list" if its children are separate items, such as statements or arguments. That is so if it has one of
+# these tokens, or if its type is in `_OTHER_LISTS`.
 _LIST_TOKENS = frozenset("([{,:")
 _OTHER_LISTS = frozenset(
     {"jsx_element", "jsx_opening_element", "jsx_self_closing_element", "switch_block_statement_group"}
 )
-# These only group the units of the node around them.
+# These nodes only group the items of their parent, so they are never an anchor.
 _GROUPS = frozenset({"statement_list", "enum_body_declarations"})
 _DECORATORS = frozenset({"decorator", "attribute_item", "annotation", "marker_annotation"})
 
@@ -43,15 +48,16 @@ def _language(name: str) -> Language:
 
 
 def parse(language: str, content: bytes) -> Node:
-    """The root of the tree. What does not parse becomes an error node, and the rest is read as usual."""
-    if language in ("TypeScript", "TSX"):  # the grammar lacks this form
+    """Parse the text, and return the root node. A part that does not parse becomes an error node."""
+    # The grammar does not know `export type *`. Pad with spaces, so that the byte offsets stay the same.
+    if language in ("TypeScript", "TSX"):
         content = content.replace(b"export type *", b"export      *")
     # Go's grammar wants a line end after the last declaration.
     return Node(Parser(_language(language)).parse(content + b"\n").root_node)
 
 
 class WordIndex:
-    """Finds the words of a text in its tree."""
+    """An index from each word in a text to its nodes in the syntax tree."""
 
     def __init__(self, root: Node, content: bytes) -> None:
         self._last = root
@@ -60,7 +66,7 @@ class WordIndex:
             self._spans.setdefault(word[0].decode(errors="replace"), []).append(word.span())
 
     def find(self, names: Collection[str]) -> Iterator[tuple[str, Node]]:
-        """Each occurrence of one of ``names`` in order, with the smallest node around it."""
+        """Yield each occurrence of ``names`` in the order of the text, with the smallest node around it."""
         present = self._spans.keys() & names
         occurrences = [(span, name) for name in present for span in self._spans[name]]
         for span, name in sorted(occurrences):
@@ -73,7 +79,12 @@ def rows_of(node: Node) -> range:
 
 
 class TreeSource:
-    """``family``: as `parsers.family` names it. ``module_name``: gives the name of the module at a path."""
+    """One parsed file.
+
+    Args:
+        family: the file's language family, from `parsers.family`.
+        module_name: a function that returns the name of the module at a path.
+    """
 
     def __init__(self, language: str, family: str, content: bytes, module_name: Callable[[str], str]) -> None:
         self._family = family
@@ -100,26 +111,31 @@ class TreeSource:
         return found
 
     def anchor(self, row: int) -> Anchor | None:
+        """Return the anchor of the line at ``row``, or None for a blank line."""
         node = self._first_token(row)
         if node is None:
             return None
         if self._is_decorator(row):
             return Anchor(self._decorated(row))
+        # Go up to the innermost node that began on an earlier row.
         while node.parent and (node.start_point[0] == row or node.type in _GROUPS):
             node = node.parent
         if node.parent is None:
             return Anchor(-1)
         if _is_list(node) or not node.children or "comment" in node.type or "string" in node.type:
             return self._inside(node)
-        if self._is_decorator(node.start_point[0]):  # the first line below its decorators
+        # The node began with decorators, so this line is its real start, and not a continuation.
+        if self._is_decorator(node.start_point[0]):
             return self._anchor_around(node)
         clauses = [child for child in node.children if child.start_point[0] < row]
+        # In a statement, a line such as `else` continues the previous clause. In an expression, a line continues the
+        # line above.
         return Anchor(clauses[-1].start_point[0] if _is_statement(node) else row - 1, "continues")
 
     def mentions(self, names: Collection[str]) -> Iterator[Mention]:
         for _, node in self._words.find(names):
             for mention in tree_names.mentions_at(node, self._module_name):
-                # An error can swallow the end of a block, so only a text that parses has scopes.
+                # A syntax error can hide where a block ends, so scopes are reported only if the text parses.
                 yield mention._replace(scopes=tree_scopes.around(node)) if self.is_valid else mention
 
     def declarations(self) -> Declarations | None:
@@ -157,7 +173,10 @@ class TreeSource:
         return self._last_token
 
     def _is_decorator(self, row: int) -> bool:
-        """Has the line nothing but a decorator, or its beginning? A ``case`` that falls through at once is like one."""
+        """Return true if the line has only a decorator, or the start of one.
+
+        An empty ``case`` that falls through counts too, because it also belongs to what follows it.
+        """
         node = self._first_token(row)
         while node and node.start_point[0] == row:
             if node.type in _DECORATORS or (node.type == "switch_case" and not node.child_by_field_name("body")):
@@ -166,7 +185,10 @@ class TreeSource:
         return False
 
     def _decorated(self, row: int) -> int:
-        """The first row below this one that is as deep, and is no decorator or the end of one."""
+        """Return the row that the decorator at ``row`` applies to, or -1.
+
+        That is the next line that is not indented further, and is neither a decorator nor a closing bracket.
+        """
         depth = len(indentation(self._lines[row]))
         for below in range(row + 1, len(self._lines)):
             line = self._lines[below]
@@ -176,14 +198,16 @@ class TreeSource:
         return -1
 
     def _anchor_around(self, node: Node) -> Anchor:
+        """Return the anchor of the nearest list that contains ``node``, or of the file if there is none."""
         while node.parent and not _is_list(node.parent) and node.parent.parent:
             node = node.parent
         return self._inside(node.parent) if node.parent and node.parent.parent else Anchor(-1)
 
     def _inside(self, container: Node) -> Anchor:
+        """Return the anchor for a line that is directly inside ``container``."""
         row = container.start_point[0]
         if self._lines[row].lstrip().startswith(b")") and container.parent:
-            # The body of a wrapped signature belongs to the line on which its parameters begin.
+            # The body opens on the `) {` that ends a wrapped signature. Use the line on which the parameters begin.
             earlier = [child for child in container.parent.children if child.start_point[0] < row]
             row = earlier[-1].start_point[0] if earlier else row
         return Anchor(row, container.type)
@@ -194,5 +218,4 @@ def _is_list(node: Node) -> bool:
 
 
 def _is_statement(node: Node) -> bool:
-    """In one, a line such as ``else`` continues a clause. In an expression it continues the line above."""
     return node.type.endswith(("_statement", "_clause", "if_expression"))

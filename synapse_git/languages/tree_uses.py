@@ -1,4 +1,8 @@
-"""The uses of names in a tree-sitter tree of JavaScript, TypeScript, Go, Rust or Java."""
+"""Find the uses of given names in a tree-sitter tree of JavaScript, TypeScript, Go, Rust or Java.
+
+Start at `Uses.of`. Local variables and builtins are left out. In ``cart.total``, this file calls ``cart`` the
+"qualifier" and ``total`` the "member".
+"""
 
 from __future__ import annotations
 
@@ -12,7 +16,7 @@ from synapse_git.languages.symbols import Declarations, Form, Use
 from synapse_git.languages.tree_names import is_field, text_of
 from synapse_git.languages.tree_nodes import Node
 
-# The fields with what stands before the dot, and with the member.
+# For each type of member access, the fields that have the qualifier and the member.
 _MEMBERS = {
     "member_expression": ("object", "property"),
     "nested_type_identifier": ("module", "name"),
@@ -28,23 +32,26 @@ _SELF = ("this", "self", "Self")
 _FUNCTION = re.compile(
     r"((generator_)?function|method|constructor)_(declaration|definition|item|expression)|"
     r"arrow_function|func_literal|(lambda|closure)_expression|statement_block|block|"
-    r"for(_in)?_statement|catch_clause"  # these have variables of their own at the top level too
+    r"for(_in)?_statement|catch_clause"  # these have local variables even outside a function
 )
 # The names in these nodes belong to the compiler or to a macro.
 _FOREIGN = frozenset({"attribute_item", "inner_attribute_item", "lifetime", "package_declaration", "macro_definition"})
 _PATH = re.compile(r"\w+(\.\w+)*")
-_MAX_HOLDER_BYTES = 500
+_MAX_QUALIFIER_BYTES = 500
 
 _Find = Callable[[Collection[str]], Iterable[tuple[str, Node]]]
 
 
 class Uses:
-    """``find``: gives each occurrence of some words, with the smallest node around it."""
+    """Finds the uses of names in one file.
+
+    ``find`` is a function that yields each occurrence of some words, with the smallest node around it.
+    """
 
     def __init__(self, family: str, declared: Declarations, find: _Find) -> None:
         self._family = family
         self._imports = {source.alias: source for source in sorted(declared.imports)}
-        self._places = {(definition.row, definition.column) for definition in declared.definitions}
+        self._definition_positions = {(definition.row, definition.column) for definition in declared.definitions}
         self._find = find
         self._binders = cache(self._find_binders)
         self._paths = cache(_modules_in)
@@ -63,15 +70,15 @@ class Uses:
             elif node.parent.type == "import_clause":
                 yield Use("default", row, Form.IMPORTED, tree_names.source_of(node))
             elif node.type.endswith(("identifier", "identifier_pattern")):
-                yield from self._at(node, node.parent)
+                yield from self._uses_at(node, node.parent)
 
-    def _at(self, node: Node, parent: Node) -> Iterator[Use]:
+    def _uses_at(self, node: Node, parent: Node) -> Iterator[Use]:
         name, row, roles = text_of(node), node.start_point[0], _roles(node)
         if Role.IMPORTS in roles:
             yield Use(name, row, Form.IMPORTED, tree_names.source_of(node))
-        elif holder := _holder(node, parent):
-            if Role.OFFERS not in roles and holder.end_byte - holder.start_byte < _MAX_HOLDER_BYTES:
-                yield from self._member(name, row, holder)
+        elif qualifier := _qualifier(node, parent):
+            if Role.OFFERS not in roles and qualifier.end_byte - qualifier.start_byte < _MAX_QUALIFIER_BYTES:
+                yield from self._member_uses(name, row, qualifier)
         elif (Role.USES in roles or parent.type == "method_invocation") and not self._is_local(node):
             source = self._imports.get(name)
             is_package = node.type == "package_identifier" and parent.type == "qualified_type"
@@ -82,17 +89,21 @@ class Uses:
             elif name not in builtin_names.OF[self._family]:
                 yield Use(name, row, Form.PLAIN)
 
-    def _member(self, name: str, row: int, holder: Node) -> Iterator[Use]:
-        text = text_of(holder).replace("::", ".")
+    def _member_uses(self, name: str, row: int, qualifier: Node) -> Iterator[Use]:
+        """Yield a use of the member ``name`` if its qualifier is the current object, a module or a type.
+
+        Yield nothing if the qualifier is any other value, because we do not know that value's type.
+        """
+        text = text_of(qualifier).replace("::", ".")
         head, dot, rest = text.partition(".")
-        is_rust_path = holder.next_sibling is not None and holder.next_sibling.type == "::"
+        is_rust_path = qualifier.next_sibling is not None and qualifier.next_sibling.type == "::"
         if text == "self" and is_rust_path:
             yield Use(name, row, Form.QUALIFIED, text)
-        elif text in _SELF or text == _receiver(holder):
+        elif text in _SELF or text == _receiver(qualifier):
             yield Use(name, row, Form.OWN)
-        elif module := tree_names.required(holder):
+        elif module := tree_names.required(qualifier):
             yield Use(name, row, Form.IMPORTED, module)
-        elif not _PATH.fullmatch(text) or self._is_local(holder):
+        elif not _PATH.fullmatch(text) or self._is_local(qualifier):
             return
         elif self._family in ("JavaScript", "Go"):
             if (source := self._imports.get(text)) and not source.name:
@@ -103,15 +114,15 @@ class Uses:
             yield Use(name, row, Form.QUALIFIED, text, source)
 
     def _is_local(self, node: Node) -> bool:
-        """Is the name bound anywhere in the outermost function around it?"""
+        """Return true if the name is bound anywhere in the outermost function around it."""
         function = node.enclosing(_is_outermost_function)
         return function is not None and function in self._binders(text_of(node))
 
     def _find_binders(self, name: str) -> set[Node | None]:
-        """The outermost functions that bind the name."""
+        """Return the outermost functions that bind ``name``."""
         functions = set()
         for _, node in self._find([name]):
-            if tuple(node.start_point) not in self._places and Role.BINDS in _roles(node):
+            if tuple(node.start_point) not in self._definition_positions and Role.BINDS in _roles(node):
                 functions.add(node.enclosing(_is_outermost_function))
         return functions
 
@@ -133,7 +144,7 @@ def _roles(node: Node) -> set[Role]:
 
 
 def _modules_in(statement: Node) -> dict[Node, str]:
-    """For each segment in the paths of a ``use`` or an ``import``, the path before it."""
+    """Map each segment of the paths in a ``use`` or ``import`` to the dotted path before that segment."""
     modules = {}
     for path, _ in tree_imports.paths(statement):
         for index, segment in enumerate(path):
@@ -141,18 +152,18 @@ def _modules_in(statement: Node) -> dict[Node, str]:
     return modules
 
 
-def _holder(node: Node, parent: Node) -> Node | None:
-    """What stands before the dot, if the name is a member."""
+def _qualifier(node: Node, parent: Node) -> Node | None:
+    """Return the node before the dot or ``::`` if ``node`` is a member, and otherwise None."""
     before = node.prev_sibling
-    holder_field, member_field = _MEMBERS.get(parent.type, ("", ""))
+    qualifier_field, member_field = _MEMBERS.get(parent.type, ("", ""))
     if is_field(node, parent, member_field):
-        return parent.child_by_field_name(holder_field)
-    # A macro's arguments are not parsed, and some nodes of Java have no fields.
+        return parent.child_by_field_name(qualifier_field)
+    # A macro's arguments are not parsed, and some Java nodes have no fields. There, go by the token before the name.
     return before.prev_sibling if before and before.type in (".", "::") else None
 
 
 def _receiver(node: Node) -> str:
-    """What the enclosing method of Go calls its ``self``."""
+    """Return the name of the enclosing Go method's receiver, which is its ``self``. Return '' if there is none."""
     method = node.enclosing(_is_outermost_function)
     receiver = method.child_by_field_name("receiver") if method else None
     if receiver is None or not receiver.named_children:
@@ -162,7 +173,7 @@ def _receiver(node: Node) -> str:
 
 
 def _is_label(node: Node, parent: Node) -> bool:
-    """Is it a label, a key or an HTML tag, which only looks like a variable?"""
+    """Return true if the name only looks like a variable, and is really a label, a key or an HTML tag."""
     if node.type in ("statement_identifier", "shorthand_field_identifier", "package_identifier"):
         return True
     if parent.type.startswith("jsx_") and parent.type != "jsx_expression":

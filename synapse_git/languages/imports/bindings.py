@@ -1,4 +1,8 @@
-"""Follow a top-level name through imports, re-exports and wildcards to its definition."""
+"""Follow a top-level name through imports, re-exports and wildcard imports to its definition.
+
+This shows whether a name still exists in some version of a project, such as the result of a merge. Start at
+`Bindings.in_file` or `Bindings.in_module`.
+"""
 
 from __future__ import annotations
 
@@ -15,13 +19,14 @@ from synapse_git.languages.imports.project_files import ProjectFiles
 from synapse_git.languages.imports.resolver import Resolver
 from synapse_git.languages.symbols import Declarations, Definition
 
+# A wildcard import or export, such as `import *`, `export *`, `use a::*;` or `import a.*;`.
 WILDCARD = re.compile(r"\b(?:export|import)\s+(?:type\s+)?\*(?!\s*as\b)|(?:::|\.)\*\s*[;,}]")
 _WORD = re.compile(r"[\w$]+")
 _MAX_DEPTH = 30
 
 
 class BindingState(IntEnum):
-    """Of several ways to a name, the highest counts."""
+    """Whether a name is defined. If several routes may lead to the name, the highest state wins."""
 
     MISSING = 0
     UNKNOWN = 1
@@ -29,9 +34,12 @@ class BindingState(IntEnum):
 
 
 class Binding(NamedTuple):
-    """``links``: the file and name of each import on the way, and last of the definition.
+    """The result of looking up a name.
 
-    ``searched``: the files on which the answer depends, in groups that many answers share.
+    Attributes:
+        links: the (file, name) of each import that was followed, and finally of the definition.
+        searched: the files on which the result depends. They are kept in groups, so that many results can share one
+            set.
     """
 
     state: BindingState
@@ -39,7 +47,7 @@ class Binding(NamedTuple):
     searched: tuple[frozenset[str], ...] = ()
 
     def depends_on(self, paths: Iterable[str]) -> set[str]:
-        """Those of ``paths`` that were searched."""
+        """Return the ``paths`` that were searched for this result."""
         return set[str]().union(*(group.intersection(paths) for group in self.searched))
 
 
@@ -47,7 +55,12 @@ UNKNOWN = Binding(BindingState.UNKNOWN)
 
 
 class _Namespace(NamedTuple):
-    """Some files with all that their wildcards lead to. ``is_open``: it may have further names."""
+    """The names in a module's files, and in all files that their wildcard imports lead to.
+
+    Attributes:
+        by_name: the files that may define each name.
+        is_open: true if there may be further names that we cannot list.
+    """
 
     paths: frozenset[str]
     by_name: Mapping[str, Sequence[str]]
@@ -55,7 +68,7 @@ class _Namespace(NamedTuple):
 
 
 class Bindings:
-    """For one version of a project. Methods may raise `CheckoutError`."""
+    """Looks up names in one version of a project. Methods may raise `CheckoutError`."""
 
     def __init__(self, files: ProjectFiles) -> None:
         self.resolver = Resolver(files)
@@ -65,50 +78,58 @@ class Bindings:
         self._following = set[tuple[str, Definition]]()
 
     def in_file(self, path: str, name: str) -> Binding:
-        """What the name means to the code in a file."""
+        """Look up ``name`` as the code in the file ``path`` sees it."""
         found, declared = self.without_java_libraries(path, name), self.declarations(path)
         if parsers.family(path) == "Java" and declared and declared.wildcards and not found.links:
-            return _best([found, UNKNOWN])  # a library may have classes in any package
+            # The Java wildcard may supply the name from a library, because a library can add classes to any package.
+            return _best([found, UNKNOWN])
         return found
 
     def without_java_libraries(self, path: str, name: str) -> Binding:
-        """Like `in_file`, but a wildcard of Java supplies only the project's classes."""
-        own = self._defined(path, name, is_outside=False)
+        """Look up ``name`` like `in_file`, but assume that a Java wildcard supplies only the project's own classes."""
+        direct = self._defined(path, name, is_outside=False)
         declared = self.declarations(path)
-        if declared is None or own.links or own.state is not BindingState.MISSING:
-            return own
-        return _best([own, *self._without_import(path, declared, name)])
+        if declared is None or direct.links or direct.state is not BindingState.MISSING:
+            return direct
+        return _best([direct, *self._without_import(path, declared, name)])
 
     def in_module(self, importer: str, module: str, name: str) -> Binding:
-        """What the file ``importer`` gets if it takes the name from a module."""
+        """Look up what the file ``importer`` gets when it imports ``name`` from ``module``."""
         family = parsers.family(importer)
-        inner = module + name if module.endswith(".") else f"{module}.{name}"
+        qualified_name = module + name if module.endswith(".") else f"{module}.{name}"
         if family == "Java":
-            return self.exported(self.resolver.resolve(importer, inner), name)
+            return self.exported(self.resolver.resolve(importer, qualified_name), name)
         paths = self.resolver.resolve(importer, module)
         if not paths:
             return UNKNOWN
         found = self.exported(paths, name)
-        if family == "Python" and found.state is BindingState.MISSING and self.resolver.resolve(importer, inner):
-            return Binding(BindingState.BOUND)  # a package has its modules without importing them
+        if (
+            family == "Python"
+            and found.state is BindingState.MISSING
+            and self.resolver.resolve(importer, qualified_name)
+        ):
+            # `from shop import cart` finds shop/cart.py, even if shop/__init__.py does not mention it.
+            return Binding(BindingState.BOUND)
         return found
 
     def exported(self, paths: tuple[str, ...], name: str) -> Binding:
-        """What the files of one module offer to others under the name."""
+        """Look up ``name`` among the exports of the module that consists of the files ``paths``."""
         if len(paths) == 1:
-            own = self._defined(paths[0], name, is_outside=True)
-            # A wildcard overrides nothing, and passes on no default export.
-            if own.links or own.state is BindingState.UNKNOWN or name == "default":
-                return own
+            direct = self._defined(paths[0], name, is_outside=True)
+            # Wildcards need no search if the file defines the name itself, or if the name is a default export. A
+            # wildcard does not pass on default exports.
+            if direct.links or direct.state is BindingState.UNKNOWN or name == "default":
+                return direct
         namespace = self._namespace(paths)
         found = [self._defined(path, name, is_outside=True) for path in namespace.by_name.get(name, ())]
         otherwise = BindingState.UNKNOWN if namespace.is_open else BindingState.MISSING
         return _best([*found, Binding(otherwise, searched=(namespace.paths,))])
 
     def _without_import(self, path: str, declared: Declarations, name: str) -> Iterator[Binding]:
-        """Look in the file's package, and behind its wildcards."""
+        """Look up a name that the file does not import by name: first in its package, then through its wildcards."""
         family = parsers.family(path)
-        if family == "JavaScript":  # its wildcards only export
+        # A JavaScript wildcard (`export *`) gives no names to the file's own code.
+        if family == "JavaScript":
             return
         if family == "Go":
             yield self.exported(self.resolver.go_package(posixpath.dirname(path)), name)
@@ -118,7 +139,10 @@ class Bindings:
             yield self.in_module(path, module, name)
 
     def _defined(self, path: str, name: str, *, is_outside: bool) -> Binding:
-        """Look only at the file's own definitions and named imports."""
+        """Look up ``name`` in the file's own definitions and named imports only.
+
+        ``is_outside`` is true if the name is looked up on behalf of another file.
+        """
         declared, family = self.declarations(path), parsers.family(path)
         if declared is None or name in declared.implicit:
             return UNKNOWN
@@ -126,13 +150,14 @@ class Bindings:
         for definition in declared.named(name):
             if _is_visible(definition, family, is_outside=is_outside):
                 found.append(self._follow(path, definition))
-            elif family == "Java" and not is_outside:  # a member needs no `this`
+            elif family == "Java" and not is_outside:  # Java code can use a member without `this.`
                 return UNKNOWN
         if declared.has_every_name or (is_outside and declared.has_unknown_exports):
             found.append(UNKNOWN)
         return _best([*found, Binding(BindingState.MISSING, searched=(frozenset([path]),))])
 
     def _follow(self, path: str, definition: Definition) -> Binding:
+        """Return the binding for a definition. If the definition is an import, follow it to its origin."""
         link, source = (path, definition.name), definition.source
         is_repeated = (path, definition) in self._following or len(self._following) > _MAX_DEPTH
         if source is None or not source.name or is_repeated:
@@ -155,7 +180,8 @@ class Bindings:
         while waiting:
             path = waiting.pop()
             declared = self.declarations(path)
-            if declared is None:  # any of its words may be a definition
+            # The file does not parse, so any of its words may be a definition.
+            if declared is None:
                 text = self._files.read(path).decode(errors="replace")
                 names = set(_WORD.findall(text))
                 is_open |= not text or bool(WILDCARD.search(text))
@@ -164,7 +190,8 @@ class Bindings:
                 is_open |= declared.has_every_name or declared.has_unknown_exports
             for name in names:
                 by_name.setdefault(name, []).append(path)
-            if declared is None or FAMILIES[parsers.family(path)].is_package_scoped:  # they pass nothing on
+            # In Go and Java, a wildcard import does not re-export the names.
+            if declared is None or FAMILIES[parsers.family(path)].is_package_scoped:
                 continue
             for module in sorted(declared.wildcards):
                 targets = self.resolver.resolve(path, module)
@@ -175,6 +202,7 @@ class Bindings:
 
 
 def _is_visible(definition: Definition, family: str, *, is_outside: bool) -> bool:
+    """Return true if the definition provides a top-level name to other files (``is_outside``), or to its own file."""
     if definition.owner:
         return False
     if not is_outside:
@@ -185,5 +213,6 @@ def _is_visible(definition: Definition, family: str, *, is_outside: bool) -> boo
 
 
 def _best(found: Sequence[Binding]) -> Binding:
+    """Return the binding with the highest state, with the searched files of all the bindings."""
     searched = {group for binding in found for group in binding.searched}
     return max(found, key=lambda binding: binding.state)._replace(searched=tuple(searched))

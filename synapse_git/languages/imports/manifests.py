@@ -1,4 +1,7 @@
-"""Read the files that give modules their names. What is malformed counts as absent. Pure."""
+"""Read the files that determine the names by which modules are imported, such as package.json and go.mod. Pure.
+
+Malformed content is treated as if it were absent.
+"""
 
 from __future__ import annotations
 
@@ -8,6 +11,7 @@ import re
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
+# The next two patterns also match JSON strings, as group 1. Substituting group 1 keeps a `//` or comma inside a string.
 _STRING = r'("(?:\\.|[^"\\\n])*+"?)'
 _COMMENT = re.compile(_STRING + r"|//[^\n]*|/\*.*?(?:\*/|\Z)", re.DOTALL)
 _TRAILING_COMMA = re.compile(_STRING + r"|,(?=\s*[\]}])")
@@ -20,7 +24,7 @@ _NAMING_FILE = re.compile(r"package\.json|go\.mod|[tj]sconfig.*\.json")
 
 
 def load_json(content: bytes) -> Mapping[str, Any]:
-    """An object in JSON, which may have a BOM, comments and trailing commas."""
+    """Parse a JSON object that may have a BOM, comments and trailing commas. Return {} for anything else."""
     text = _TRAILING_COMMA.sub(r"\1", _COMMENT.sub(r"\1", _decode(content)))
     try:
         return table(json.loads(text))
@@ -33,7 +37,7 @@ def table(value: object) -> Mapping[str, Any]:
 
 
 def strings(value: object) -> Iterator[str]:
-    """All strings in a value of JSON, in order and without the keys."""
+    """Yield all strings in a JSON value, in order. The keys of objects are left out."""
     waiting = [value]
     while waiting:
         match waiting.pop():
@@ -46,7 +50,11 @@ def strings(value: object) -> Iterator[str]:
 
 
 def best_pattern(patterns: Iterable[str], module: str) -> tuple[str, str] | None:
-    """The most specific of the patterns that matches, and what its ``*`` stands for."""
+    """Return the most specific pattern that matches ``module``, and the text that its ``*`` matched, or None.
+
+    >>> best_pattern(["@/*", "@/ui/*"], "@/ui/button")
+    ('@/ui/*', 'button')
+    """
     matches = []
     for pattern in patterns:
         if pattern == module:
@@ -59,7 +67,13 @@ def best_pattern(patterns: Iterable[str], module: str) -> tuple[str, str] | None
 
 
 def mapped(mapping: Mapping[str, Any], module: str) -> list[str]:
-    """Where ``paths``, ``exports`` or ``imports`` send a module, under any condition."""
+    """Return the paths to which a ``paths``, ``exports`` or ``imports`` table maps ``module``.
+
+    The targets of all conditions, such as "import" and "require", are included.
+
+    >>> mapped({"@/*": ["src/*"]}, "@/cart")
+    ['src/cart']
+    """
     found = best_pattern(mapping, module)
     if found is None:
         return []
@@ -68,7 +82,7 @@ def mapped(mapping: Mapping[str, Any], module: str) -> list[str]:
 
 
 def exports(package: Mapping[str, Any]) -> Mapping[str, Any]:
-    """The ``exports`` of a package.json by subpath."""
+    """Return the ``exports`` of a package.json by subpath. The short form without subpaths goes under "."."""
     given = package.get("exports")
     if not given or any(key.startswith(".") for key in table(given)):
         return table(given)
@@ -76,7 +90,7 @@ def exports(package: Mapping[str, Any]) -> Mapping[str, Any]:
 
 
 def pnpm_packages(content: bytes) -> list[str]:
-    """The globs in a pnpm-workspace.yaml."""
+    """Return the package globs in a pnpm-workspace.yaml."""
     section = _PNPM_PACKAGES.search(_decode(content))
     if section is None:
         return []
@@ -89,7 +103,7 @@ def go_module(content: bytes) -> str:
 
 
 def go_replacements(content: bytes) -> dict[str, str]:
-    """The relative directory of each module that a go.mod replaces by one."""
+    """Map each module that a go.mod replaces with a relative directory to that directory."""
     return dict(_GO_REPLACEMENT.findall(_decode(content)))
 
 
@@ -98,17 +112,17 @@ def crate_names(content: bytes) -> set[str]:
 
 
 def names_modules(path: str) -> bool:
-    """Is it a file for `specifiers`?"""
+    """Return true if the file can define names for modules, so that `specifiers` should read it."""
     return bool(_NAMING_FILE.fullmatch(posixpath.basename(path)))
 
 
 def is_malformed(path: str, content: bytes) -> bool:
-    """Is it JSON that cannot be read, as in the middle of an edit?"""
+    """Return true if this is a JSON file that cannot be parsed, as in the middle of an edit."""
     return path.endswith((".json", ".jsonc")) and b'"' in content and not load_json(content)
 
 
 def specifiers(path: str, content: bytes) -> set[str]:
-    """The patterns of the imports that this manifest makes possible."""
+    """Return patterns for the imports that this manifest makes possible, such as "@/*"."""
     if path.endswith("go.mod"):
         module = go_module(content)
         return {module, f"{module}/*"} if module else set()

@@ -1,4 +1,8 @@
-"""Find the files of a project that an import names."""
+"""Find the files in a project that an import refers to. Start at `Resolver._resolve`.
+
+A "landmark" is a file that an import can lead to from anywhere in the project, such as a go.mod, an __init__.py or a
+Java class. Landmarks are indexed by their file names.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +22,7 @@ _CRATE_ROOTS = ("lib.rs", "main.rs")
 
 
 class Resolver:
-    """For one version of a project. Methods may raise `CheckoutError`."""
+    """Resolves imports in one version of a project. Methods may raise `CheckoutError`."""
 
     def __init__(self, files: ProjectFiles) -> None:
         self._files = files
@@ -27,9 +31,10 @@ class Resolver:
         self.go_package = cache(self._go_package)
 
     def _resolve(self, importer: str, module: str) -> tuple[str, ...]:
-        """The files of ``module``, as ``importer`` spells it. None for one outside of the project.
+        """Return the files of ``module``, which is spelled as in the file ``importer``.
 
-        A module of Go is a package, and one of Java a class. Rust's ``::`` is given as a dot.
+        The result is empty for a module outside the project. In Go, ``module`` is a package, and in Java it is a class.
+        In Rust, pass dots in place of ``::``.
         """
         match parsers.family(importer):
             case "Python":
@@ -46,7 +51,7 @@ class Resolver:
         return tuple(filter(self._files.has, paths))
 
     def _named(self, name: str) -> Sequence[str]:
-        """The landmarks of one name. A package of Python is called ``NAME/__init__.py``."""
+        """Return the landmarks with this file name. For a Python package, pass ``NAME/__init__.py``."""
         return self._existing(*self._landmarks.get(name, ()))
 
     @cached_property
@@ -62,29 +67,38 @@ class Resolver:
     def _in_python(self, importer: str, module: str) -> tuple[str, ...]:
         if module.startswith("."):
             return self._python_file(relative_target(importer, module))
-        top = module.partition(".")[0]
-        if top in sys.stdlib_module_names:
+        top_package = module.partition(".")[0]
+        if top_package in sys.stdlib_module_names:
             return ()
-        is_nearby = False
+        is_package_nearby = False
         for root in filter(self._may_be_root, _roots_around(importer)):
             if found := self._python_file(join(root, *module.split("."))):
                 return found
-            # Go on, since tests/shop may only mirror src/shop.
-            is_nearby |= bool(self._python_file(join(root, top)))
-        if is_nearby:  # another service's package of that name is no substitute
+            # This root lacks the module, but may have its top-level package. Keep searching anyway, since tests/shop
+            # may only mirror src/shop.
+            is_package_nearby |= bool(self._python_file(join(root, top_package)))
+        # The package is near the importer, but lacks the module. Do not look in a package of the same name elsewhere,
+        # which would belong to another service.
+        if is_package_nearby:
             return ()
         for root in filter(self._may_be_root, self._roots_with(module)):
             return self._python_file(join(root, *module.split(".")))
         return ()
 
     def _may_be_root(self, directory: str) -> bool:
-        """Could it be on the search path? A package is not, but a root may have a stray __init__.py."""
+        """Return true if the directory could be on Python's search path.
+
+        A package cannot be. But a source root may have a stray __init__.py, so that file alone does not decide.
+        """
         if posixpath.basename(directory) in ("", "src") or not self._files.has(f"{directory}/__init__.py"):
             return True
         return any(self._files.has(join(directory, name)) for name in _PYTHON_PROJECT_FILES)
 
     def _roots_with(self, module: str) -> Iterator[str]:
-        """The directories anywhere in the project with the module's package, which may be in a namespace."""
+        """Yield the directories anywhere in the project that contain the module's package.
+
+        That package may be inside a namespace package, which has no __init__.py.
+        """
         package = ""
         for name in module.split("."):
             package = join(package, name)
@@ -100,14 +114,16 @@ class Resolver:
 
     def _in_go(self, importer: str, module: str) -> tuple[str, ...]:
         roots = dict(self._go_modules)
-        for directory in reversed([*directories(importer)]):  # the nearest go.mod decides
+        # Go from the root down, so that the go.mod nearest to the importer wins.
+        for directory in reversed([*directories(importer)]):
             content = self._files.read(join(directory, "go.mod"))
             for name, target in manifests.go_replacements(content).items():
                 roots[name] = join(directory, target)
             if name := manifests.go_module(content):
                 roots[name] = directory
         for prefix in (module, *directories(module)):
-            # Without any go.mod, the project may be at any place in GOPATH.
+            # A project without any go.mod may be anywhere in GOPATH, so any prefix of the import may stand for its
+            # root.
             if prefix in roots or (not roots and prefix not in (module, "")):
                 directory = join(roots.get(prefix, ""), f".{module.removeprefix(prefix)}")
                 paths = [path for path in self.go_package(directory) if not path.endswith("_test.go")]
@@ -124,7 +140,7 @@ class Resolver:
         return modules
 
     def _go_package(self, directory: str) -> tuple[str, ...]:
-        """The Go files in a directory, with the tests."""
+        """Return the Go files in a directory, including the tests."""
         paths = {path for path in self._files.in_directory(directory) if path.endswith(".go")}
         return self._existing(*sorted(paths))
 
@@ -133,25 +149,25 @@ class Resolver:
     def _in_rust(self, importer: str, module: str) -> tuple[str, ...]:
         if module == "self":
             return (importer,)
-        own = importer.removesuffix(".rs")
+        importer_module = importer.removesuffix(".rs")
         if posixpath.basename(importer) in (*_CRATE_ROOTS, "mod.rs"):
-            own = posixpath.dirname(importer)
+            importer_module = posixpath.dirname(importer)
         head, *rest = module.split(".")
         if head == "crate":
-            place = next(filter(self._is_crate_root, directories(importer)), own)
-        elif head in ("self", "super") or self._rust_files(join(own, head)):
-            place, rest = own, [head, *rest]
+            module_path = next(filter(self._is_crate_root, directories(importer)), importer_module)
+        elif head in ("self", "super") or self._rust_files(join(importer_module, head)):
+            module_path, rest = importer_module, [head, *rest]
         elif head in self.crates:
-            place = self.crates[head]
+            module_path = self.crates[head]
         else:
             return ()
         for segment in rest:
-            place = join(place, {"self": ".", "super": ".."}.get(segment, segment))
-        return self._rust_files(place)
+            module_path = join(module_path, {"self": ".", "super": ".."}.get(segment, segment))
+        return self._rust_files(module_path)
 
     @cached_property
     def crates(self) -> Mapping[str, str]:
-        """The source directory of each of the project's crates."""
+        """Map the name of each crate in the project to its source directory."""
         crates = {}
         for path in self._named("Cargo.toml"):
             for name in manifests.crate_names(self._files.read(path)):
@@ -162,14 +178,14 @@ class Resolver:
         has_root_file = any(self._files.has(join(directory, name)) for name in _CRATE_ROOTS)
         return has_root_file or posixpath.basename(directory) == "src"
 
-    def _rust_files(self, place: str) -> tuple[str, ...]:
-        inside = [join(place, name) for name in ("mod.rs", *_CRATE_ROOTS)]
-        return self._existing(f"{place}.rs", *inside)
+    def _rust_files(self, module_path: str) -> tuple[str, ...]:
+        inside = [join(module_path, name) for name in ("mod.rs", *_CRATE_ROOTS)]
+        return self._existing(f"{module_path}.rs", *inside)
 
     # ---- Java ----
 
     def _in_java(self, importer: str, module: str) -> tuple[str, ...]:
-        """A class without a package is looked for in that of the importer."""
+        """Return the files of a class. A class name without a package is looked up in the importer's package."""
         package, _, name = module.rpartition(".")
         beside = []
         if not package:
@@ -186,7 +202,7 @@ class Resolver:
 
 
 def _roots_around(importer: str) -> Iterator[str]:
-    """The directories near a file that may be on Python's search path, the likeliest first."""
+    """Yield the directories near a file that may be on Python's search path, the likeliest first."""
     yield from directories(importer)
     for directory in directories(importer):
         for name in SOURCE_ROOTS:
@@ -194,7 +210,11 @@ def _roots_around(importer: str) -> Iterator[str]:
 
 
 def relative_target(importer: str, module: str) -> str:
-    """The path that a relative import of Python names, without an ending."""
+    """Return the path that a relative Python import refers to, without an extension.
+
+    >>> relative_target("shop/web/views.py", "..cart")
+    'shop/cart'
+    """
     name = module.lstrip(".")
     parents = [".."] * (len(module) - len(name) - 1)
     return join(posixpath.dirname(importer), *parents, *name.split("."))

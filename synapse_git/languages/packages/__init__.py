@@ -1,1 +1,1 @@
-"""What manifests declare, what lock files record, and which packages the code imports."""
+"""Read a project's dependencies: what its manifests declare, its lock files record, and its code imports."""

@@ -1,4 +1,7 @@
-"""Read the packages that a manifest declares, and the settings that steer their install. Pure."""
+"""Read the dependencies that a manifest such as package.json declares, and its other settings for installing. Pure.
+
+The entry points are `packages` and `settings`.
+"""
 
 from __future__ import annotations
 
@@ -14,9 +17,13 @@ from synapse_git.languages.imports import manifests
 
 
 class _Format(NamedTuple):
-    """``names``: patterns for the end of the file's path. ``ecosystem``: as `imported.ecosystem` names it.
+    """One kind of manifest.
 
-    ``declaration``: matches one, with the package as its group. '' for JSON and TOML, which are parsed.
+    Attributes:
+        names: glob patterns for the end of the file's path, separated by spaces.
+        ecosystem: the language whose packages it declares, as `imported.ecosystem` names it.
+        declaration: a regular expression for one dependency, with the package's name as group 1. It is '' for JSON and
+            TOML files, which are parsed.
     """
 
     names: str
@@ -24,10 +31,11 @@ class _Format(NamedTuple):
     declaration: str = ""
 
 
+# A Python requirement, such as `requests>=2.0`, but not a URL or a path.
 _REQUIREMENT = r"^([A-Za-z][\w.-]*+)(?![:+/])[^#\n]*"
 _FORMATS = (
     _Format("package.json deno.json deno.jsonc", "JavaScript"),
-    # A catalog only gives versions. The packages that code may import are in package.json.
+    # A pnpm catalog gives only versions, so it has no ecosystem. package.json lists the packages that code may import.
     _Format("pnpm-workspace.yaml", "", r"""^ +["']?(@?\w[\w./-]*)["']?: +[^\s#].*"""),
     _Format("pyproject.toml Pipfile pixi.toml", "Python"),
     _Format("requirements*.txt requirements*.in *-requirements.txt", "Python", _REQUIREMENT),
@@ -45,11 +53,12 @@ _FORMATS = (
     _Format("Podfile", "Swift", r"""^ *pod ["']([^"'/]+).*"""),
     _Format("Package.swift", "Swift", r'\.product\(name: "([^"]+)'),
 )
-# The keys of JSON and TOML below which packages are listed, and those below which groups of packages are.
+# JSON and TOML keys whose value is a list of packages, such as "devDependencies".
 _LIST_KEY = re.compile(r".*[dD]ependencies|require(-dev)?")
+# Keys whose value has named groups, each of which is a list of packages.
 _GROUPS_KEYS = ("optional-dependencies", "dependency-groups")
 _TOP_LEVEL_KEYS = {"Pipfile": ("packages", "dev-packages"), "deno.json": ("imports",), "deno.jsonc": ("imports",)}
-# These keys of a project have no effect on its lock file.
+# These keys in a manifest have no effect on the lock file.
 _HARMLESS_KEYS = """
     scripts gui-scripts entry-points tasks description readme keywords categories classifiers author authors
     contributors maintainers homepage documentation repository bugs urls private publish publishConfig packageManager
@@ -63,19 +72,22 @@ Keys = tuple[str, ...]
 
 
 def ecosystem(path: str) -> str:
-    """Name the language whose packages this file declares. '' if it is no manifest that we read."""
-    found = _format(path)
-    return found.ecosystem if found else ""
+    """Return the language whose packages this file declares, or '' if it is not a manifest that we read."""
+    file_format = _format(path)
+    return file_format.ecosystem if file_format else ""
 
 
 def packages(path: str, content: bytes) -> dict[str, set[str]] | None:
-    """Give each package its declarations, in a form that is only good for comparing. None if they cannot be read."""
-    found = _format(path)
-    if found is None or manifests.is_malformed(path, content):
+    """Map each package to its declarations in the manifest. Return None if the manifest cannot be read.
+
+    The declarations are strings that are meant only for comparing two versions of the file.
+    """
+    file_format = _format(path)
+    if file_format is None or manifests.is_malformed(path, content):
         return None
     declared: dict[str, set[str]] = {}
     try:
-        for name, declaration in _declarations(path, found, content):
+        for name, declaration in _declarations(path, file_format, content):
             declared.setdefault(name, set()).add(declaration)
     except (ValueError, RecursionError):
         return None
@@ -83,15 +95,16 @@ def packages(path: str, content: bytes) -> dict[str, set[str]] | None:
 
 
 def settings(path: str, content: bytes) -> dict[Keys, object] | None:
-    """Read what may affect the lock file outside the lists of packages, such as overrides. None if that fails.
+    """Return the settings outside the package lists that may affect the lock file, such as overrides.
 
-    In JSON and TOML, each value is under the keys that lead to it. In other formats, each line is its own key.
+    For JSON and TOML, each key of the result is the path of keys to a value. For other formats, each key is a whole
+    line. Return None if the manifest cannot be read.
     """
-    found = _format(path)
-    if found is None or manifests.is_malformed(path, content):
+    file_format = _format(path)
+    if file_format is None or manifests.is_malformed(path, content):
         return None
-    if found.declaration:
-        rest = re.sub(found.declaration, "", _text(content), flags=re.MULTILINE)
+    if file_format.declaration:
+        rest = re.sub(file_format.declaration, "", _text(content), flags=re.MULTILINE)
         lines = map(str.strip, rest.splitlines())
         return {(line,): True for line in lines if re.search(r"\w", line) and not line.startswith(_COMMENT_LINE)}
     try:
@@ -114,9 +127,9 @@ def _format(path: str) -> _Format | None:
     return None
 
 
-def _declarations(path: str, found: _Format, content: bytes) -> Iterator[tuple[str, str]]:
-    if found.declaration:
-        for declaration in re.finditer(found.declaration, _text(content), re.MULTILINE):
+def _declarations(path: str, file_format: _Format, content: bytes) -> Iterator[tuple[str, str]]:
+    if file_format.declaration:
+        for declaration in re.finditer(file_format.declaration, _text(content), re.MULTILINE):
             yield declaration[1], declaration[0].strip()
         return
     for keys, value in _values(path, _document(path, content)):
@@ -135,7 +148,7 @@ def _document(path: str, content: bytes) -> Mapping[str, object]:
 
 
 def _values(path: str, table: Mapping[str, object], above: Keys = ()) -> Iterator[tuple[Keys, object]]:
-    """Flatten nested tables. A list of packages stays one value."""
+    """Yield each value in nested tables, with the path of keys to it. A list of packages counts as one value."""
     for key, value in table.items():
         keys = (*above, key)
         if isinstance(value, dict) and not _lists_packages(path, keys):
@@ -145,6 +158,7 @@ def _values(path: str, table: Mapping[str, object], above: Keys = ()) -> Iterato
 
 
 def _lists_packages(path: str, keys: Keys) -> bool:
+    """Return true if the value at ``keys`` is a list or table of packages."""
     *above, key = keys
     if not above and key in _TOP_LEVEL_KEYS.get(posixpath.basename(path), ()):
         return True
@@ -153,6 +167,7 @@ def _lists_packages(path: str, keys: Keys) -> bool:
 
 
 def _is_harmless(keys: Keys) -> bool:
+    """Return true if the setting at ``keys`` cannot affect the lock file."""
     match keys:
         case ("tool", tool, *_) if not package_managers.of_program(tool):
             return True
@@ -162,6 +177,7 @@ def _is_harmless(keys: Keys) -> bool:
 
 
 def _in_list(group: str, listed: object) -> Iterator[tuple[str, str]]:
+    """Yield the name and the declaration of each package in ``listed``, which is the value of the key ``group``."""
     if isinstance(listed, dict):
         for name, version in listed.items():
             yield name, f"{group} {version}"

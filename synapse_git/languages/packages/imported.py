@@ -1,4 +1,7 @@
-"""Tell whether some code imports a package. This goes by names, and reads nothing that is installed. Pure."""
+"""Find out whether code imports a given package. Pure.
+
+The module's name is guessed from the package's name. Nothing that is installed is read.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +23,7 @@ _WITHOUT_PARSER = {
     ".swift": "Swift",
     ".astro": "JavaScript",
 }
-# How a line imports the module NAME.
+# For each language, a regular expression for an import of the module NAME.
 _IMPORTS = {
     "JavaScript": r"""\b(?:from|import|require|use)[ (]*["']NAME["'/]""",
     "Python": r"^[ \t]*(?:from +|import +(?:[\w. ]+, *)*)NAME\b",
@@ -34,7 +37,7 @@ _IMPORTS = {
     "C#": r"\busing (?:static )?NAME\b",
     "Swift": r"\bimport NAME\b",
 }
-# Much used distributions whose module has another name.
+# Popular Python packages whose module has a different name. The values are regular expressions.
 _PYTHON_MODULES = {
     "attrs": "attrs?",
     "beautifulsoup4": "bs4",
@@ -54,7 +57,7 @@ _PYTHON_AFFIX = re.compile(r"^(python-|django-|py-?)|-(binary|python|py)$")
 
 
 def ecosystem(path: str) -> str:
-    """Name the language whose packages this file can import, or ''."""
+    """Return the language whose packages this file can import, or '' if it is unknown."""
     return parsers.family(path) or _WITHOUT_PARSER.get(posixpath.splitext(path)[1], "")
 
 
@@ -65,16 +68,18 @@ def pattern(of_ecosystem: str, package: str) -> re.Pattern[bytes]:
 
 
 def _module_pattern(of_ecosystem: str, package: str) -> str:
+    """Return a regular expression for the names under which ``package`` may be imported."""
     match of_ecosystem:
         case "Python":
             name = normalized(package)
+            # A module often lacks such an affix: python-dateutil is imported as `dateutil`.
             short = _PYTHON_AFFIX.sub("", name)
             if not short or short in sys.stdlib_module_names or short in ("test", "tests"):
                 short = name
             return _PYTHON_MODULES.get(name) or f"{_in_any_spelling(name)}|{_in_any_spelling(short)}"
         case "Rust":
             return re.escape(package.replace("-", "_"))
-        case "PHP":  # a namespace mostly begins with the vendor
+        case "PHP":  # a package is called VENDOR/NAME, and its namespace usually begins with the vendor
             return _in_any_spelling(package.partition("/")[0])
         case "Ruby" | "Elixir":
             return _in_any_spelling(package)
@@ -82,5 +87,6 @@ def _module_pattern(of_ecosystem: str, package: str) -> str:
 
 
 def _in_any_spelling(name: str) -> str:
+    """Return a regular expression that matches ``name`` in any case, and with any separators between its words."""
     words = "[-_./]?".join(map(re.escape, normalized(name).split("-")))
     return f"(?i:{words})"
