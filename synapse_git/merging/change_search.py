@@ -1,7 +1,10 @@
-"""Find the commit of main that has a change, which is the difference between two commits of a branch.
+"""Find the commit on main that contains a given change from a branch, even after a squash or a rebase.
 
-A commit has the change if merging the change into it is clean and changes nothing. A merge costs several processes,
-and main may have thousands of new commits, so cheap checks first rule out those that cannot have it.
+A "change" is the difference between two commits of the branch, ``old`` and ``new``. A commit contains the change if
+merging the change into that commit succeeds and alters nothing. A merge costs several processes, and main may have
+thousands of new commits. So cheap checks first rule out the commits that cannot contain the change.
+
+A "position" is an index into `MainLog.commits`: main's commits that touch the branch's files, oldest first.
 """
 
 from __future__ import annotations
@@ -21,15 +24,15 @@ from synapse_git.repo.git_objects import GitObjects, TreeEntry
 if TYPE_CHECKING:
     from synapse_git.merging.taken_back import TakenBack
 
-# A larger file rules nothing out.
+# A larger file is not read, and so cannot rule a commit out.
 _MAX_READ_BYTES = 4 << 20
 _CACHED_FILES = 16
 
 
 class ChangeSearch:
-    """Searches ``base..main`` for changes of ``base..tip``. Methods may raise `CheckoutError`.
+    """A search of ``base..main`` for changes from ``base..tip``. Methods may raise `CheckoutError`.
 
-    ``failures``: how many merges Git could not do. Each counts as a miss.
+    ``failures`` counts the merges that Git could not run. Each is treated as if the commit lacked the change.
     """
 
     def __init__(self, common_dir: str, base: str, tip: str, main: str) -> None:
@@ -47,17 +50,18 @@ class ChangeSearch:
 
     @property
     def has_commits(self) -> bool:
-        """Has main touched any of the branch's files?"""
+        """Return true if main has touched any of the branch's files."""
         return bool(self._log.commits)
 
     def close(self) -> None:
         self._cleanup.close()
 
     def find(self, old: str, new: str, start: int) -> int | None:
-        """The position of main's first commit from ``start`` on that has the change from ``old`` to ``new``."""
+        """Return the position of main's first commit, from ``start`` on, that contains the change, or None."""
         touching = [self._log.positions(change) for change in self._diff(old, new)]
         if not touching or not all(touching):
             return None
+        # No commit can contain the change until main has touched every one of its files.
         start = max(start, *map(min, touching))
         for position in sorted({start}.union(*touching)):
             if start <= position < len(self._log.commits) and self.is_at(old, new, position, squashed_from=old):
@@ -65,7 +69,7 @@ class ChangeSearch:
         return None
 
     def find_revert(self, position: int, start: int) -> int | None:
-        """The position of main's first commit from ``start`` on that undoes main's commit at ``position``."""
+        """Return the position of main's first commit, from ``start`` on, that undoes the commit at ``position``."""
         commit = self._log.commits[position]
         return self.find(commit.id, commit.parent, max(start, position))
 
@@ -73,37 +77,40 @@ class ChangeSearch:
         return position + 1 < len(self._log.commits)
 
     def taken_back(self, old: str, new: str, position: int) -> TakenBack:
-        """What main's tip has taken back of a change that began to arrive at ``position``."""
+        """Return the parts of the change that are undone at main's tip.
+
+        ``position`` is that of the first commit that brought any of the change into main.
+        """
         from synapse_git.merging.taken_back import MergedChange  # loads pygit2
 
         change = MergedChange(self._objects, self._log, old, new, position)
         return change.taken_back(self._diff(old, new), self._main)
 
     def is_at(self, old: str, new: str, position: int, *, squashed_from: str) -> bool:
-        """Does main's commit at ``position`` have the change? An empty change proves nothing.
-
-        Among repeated lines, Git may place a change a second time when it is merged again. So a commit also has the
-        change if it is exactly what squashing ``squashed_from..new`` onto its parent gives.
-        """
+        """Return true if main's commit at ``position`` contains the change. For an empty change, return false."""
         commit = self._log.commits[position]
         changes = self._diff(old, new)
         if not changes or not all(self._may_have(commit, old, new, change) for change in changes):
             return False
+        # In a file with repeated lines, merging a change again may apply it a second time, so `contains` misses it.
+        # Therefore also accept a commit that is exactly the result of squashing `squashed_from..new` onto its parent.
         return self.contains(commit.id, old, new) or self._merge_gives(commit.id, squashed_from, commit.parent, new)
 
     def contains(self, commit: str, old: str, new: str) -> bool:
-        """Is the merge of the change into ``commit`` clean, and does it change nothing?"""
+        """Return true if merging the change into ``commit`` has no conflict and alters nothing."""
         if all(self._has_same_file(commit, new, change) for change in self._diff(old, new)):
-            return True  # Git's merge takes a file that both sides have as it is
+            return True  # no need to merge: Git keeps a file that is identical on both sides
         return self._merge_gives(commit, old, commit, new)
 
     def _has_same_file(self, commit: str, new: str, change: DiffEntry) -> bool:
-        """A path that both lack proves nothing: one may have deleted the file, and the other moved it."""
+        """Return true if the changed file is identical in ``commit`` and ``new``."""
+        # That both commits lack the old path proves nothing: one may have deleted the file, and the other moved it.
         if change.letter in ("D", "R"):
             return False
         return self._entry(commit, change.new_path) == self._entry(new, change.new_path)
 
     def _merge_gives(self, expected: str, base: str, ours: str, theirs: str) -> bool:
+        """Return true if merging ``ours`` and ``theirs`` over ``base`` gives the tree of the commit ``expected``."""
         names = [f"{commit}^{{tree}}" for commit in (expected, base, ours, theirs)]
         expected_tree, *trees = git.output(self._common_dir, "rev-parse", *names).split()
         try:
@@ -117,14 +124,15 @@ class ChangeSearch:
         return self._cleanup.enter_context(trial_merge.opened(self._common_dir, self._common_dir, {}))
 
     def _may_have(self, commit: CommitDiff, old: str, new: str, change: DiffEntry) -> bool:
-        """False if the commit's version of one file rules the change out. True proves nothing."""
+        """Return false if this one file shows that ``commit`` cannot contain the change. True proves nothing."""
         before, after = self._entry(old, change.old_path), self._entry(new, change.new_path)
         if self._entry(commit.id, change.old_path) == before:
             return False
         if change.letter == "D":
-            # Git's merge misses a rename if later commits have rewritten the file. Main's log still shows it.
-            left = [name for name in self._log.names(change) if self._has_file(commit.id, name)]
-            return all(self._has_file(new, name) for name in left)
+            # The branch deletes the file, but main may only have renamed it. Git's merge misses that rename if later
+            # commits have rewritten the file. Main's log still shows it, so check every name that the file has had.
+            remaining_names = [name for name in self._log.names(change) if self._has_file(commit.id, name)]
+            return all(self._has_file(new, name) for name in remaining_names)
         version = self._version(commit.id, change)
         if version is None:
             return False
@@ -135,21 +143,27 @@ class ChangeSearch:
         return entry is not None and not stat.S_ISDIR(entry.mode)
 
     def _version(self, commit: str, change: DiffEntry) -> TreeEntry | None:
+        """Return the changed file's entry in ``commit``, under whichever name main has given it, or None."""
         for name in self._log.names(change):
             if entry := self._entry(commit, name):
                 return entry
         return None
 
     def _compare_lines(self, *entries: TreeEntry | None) -> bool:
-        """Has main's version the lines that the change introduces, and fewer of those that it removes altogether?"""
-        before, after, version, previous = map(self._lines, entries)
-        if before is None or after is None or version is None or previous is None:
+        """Return true if the lines of main's file are consistent with the change, or if a file cannot be read.
+
+        ``entries`` are the file before and after the change, in main's commit, and in that commit's parent. Main's file
+        must have every line that the change introduces. It must also have fewer copies than before of each line that
+        the change removes completely.
+        """
+        before, after, on_main, in_parent = map(self._lines, entries)
+        if before is None or after is None or on_main is None or in_parent is None:
             return True
-        if not version.keys() >= after.keys() - before.keys():
+        if not on_main.keys() >= after.keys() - before.keys():
             return False
-        return all(version[line] < max(before[line], previous[line]) for line in before.keys() - after.keys())
+        return all(on_main[line] < max(before[line], in_parent[line]) for line in before.keys() - after.keys())
 
     def _read_lines(self, entry: TreeEntry | None) -> Counter[bytes] | None:
-        """How often each line occurs. None if the file cannot be read."""
+        """Count how often each line occurs in the file. Return None if the file cannot be read."""
         content = self._objects.read(entry.id, _MAX_READ_BYTES) if entry else b""
         return None if content is None else Counter(content.splitlines())

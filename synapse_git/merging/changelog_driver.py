@@ -1,11 +1,14 @@
-"""The merge driver that `land` gives Git for changelogs: ``python -m`` this module with ``%O %A %B %L MODE``.
+"""A Git merge driver for changelogs, which keeps the new entries of both sides.
 
-In the mode `STRICT`, a conflict is resolved only if both sides have only added entries.
-In the mode `CHECKED`, `land` has already found that the branch as a whole only adds entries. Its single commits may
-then do more, such as rewording an entry that now stands next to one of main.
+The `land` command has Git run this module with ``python -m``, and the arguments ``%O %A %B %L MODE``.
 
-Any other conflict is marked as Git marks it. Git's ``union`` driver would also keep a new release heading, and both
-versions of a reworded entry.
+In the mode `STRICT`, a conflict is resolved only if both sides have done nothing but add entries.
+
+In the mode `CHECKED`, `land` has already verified that the branch as a whole only adds entries. An individual commit
+may then do more, such as reword an entry that is now next to one from main.
+
+Any other conflict gets Git's usual markers. Git's own ``union`` driver is no substitute: it would also accept a new
+release heading, and would keep both versions of a reworded entry.
 """
 
 from __future__ import annotations
@@ -20,9 +23,10 @@ STRICT, CHECKED = "strict", "checked"
 
 
 def main(base: Path, ours: Path, theirs: Path, marker_size: str, mode: str) -> int:
-    """Write the result to ``ours``. Returns 1 for a conflict."""
+    """Merge the three files into ``ours``. Return the exit status: 0 for success, or 1 for a conflict."""
     merge = changelogs.merge if mode == CHECKED else changelogs.with_both_entries
     merged = merge(base.read_bytes(), ours.read_bytes(), theirs.read_bytes())
+    # Let Git's own merge write the conflict markers. In strict mode, also prefer its result if that has no conflict.
     if merged is None or mode == STRICT:
         labels = ("-L", "HEAD", "-L", "parent", "-L", "your commit")
         command = ["git", "merge-file", f"--marker-size={marker_size}", *labels, str(ours), str(base), str(theirs)]
@@ -36,6 +40,7 @@ def main(base: Path, ours: Path, theirs: Path, marker_size: str, mode: str) -> i
 
 if __name__ == "__main__":
     base, ours, theirs = map(Path, sys.argv[1:4])
-    # A `land` of 0.16.0 that runs during an upgrade names no mode, and passes %L only for the strict one.
+    # A `land` of release 0.16.0 may still be running during an upgrade. It passes no mode. It passes %L for the strict
+    # mode, and omits %L for the checked mode.
     marker_size, mode = [*sys.argv[4:], STRICT][:2] if sys.argv[4:] else ["7", CHECKED]
     sys.exit(main(base, ours, theirs, marker_size, mode))

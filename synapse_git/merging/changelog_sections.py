@@ -1,7 +1,7 @@
-"""Read a changelog as a tree of headings, such as "Unreleased" with "Added" and "Fixed" below it. Pure.
+"""Parse a changelog into a tree of headings, such as "Unreleased" with "Added" and "Fixed" below it. Pure.
 
-`parse` reads Markdown, reStructuredText, AsciiDoc and plain text alike. `LogSection.lines` gives the lines back.
-Every line outside a list entry counts as a heading, also a line of prose, since a release may be named in any way.
+`parse` reads Markdown, reStructuredText, AsciiDoc and plain text alike. `LogSection.lines` turns the tree back into
+lines. A release may be named in any way, so every line outside a list entry counts as a heading, even a line of prose.
 """
 
 from __future__ import annotations
@@ -14,9 +14,11 @@ from dataclasses import dataclass, field
 BULLET = re.compile(rb"([ \t]*)[-*+][ \t]+\S")
 # Some changelogs make each release an item of a list: "- v1.2.0".
 _RELEASE_ITEM = re.compile(rb"[ \t]*[-*+][ \t]+[\[*_]*((version|release)\s+|v)?(\d+[.-]\d|unreleased)", re.IGNORECASE)
-# "1.2", "v2", "r17" or a date, but not "i18n".
+# A version or a date in a title: "1.2", "v2" or "r17", but not "i18n".
 _VERSION = re.compile(rb"\b[vr]?\d")
+# A heading in Markdown or AsciiDoc: "## Fixed" or "== Fixed".
 _MARKED = re.compile(rb"[ \t]*(#+|=+)[ \t]+\S")
+# An underline, overline or horizontal rule, such as "-----".
 _RULE = re.compile(rb"[ \t]*([-=~^*+#\"'])\1{2,}\s*$")
 # "**Fixed**", "[Fixed]" or "Bug fixes:".
 _LABEL = re.compile(rb"(\*\*[^*]+\*\*:?|\[[^]]+\]|(\w+ ){0,3}\w+:)\s*$")
@@ -28,9 +30,15 @@ _SEPARATOR_LEVEL, _LABEL_LEVEL, _PROSE_LEVEL = 0, 10, 11
 
 @dataclass
 class LogSection:
-    """A heading, the blank lines before it, its own entries, and the sections below it.
+    """One heading, with everything below it.
 
-    A lower ``level`` is further out. A child's key is its title, and the number of earlier children with that title.
+    Attributes:
+        title: the heading's text, stripped and in lower case.
+        level: the nesting depth. A section contains the following sections of a higher level.
+        gap: the blank lines before the heading.
+        heading: the heading's lines, with any overline and underline.
+        entries: the lines between the heading and its first subsection.
+        children: the subsections. Each key is the title, and the number of earlier children with the same title.
     """
 
     title: bytes = b""
@@ -46,12 +54,12 @@ class LogSection:
 
     @property
     def is_category(self) -> bool:
-        """True for a heading such as "Fixed", and false for a release or prose."""
+        """Return true for a heading such as "Fixed", and false for a release or for prose."""
         return not self.is_release and _SEPARATOR_LEVEL < self.level < _PROSE_LEVEL
 
     @property
     def may_belong_to_entry(self) -> bool:
-        """True for prose, a code fence, or a line such as "To migrate:". Each may continue the entry above it."""
+        """Return true if the "heading" may only continue the entry above: prose, a code fence, or "To migrate:"."""
         return self.level == _PROSE_LEVEL or (self.level == _LABEL_LEVEL and not _USUAL_CATEGORY.search(self.title))
 
     def lines(self) -> Iterator[bytes]:
@@ -88,7 +96,7 @@ def parse(lines: Sequence[bytes]) -> LogSection:
 
 
 def _heading(lines: Sequence[bytes]) -> list[bytes]:
-    """Return the heading with which ``lines`` begin, with its overline and underline. Empty if there is none."""
+    """Return the heading at the start of ``lines``, with its overline and underline, or [] if there is none."""
     first = lines[0]
     if _RULE.match(first):
         is_overline = len(lines) == 3 and not lines[1].isspace() and lines[2] == first
@@ -101,7 +109,10 @@ def _heading(lines: Sequence[bytes]) -> list[bytes]:
 
 
 def _section(gap: list[bytes], heading: list[bytes], styles: dict[bytes, int]) -> LogSection:
-    """Make an empty section, and add its heading's style and level to the ``styles`` that the file has used."""
+    """Return an empty section for the heading.
+
+    ``styles`` maps each heading style that the file has used to its level. A new style is added to it.
+    """
     title = heading[1 if len(heading) == 3 else 0].strip().lower()
     level: float
     if len(heading) > 1:
@@ -111,12 +122,14 @@ def _section(gap: list[bytes], heading: list[bytes], styles: dict[bytes, int]) -
     elif marked := _MARKED.match(title):
         level = styles.setdefault(marked[1], len(marked[1]))
     elif _RULE.match(title) or _LINK_TARGET.match(title):
-        # These stand between releases. A section that is added just before one must not become its parent.
+        # Rules and link targets stand between releases. Put them at the outermost level, so that a section which is
+        # added just before one does not become its parent.
         return LogSection(title, _SEPARATOR_LEVEL, gap, heading)
     else:
         level = _LABEL_LEVEL if _LABEL.match(title) else _PROSE_LEVEL
     if _names_release(title):
-        # Some files write "1.0" and "Fixed" in the same style. The release still contains the section.
+        # Some files write "1.0" and "Fixed" in the same style. Move the release half a level out, so that it still
+        # contains "Fixed".
         level = min(level, _LABEL_LEVEL) - 0.5
     return LogSection(title, level, gap, heading)
 

@@ -1,7 +1,7 @@
-"""Merge the entries that two branches add at the same place of a changelog. Pure.
+"""Merge a changelog in which two branches have added entries at the same position. Pure.
 
-Each version is read as a tree of releases and their sections, and each section is merged by itself. So an entry stays
-under the headings where its author put it. Start at `with_both_entries`.
+Each version is parsed into a tree of releases and their sections, and each section is merged separately. So an entry
+stays under the headings where its author put it. Start at `with_both_entries`.
 """
 
 from __future__ import annotations
@@ -26,18 +26,19 @@ class _Conflict(Exception):
 
 
 def with_both_entries(base: bytes, ours: bytes, theirs: bytes) -> bytes | None:
-    """Merge a changelog in which the sides conflict only by adding entries, or sections for them. Ours come first.
+    """Merge a changelog in which the sides conflict only by adding entries or sections. Our entries come first.
 
-    Returns None for any other conflict. Also if a side has changed anything else, such as by making a release: the
-    other side's entry may then belong to another release.
+    Return None for any other conflict. Also return None if a side has changed the changelog's structure in another way,
+    such as by making a release. The other side's entry might then belong to a different release.
     """
     return merge(base, ours, theirs) if _only_add_entries(*_parse(base, ours, theirs)) else None
 
 
 def merge(base: bytes, ours: bytes, theirs: bytes) -> bytes | None:
-    """Merge so that changes may touch, and additions at one place are both kept. Returns None if changes overlap.
+    """Merge a changelog more leniently than Git. Return None if the changes overlap.
 
-    A heading that both sides add is kept once, if it has no version or says "unreleased". Otherwise it is a conflict.
+    Changes may be adjacent, and two additions at one position are both kept. A heading that both sides add is kept once
+    if it has no version number, or says "unreleased". Otherwise that heading is a conflict.
     """
     if any(b"\0" in content for content in (base, ours, theirs)):
         return None
@@ -46,17 +47,24 @@ def merge(base: bytes, ours: bytes, theirs: bytes) -> bytes | None:
         merged = _merge_section(*versions)
     except _Conflict:
         return None
-    # Both sides may have moved one entry, each to another section. It would then be in both.
+    # If the two sides have moved the same entry to different sections, the result has it twice. So refuse a result
+    # with more copies of a line than both sides have kept, plus the copies that each side has added.
     in_base, in_ours, in_theirs = map(_count_lines, versions)
-    if _count_lines(merged) - (in_base & in_ours & in_theirs) - (in_ours - in_base) - (in_theirs - in_base):
+    surplus = _count_lines(merged) - (in_base & in_ours & in_theirs) - (in_ours - in_base) - (in_theirs - in_base)
+    if surplus:
         return None
-    start = _changed(*(BOM_UTF8 if content.startswith(BOM_UTF8) else b"" for content in (base, ours, theirs)))
-    end = _changed(*(content[len(content.rstrip()) :].lstrip(b" \t") for content in (base, ours, theirs)))
-    return start + b"".join(merged.lines()).rstrip(b"\r\n") + end
+    bom = _merge_layout(*(BOM_UTF8 if content.startswith(BOM_UTF8) else b"" for content in (base, ours, theirs)))
+    final_newlines = _merge_layout(
+        *(content[len(content.rstrip()) :].lstrip(b" \t") for content in (base, ours, theirs))
+    )
+    return bom + b"".join(merged.lines()).rstrip(b"\r\n") + final_newlines
 
 
 def _parse(base: bytes, ours: bytes, theirs: bytes) -> list[LogSection]:
-    """Parse each version. A last line gets a line end, since appending to a file without one would change that line."""
+    """Parse the three versions.
+
+    A missing final line ending is added. Otherwise, appending to the file would look like a change of its last line.
+    """
     line_end = b"\r\n" if b"\r\n" in ours else b"\n"
     versions = []
     for content in (base, ours, theirs):
@@ -71,28 +79,29 @@ def _count_lines(section: LogSection) -> Counter[bytes]:
     return Counter(filter(None, map(bytes.strip, section.lines())))
 
 
-def _changed(base: _Text, ours: _Text, theirs: _Text) -> _Text:
-    """Choose the side that has changed a piece of layout, or ours if both have."""
+def _merge_layout(base: _Text, ours: _Text, theirs: _Text) -> _Text:
+    """Merge a piece of layout, such as blank lines: take the side that has changed it, or ours if both have."""
     return theirs if ours == base else ours
 
 
 def _only_add_entries(base: LogSection, ours: LogSection, theirs: LogSection) -> bool:
-    """True if the sides keep all headings of ``base``, make no release, and clash only by new entries."""
+    """Return true if both sides keep all headings of ``base``, make no release, and conflict only by new entries."""
     if base == ours == theirs:
         return True
-    if not all(_add_siblings(*clash) for clash in hunks.clashing(*_differences(base, ours, theirs)[1:])):
+    if not all(_both_add_siblings(*clash) for clash in hunks.clashing(*_differences(base, ours, theirs)[1:])):
         return False
     siblings = {**ours.children, **theirs.children}
     for key, child in siblings.items():
         old, our, their = (parent.children.get(key, LogSection()) for parent in (base, ours, theirs))
         if old.heading and not old.heading == our.heading == their.heading:
             return False
-        # An entry may go on with an unindented code block, or with "To migrate:" and a list. That must stay with it.
+        # An entry may continue with an unindented code block, or with "To migrate:" and a list. The parser takes that
+        # for a new section, and merging would separate it from its entry.
         may_follow_entry = ours.entries or theirs.entries or key != next(iter(siblings))
         if not old.heading and child.may_belong_to_entry and may_follow_entry:
             return False
         if not our.heading or not their.heading:
-            # A heading such as "Next" has no version, but beside "1.0" it is a release too.
+            # Only one side has this heading. A title such as "Next" has no version, but beside "1.0" it is a release.
             is_beside_release = any(other.is_release and other.level <= child.level for other in siblings.values())
             if is_beside_release or not child.is_category:
                 return False
@@ -102,20 +111,27 @@ def _only_add_entries(base: LogSection, ours: LogSection, theirs: LogSection) ->
 
 
 def _merge_section(base: LogSection, ours: LogSection, theirs: LogSection) -> LogSection:
-    """Merge a section that both sides have. ``base`` is empty if both have added it. Raises: _Conflict."""
+    """Merge a section that both sides have. ``base`` is empty if both sides have added the section.
+
+    Raises: _Conflict.
+    """
     if base in (ours, theirs):
         return theirs if ours == base else ours
     if not base.heading and ours.is_release and b"unreleased" not in ours.title:
-        # Each side has raised the version to 1.0.1, and one may have published it without the other's entry.
+        # Both sides have added the same release, say 1.0.1. One may already have published it without the other's
+        # entry.
         raise _Conflict
-    gap, heading = _changed(base.gap, ours.gap, theirs.gap), _changed(base.heading, ours.heading, theirs.heading)
+    gap, heading = (
+        _merge_layout(base.gap, ours.gap, theirs.gap),
+        _merge_layout(base.heading, ours.heading, theirs.heading),
+    )
     merged = LogSection(ours.title, ours.level, gap, heading, _merge_entries(base, ours, theirs))
     _merge_children(merged, base, ours, theirs)
     return merged
 
 
 def _merge_children(merged: LogSection, base: LogSection, ours: LogSection, theirs: LogSection) -> None:
-    """Give ``merged`` the sections below its heading. Raises: _Conflict."""
+    """Merge the subsections, and add them to ``merged``. Raises: _Conflict."""
     for key in _merge_order(base, ours, theirs):
         old, our, their = (parent.children.get(key) for parent in (base, ours, theirs))
         side = ours if our else theirs
@@ -128,7 +144,8 @@ def _merge_children(merged: LogSection, base: LogSection, ours: LogSection, thei
             continue
         was_first = not side.entries and key == next(iter(side.children))
         if was_first and not child.gap and (merged.entries or merged.children):
-            # It stood right below its release's heading, and now follows an entry, of which it must not look a part.
+            # This heading stood directly below its parent's heading, and now follows an entry. Add a blank line, so
+            # that it does not look like part of that entry.
             child = replace(child, gap=[b"\r\n" if child.heading[0].endswith(b"\r\n") else b"\n"])
         merged.children[key] = child
     levels = [child.level for child in merged.children.values()]
@@ -137,17 +154,22 @@ def _merge_children(merged: LogSection, base: LogSection, ours: LogSection, thei
 
 
 def _merge_order(base: LogSection, ours: LogSection, theirs: LogSection) -> list[tuple[bytes, int]]:
-    """List the children of both sides. Each that only theirs has goes before its next one. Raises: _Conflict."""
+    """Return the keys of both sides' subsections, in their merged order.
+
+    A subsection that only their side has goes directly before the one that follows it on their side.
+
+    Raises: _Conflict, if the sides have the same subsections in different orders.
+    """
     kept = base.children.keys() & ours.children.keys() & theirs.children.keys()
     if [key for key in ours.children if key in kept] != [key for key in theirs.children if key in kept]:
         raise _Conflict
     order = [*ours.children]
-    place = len(order)
+    insert_at = len(order)
     for key in reversed(theirs.children):
         if key in ours.children:
-            place = order.index(key)
+            insert_at = order.index(key)
         else:
-            order.insert(place, key)
+            order.insert(insert_at, key)
     return order
 
 
@@ -169,17 +191,21 @@ def _merge_entries(base: LogSection, ours: LogSection, theirs: LogSection) -> li
 
 
 def _differences(base: LogSection, ours: LogSection, theirs: LogSection) -> tuple[list[bytes], list[Hunk], list[Hunk]]:
-    """Compare both sides' entries with those of the base. Returns the base's lines, and the hunks of each side."""
+    """Diff each side's entries against the base. Return the base's lines, our hunks and their hunks."""
     base_lines = base.entries or _common_frame(ours.entries, theirs.entries)
     old, our, their = map(b"".join, (base_lines, ours.entries, theirs.entries))
     return base_lines, hunks.between(old, our), hunks.between(old, their)
 
 
 def _common_frame(ours: Sequence[bytes], theirs: Sequence[bytes]) -> list[bytes]:
-    """Make a base for a section that had no entries: the blank lines that begin both sides, and their last entries."""
+    """Make up a base for a section that had no entries.
+
+    It consists of the blank lines with which both sides begin, and the entries with which both sides end.
+    """
     start = [*takewhile(bytes.isspace, _common_start(ours, theirs))]
     end = _common_start(ours[len(start) :][::-1], theirs[len(start) :][::-1])[::-1]
-    while end and _depth(end) != _depth(ours):  # two different entries may end with the same line
+    # Two different entries may end with the same line. Keep only whole entries.
+    while end and _item_indent(end) != _item_indent(ours):
         del end[0]
     return [*start, *end]
 
@@ -189,34 +215,40 @@ def _common_start(ours: Sequence[bytes], theirs: Sequence[bytes]) -> list[bytes]
     return [line for line, _ in takewhile(lambda pair: pair[0] == pair[1], pairs)]
 
 
-def _add_siblings(ours: Hunk, theirs: Hunk) -> bool:
-    """Do both only add items of the same depth? After a shallower item, the other side's would get a new parent."""
-    depth = _depth(ours.text)
-    if depth is None or depth != _depth(theirs.text):
+def _both_add_siblings(ours: Hunk, theirs: Hunk) -> bool:
+    """Return true if both hunks only insert list items, at the same position and with the same indentation.
+
+    If one hunk had a less indented item, the other side's items would end up nested below it.
+    """
+    depth = _item_indent(ours.text)
+    if depth is None or depth != _item_indent(theirs.text):
         return False
     if not all(line.startswith(depth) for line in (*ours.text, *theirs.text) if line.strip()):
         return False
     return ours.first == ours.after == theirs.first == theirs.after
 
 
-def _depth(lines: Sequence[bytes]) -> bytes | None:
-    """The indentation of the item with which ``lines`` begin; None if they begin with anything else."""
+def _item_indent(lines: Sequence[bytes]) -> bytes | None:
+    """Return the indentation of the list item at the start of ``lines``, or None if they start with anything else."""
     bullet = BULLET.match(next((line for line in lines if line.strip()), b""))
     return bullet[1] if bullet else None
 
 
 def _without_entries_of(known: Sequence[bytes], lines: Sequence[bytes]) -> list[bytes]:
-    """An entry that both sides add, as after a cherry-pick, is kept once."""
+    """Return ``lines`` without the entries that ``known`` has too.
+
+    Thus an entry that both sides add, as after a cherry-pick, is kept only once.
+    """
     known_texts = {b"".join(entry).strip() for entry in _entries(known)}
     return [line for entry in _entries(lines) if b"".join(entry).strip() not in known_texts for line in entry]
 
 
 def _entries(lines: Sequence[bytes]) -> list[list[bytes]]:
-    """Each item with the lines that follow it. Blank lines at the start go with the first."""
+    """Split ``lines`` into list items, each with its continuation lines. Leading blank lines join the first item."""
     leading = len(list(takewhile(bytes.isspace, lines)))
-    entries, depth = [[*lines[: leading + 1]]], _depth(lines)
+    entries, depth = [[*lines[: leading + 1]]], _item_indent(lines)
     for line in lines[leading + 1 :]:
-        if depth is not None and _depth([line]) == depth:
+        if depth is not None and _item_indent([line]) == depth:
             entries.append([])
         entries[-1].append(line)
     return entries

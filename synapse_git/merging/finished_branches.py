@@ -1,7 +1,7 @@
-"""Recognise the branches that will never be merged as they are, so that their conflicts are no news.
+"""Recognise branches that will never be merged as they are, so that we do not report their conflicts.
 
-A forge deletes a branch when it has merged the pull request. If a reviewer has changed a line there, we cannot prove
-the merge, and the local branch would conflict with main for ever.
+A forge such as GitHub deletes the remote branch once it has merged the pull request. If a reviewer has changed a line
+there, we cannot prove that the local branch was merged. It would then seem to conflict with main for ever.
 """
 
 from __future__ import annotations
@@ -15,9 +15,12 @@ from synapse_git.repo.branch_refs import LOCAL
 
 
 def is_finished(known: Bases, ref: str, root: str, state_env: Mapping[str, str]) -> bool:
-    """Is ``ref`` a merge queue's, or is its remote branch gone, with no agent left in the worktree at ``root``?
+    """Return true if the branch ``ref`` is not going to be merged any more.
 
-    The caller checks for uncommitted changes. Raises: CheckoutError, HubUnreachable.
+    That is so for a merge queue's temporary branch. It is also so if the branch's remote branch is gone, and no agent
+    is still active in the worktree at ``root``. The caller must check for uncommitted changes.
+
+    Raises: CheckoutError, HubUnreachable.
     """
     # GitHub tests each queued pull request on a temporary branch, which has a squashed copy of its work.
     if known.mainlines.name_of(ref).startswith("gh-readonly-queue/"):

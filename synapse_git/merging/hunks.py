@@ -1,4 +1,4 @@
-"""How two versions of a text differ from their base, and where Git's merge of them would conflict. Pure."""
+"""Diff two versions of a text against their base, and find where Git's merge of them would conflict. Pure."""
 
 from __future__ import annotations
 
@@ -10,7 +10,14 @@ from synapse_git.base.libgit2 import pygit2
 
 
 class Hunk(NamedTuple):
-    """Lines from ``first`` up to ``after`` became ``text``, which begins at line ``starts``; all count from 0."""
+    """One change in a diff. Line numbers count from 0.
+
+    Attributes:
+        first: the first old line that is replaced.
+        after: the old line after the last one that is replaced. For an insertion, this equals ``first``.
+        starts: the line at which ``text`` begins in the new version.
+        text: the new lines.
+    """
 
     first: int
     after: int
@@ -18,16 +25,16 @@ class Hunk(NamedTuple):
     text: list[bytes]
 
     def clashes_with(self, other: Hunk) -> bool:
-        """Git also refuses different changes that only touch."""
+        """Return true if Git would report a conflict: the hunks differ, and they overlap or are adjacent."""
         is_same = (self.first, self.after, self.text) == (other.first, other.after, other.text)
         return not is_same and self.first <= other.after and other.first <= self.after
 
 
 def between(old: bytes, new: bytes) -> list[Hunk]:
-    """Empty if either is binary."""
+    """Return the hunks that turn ``old`` into ``new``. There are none if either text is binary."""
     hunks = []
     for hunk in pygit2.Patch.create_from(old, new, context_lines=0).hunks:
-        # Git names the line before, where there are none.
+        # Git counts from 1. But for an empty range it names the line before, which is already the 0-based position.
         first, starts = hunk.old_start - (hunk.old_lines > 0), hunk.new_start - (hunk.new_lines > 0)
         text = [line.raw_content for line in hunk.lines if line.origin == "+"]
         hunks.append(Hunk(first, first + hunk.old_lines, starts, text))
@@ -35,10 +42,10 @@ def between(old: bytes, new: bytes) -> list[Hunk]:
 
 
 def clashes(base: bytes, ours: bytes, theirs: bytes) -> list[tuple[Hunk, Hunk]]:
-    """Each hunk of ``ours`` with each of ``theirs`` that it conflicts with."""
+    """Return each pair of our hunk and their hunk that conflict."""
     return clashing(between(base, ours), between(base, theirs))
 
 
 def clashing(ours: Sequence[Hunk], theirs: Sequence[Hunk]) -> list[tuple[Hunk, Hunk]]:
-    """`clashes`, for hunks that are known already."""
+    """Return the conflicting pairs, like `clashes`, for hunks that are already computed."""
     return [(our, their) for our, their in product(ours, theirs) if our.clashes_with(their)]

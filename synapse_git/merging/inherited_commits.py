@@ -1,9 +1,13 @@
-"""Tell a branch's own unmerged commits from those that it has inherited from another branch.
+"""Distinguish a branch's own unmerged commits from those that it has inherited from another branch.
 
-A commit is inherited if another branch had it when this one was created from that branch or
-rebased onto it. Without such evidence in the reflogs, it is the branch's own.
+If Ben starts his branch from Ana's, landing his branch would also merge her unfinished commits. `unmerged` finds such
+commits, so that the `land` command can prevent that.
 
-A rebased copy stays inherited, or the ``git rebase main`` that `land` advises would end the protection.
+A commit is inherited if another branch had it when this branch was created from that branch, or rebased onto it.
+Without such evidence in the reflogs, the commit counts as the branch's own. A rebased copy is still inherited.
+Otherwise the ``git rebase main`` that `land` advises would end the protection.
+
+The "base" is the branch to merge into. Its "counterpart" is origin/main for main, and the reverse.
 """
 
 from __future__ import annotations
@@ -24,14 +28,17 @@ _MAX_NAMED = 3
 
 
 class UnmergedCommit(NamedTuple):
-    """``authored``: the author's address and the date.
+    """A commit that the branch has and its base lacks.
 
-    ``source``: the branch that it is inherited from, None for an own commit.
-    ``is_of_base``: that is the remote's side of a local base, or the local side of the remote's main.
-    ``dropped_by``: the remote's base, such as ``origin/main``, if that once had it. Otherwise ''.
-    ``is_abandoned``: ``source`` has since dropped or reworded it, or was deleted.
-    ``original``: the id that such a commit had there, before any rebase of this branch.
-    ``is_pushed``: the base is a remote's, and ``source`` has pushed this very change and still has it.
+    Attributes:
+        authored: the author's email address and the author date.
+        source: the branch from which the commit is inherited, or None for the branch's own commit.
+        is_of_base: true if ``source`` is the base's counterpart: the remote branch of a local base, or the local branch
+            of the remote's main.
+        dropped_by: the name of the remote base, such as ``origin/main``, if that once had the commit. Otherwise ''.
+        is_abandoned: true if ``source`` has since dropped or reworded the commit, or was deleted.
+        is_pushed: true if the base is a remote branch, and ``source`` has pushed this exact change and still has it.
+        original: for an abandoned commit, the id that it had in ``source``, before any rebase of this branch.
     """
 
     id: str
@@ -47,7 +54,7 @@ class UnmergedCommit(NamedTuple):
 
     @property
     def identity(self) -> tuple[str, str]:
-        """What a rebase keeps of it."""
+        """Return the fields that a rebase preserves, by which copies of the commit can be recognised."""
         return self.authored, self.subject
 
     @property
@@ -58,10 +65,10 @@ class UnmergedCommit(NamedTuple):
 def unmerged(
     common_dir: str, ref: str, tip: str, base_ref: str, base: str, *, with_rewritten: bool = False
 ) -> list[UnmergedCommit]:
-    """List the commits of the branch ``ref`` at ``tip`` that ``base_ref`` at ``base`` lacks.
+    """Return the commits of the branch ``ref`` at ``tip`` that ``base_ref`` at ``base`` lacks, oldest first.
 
-    The oldest comes first. Refs are full names, or `reflogs.head_ref` for a detached worktree.
-    ``with_rewritten``: also list those whose changes the base has in other commits.
+    Refs are full names, or `reflogs.head_ref` for a detached worktree. With ``with_rewritten``, also list the commits
+    whose changes the base already has under other ids, as after a squash.
 
     Raises: CheckoutError.
     """
@@ -74,11 +81,11 @@ def unmerged(
     starts = BranchStarts(known, ref)
     if all(commit.id in starts.made for commit in commits):
         return commits
-    line = known.mainlines.of_ref(base_ref)
-    other_side = _other_side(line, base_ref)
-    remote = known.mainlines.refs.get(base_ref) if base_ref.startswith(FETCHED) else other_side
+    mainline = known.mainlines.of_ref(base_ref)
+    counterpart = _counterpart(mainline, base_ref)
+    remote = known.mainlines.refs.get(base_ref) if base_ref.startswith(FETCHED) else counterpart
     search = _Search(common_dir, starts, base, commits)
-    sources = search.sources(other_side)
+    sources = search.sources(counterpart)
     dropped = search.dropped(remote, tip) if remote else set()
     pushed: dict[Ref, set[str]] = {}
     if base_ref.startswith(FETCHED):
@@ -91,8 +98,8 @@ def unmerged(
         elif source := sources.get(commit.id):
             if commit.id in search.held_by(source.commit):
                 is_pushed = commit.id in pushed.get(source, ())
-                commits[index] = commit._replace(source=source, is_of_base=source == other_side, is_pushed=is_pushed)
-            elif source != remote:  # `dropped` has judged the remote's
+                commits[index] = commit._replace(source=source, is_of_base=source == counterpart, is_pushed=is_pushed)
+            elif source != remote:  # for the remote base, `search.dropped` has already decided
                 original = search.original_of(commit)
                 commits[index] = commit._replace(source=source, is_abandoned=True, original=original)
     return commits
@@ -111,7 +118,8 @@ def named(commits: Sequence[UnmergedCommit]) -> str:
     return texts.few([commit.shown for commit in commits], _MAX_NAMED)
 
 
-def _other_side(line: Mainline | None, base_ref: str) -> Ref | None:
+def _counterpart(line: Mainline | None, base_ref: str) -> Ref | None:
+    """Return the remote branch of a local base, or the local branch of the remote's main. Otherwise return None."""
     if line is None:
         return None
     if not base_ref.startswith(FETCHED):
@@ -120,45 +128,46 @@ def _other_side(line: Mainline | None, base_ref: str) -> Ref | None:
 
 
 class _Search:
-    """Finds where the unmerged commits come from that were not made on the branch."""
+    """A search for the origin of the "candidates": the unmerged commits that were not made on the branch itself."""
 
     def __init__(self, common_dir: str, starts: BranchStarts, base: str, commits: Sequence[UnmergedCommit]) -> None:
         self._common_dir = common_dir
         self._starts = starts
         self._base = base
         self._ids = {commit.id for commit in commits}
-        # A rebase has given these other ids.
+        # Commits that were made on the branch may have new ids after a rebase. Recognise those by `identity`.
         replaced = starts.made - self._ids
         originals = _listed(common_dir, *replaced, ancestors=False) if replaced else []
         made = {commit.identity for commit in originals}
-        self._open = []
+        self._candidates = []
         for commit in commits:
             if commit.id not in starts.made and commit.identity not in made:
-                self._open.append(commit)
+                self._candidates.append(commit)
         self._unmerged_by_tip: dict[str, list[UnmergedCommit]] = {base: [], "": []}
         self.held_by = cache(self._held_by)
 
     def sources(self, other_side: Ref | None) -> dict[str, Ref]:
-        """The branch of each inherited commit, by id. ``other_side`` of the base goes first."""
-        found: dict[str, Ref] = {}
+        """Map the id of each inherited commit to its source branch. The base's ``other_side`` has priority."""
+        still_held: dict[str, Ref] = {}
         abandoned: dict[str, Ref] = {}
         if other_side:
-            found = dict.fromkeys(self.held_by(other_side.commit), other_side)
+            still_held = dict.fromkeys(self.held_by(other_side.commit), other_side)
+        # A "start" is a reflog entry that put this branch on another commit, such as its creation or a rebase.
         for start in self._starts.starts():
             brought = self._unmerged(start.commit)
-            unexplained = self._ours(brought) - found.keys()
+            unexplained = self._matching_ids(brought) - still_held.keys()
             if not unexplained:
                 continue
             for parent in self._starts.parents(start, _oldest(brought)):
                 for commit in unexplained & self.held_by(parent.had):
                     if commit in self.held_by(parent.ref.commit):
-                        found.setdefault(commit, parent.ref)
+                        still_held.setdefault(commit, parent.ref)
                     else:
                         abandoned.setdefault(commit, parent.ref)
-        return abandoned | found
+        return abandoned | still_held
 
     def original_of(self, commit: UnmergedCommit) -> str:
-        """The id with which an inherited commit came into the branch."""
+        """Return the id that an inherited commit had when it came into the branch."""
         for start in self._starts.starts():
             for brought in self._unmerged(start.commit):
                 if brought.identity == commit.identity and brought.id not in self._ids:
@@ -166,9 +175,9 @@ class _Search:
         return commit.id
 
     def pushed_by(self, source: Ref, tip: str, lines: Mainlines) -> set[str]:
-        """The ids of the commits that both ``source`` and its pushed copy have.
+        """Return the ids of the unmerged commits that both ``source`` and its remote branch have.
 
-        Patches are compared, since an amend may have taken a secret out and kept the subject.
+        This compares patches, not subjects, since an amend may have removed a secret and kept the subject.
         """
         name = lines.name_of(source.name)
         pushed = set()
@@ -179,41 +188,46 @@ class _Search:
         return pushed - self._missing_from(source.commit, tip)
 
     def dropped(self, remote: Ref, tip: str) -> set[str]:
-        """The ids of the commits that ``remote`` once had, and no longer has."""
+        """Return the ids of the candidates that ``remote`` once had, and no longer has."""
         former = {*self._former_tips(remote)} - {"", remote.commit}
         if not former:
             return set()
         gone = _listed(self._common_dir, *former, f"^{remote.commit}")
-        found = self._ours(gone)
-        # A rebase may have edited the unwanted part out. Such a copy is the branch's own.
-        edited = found - {commit.id for commit in gone}
-        copies = {commit.identity for commit in self._open if commit.id in edited}
+        matching = self._matching_ids(gone)
+        # The remote dropped a commit, but a rebase of this branch may have edited the unwanted part out of its copy. A
+        # copy with a different patch counts as the branch's own.
+        edited = matching - {commit.id for commit in gone}
+        copies = {commit.identity for commit in self._candidates if commit.id in edited}
         for commit in gone:
             if commit.identity in copies:
                 edited &= self._missing_from(commit.id, tip)
-        return found - edited
+        return matching - edited
 
     def _missing_from(self, other: str, tip: str) -> set[str]:
-        """The ids of the commits of ``tip`` whose patch ``other`` lacks."""
+        """Return the ids of the commits of ``tip`` whose patch the commit ``other`` lacks."""
         return set(commit_lists.ids(self._common_dir, *commit_lists.not_copied(tip, other)))
 
     def _held_by(self, tip: str) -> set[str]:
-        return self._ours(self._unmerged(tip))
+        """Return the ids of the candidates that the history of ``tip`` has, as they are or as rebased copies."""
+        return self._matching_ids(self._unmerged(tip))
 
     def _former_tips(self, remote: Ref) -> Iterator[str]:
+        """Yield the commits at which ``remote`` has been."""
         log = reflogs.of(self._common_dir, remote.name)
         for move in log[:_MAX_FORMER_TIPS]:
             yield move.commit
         yield branch_starts.before_reflog(self._common_dir, remote.name, log)
-        for start in self._starts.starts():  # the remote's reflog may have expired
+        # The remote's reflog may have expired. This branch's reflog also shows where the remote was, if a command such
+        # as `git rebase origin/main` named it.
+        for start in self._starts.starts():
             if start.typed in (remote.short, remote.name):
                 yield start.commit
 
-    def _ours(self, theirs: Sequence[UnmergedCommit]) -> set[str]:
-        """The ids of the open commits that are among ``theirs``, also after a rebase of either side."""
+    def _matching_ids(self, theirs: Sequence[UnmergedCommit]) -> set[str]:
+        """Return the ids of the candidates that are among ``theirs``, even if either side was rebased since."""
         ids = {commit.id for commit in theirs}
         copied = {commit.identity for commit in theirs if commit.id not in self._ids}
-        return {commit.id for commit in self._open if commit.id in ids or commit.identity in copied}
+        return {commit.id for commit in self._candidates if commit.id in ids or commit.identity in copied}
 
     def _unmerged(self, tip: str) -> list[UnmergedCommit]:
         if tip not in self._unmerged_by_tip:
@@ -222,7 +236,7 @@ class _Search:
 
 
 def _oldest(commits: Sequence[UnmergedCommit]) -> list[str]:
-    """The ids of those that have no parent among ``commits``."""
+    """Return the ids of the commits that have no parent among ``commits``."""
     ids = {commit.id for commit in commits}
     return [commit.id for commit in commits if ids.isdisjoint(commit.parents)]
 

@@ -11,9 +11,9 @@ from synapse_git.repo.commit_logs import CommitDiff, DiffEntry
 
 
 class MainLog:
-    """Main's first-parent commits since ``base`` that touch a file of ``base..tip``. Raises: CheckoutError.
+    """Main's first-parent commits since ``base`` that touch a file which the branch ``base..tip`` changes.
 
-    ``commits``: oldest first. A position is an index into that list.
+    ``commits`` lists them, oldest first. A "position" is an index into that list. Raises: CheckoutError.
     """
 
     def __init__(self, common_dir: str, base: str, tip: str, main: str) -> None:
@@ -29,20 +29,23 @@ class MainLog:
                 self._positions[change.new_path].add(position)
 
     def names(self, change: DiffEntry) -> list[str]:
-        """The paths at which main may have that file."""
+        """Return the paths at which main may have the changed file, following main's renames."""
         names = [*dict.fromkeys([change.new_path, change.old_path])]
-        for name in names:  # grows, to follow a chain of renames
+        for name in names:  # the list grows during the loop, which follows a chain of renames
             names += [later for later in self._renamed_to[name] if later not in names]
         return names
 
     def positions(self, change: DiffEntry) -> set[int]:
-        """The commits that touch that file."""
+        """Return the positions of the commits that touch the changed file, under any of its names."""
         return set[int]().union(*(self._positions[name] for name in self.names(change)))
 
     def _following_renames(self, span: str, paths: set[str]) -> list[CommitDiff]:
+        """Return the commits in ``span`` that touch ``paths``, and add the new names of renamed files to ``paths``."""
         searched = set[tuple[str, str]]()
+        # In a log that is limited to `paths`, a rename looks like a deletion. So check each deletion for a rename, and
+        # repeat the log until there are no new names.
         while True:
-            known = len(paths)
+            path_count = len(paths)
             commits = commit_logs.diffs(
                 git.offline(self._common_dir),
                 span,
@@ -55,11 +58,12 @@ class MainLog:
                 if not deleted <= searched:
                     searched |= deleted
                     self._add_renames(commit, paths)
-            if len(paths) == known:
+            if len(paths) == path_count:
                 break
         if not commits:
             return []
-        # If a merge brought the base in, main's earlier commits lack it, and would seem to have its lines removed.
+        # If `base` reached main through a merge, main's commits before that merge lack its lines, and would seem to
+        # have removed them. So keep only the descendants of `base`.
         after_base = set(commit_lists.ids(self._common_dir, span, ancestry_path=True))
         return [commit for commit in commits if commit.id in after_base]
 
@@ -71,7 +75,7 @@ class MainLog:
 
 
 def diff(common_dir: str, old: str, new: str) -> list[DiffEntry]:
-    """The files that differ between two commits. Raises: CheckoutError."""
+    """Return the files that differ between two commits. Raises: CheckoutError."""
     with suppress(git.GitFailed):  # a partial clone may lack the content by which Git finds renames
         return _diff(common_dir, "--find-renames", old, new)
     return _diff(common_dir, "--no-renames", old, new)

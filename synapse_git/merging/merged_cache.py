@@ -1,4 +1,7 @@
-"""Remember how much of a branch is merged. The answer for two commits never changes, and finding it takes long."""
+"""Cache on disk how much of a branch is merged into main.
+
+That is slow to work out, and the result for a given pair of commits never changes.
+"""
 
 from __future__ import annotations
 
@@ -15,18 +18,22 @@ NAME = "merged.json"
 
 _FORMAT = Format(version=1, max_bytes=1 << 20)
 _MAX_ANSWERS = 500
-# Earlier releases used "answers" and "answers_2". Those miss moved files or reverts, so they are not read.
+# Earlier releases used the keys "answers" and "answers_2". Their results miss moved files or reverts, so we ignore
+# them.
 _KEY = "answers_3"
 
 _writing = threading.Lock()
 
 
 class MergedPart(NamedTuple):
-    """How much of a branch main has.
+    """How much of a branch is merged into main.
 
-    ``base``: Git's merge base, '' if there is none. ``last``: the branch's last merged commit, or else ``base``.
-    ``is_reverted``: main had commits after ``last`` too, and has undone some of them.
-    ``taken_back``: the paths in which main has undone some of the merged changes, each with the commit that did.
+    Attributes:
+        base: Git's merge base, or '' if there is none.
+        last: the branch's last merged commit, or ``base`` if no later commit is merged.
+        is_reverted: true if commits after ``last`` were merged too, and main has since reverted some of them.
+        taken_back: the files in which main has undone part of the merged changes, as pairs of the path and the commit
+            that undid them.
     """
 
     base: str
@@ -36,7 +43,7 @@ class MergedPart(NamedTuple):
 
     @property
     def is_rewritten(self) -> bool:
-        """Did main get commits by a squash or a rebase? Then Git's own merge base is too old."""
+        """Return true if main got commits by a squash or a rebase, so that Git's own merge base is too old."""
         return self.last != self.base
 
 
@@ -49,7 +56,7 @@ def get(common_dir: str, tip: str, main: str) -> MergedPart | None:
 
 
 def put(common_dir: str, tip: str, main: str, part: MergedPart) -> None:
-    """Store an answer, if the repository has the guard and can be written to."""
+    """Store a result, but only if the repository is writable and has synapse-git's hooks (the "guard") installed."""
     if not layout.has_guard(common_dir):
         return
     with _writing, suppress(OSError, NewerFile):

@@ -1,7 +1,9 @@
-"""Check, file by file, whether a commit has the net change between two other commits.
+"""Check, file by file, whether a commit contains the net change between two other commits. Start at `missing`.
 
-Git's merge cannot tell. It reports a conflict where lines were only added next to the change, as in a squash that also
-has further work. Importing this loads pygit2.
+Git's merge cannot answer this. If a squash commit has the change and also adds lines right next to it, the merge
+reports a conflict, although nothing is missing.
+
+Importing this module loads pygit2.
 """
 
 from __future__ import annotations
@@ -25,7 +27,7 @@ _MAX_READ_BYTES = 16 << 20
 
 
 class Fate(IntEnum):
-    """What became of a change, best first. `REWORKED`: the same lines were changed in another way."""
+    """What has become of a change, best first. `REWORKED` means that the same lines were changed in another way."""
 
     KEPT = 0
     REWORKED = 1
@@ -33,14 +35,14 @@ class Fate(IntEnum):
 
 
 class MissingChange(NamedTuple):
-    """``names``: the paths that the file has in the three commits."""
+    """A file whose change was not kept. ``names`` are the paths that the file has in the three commits."""
 
     names: frozenset[str]
     fate: Fate
 
 
 def missing(common_dir: str, base: str, old: str, new: str) -> list[MissingChange]:
-    """The files in which ``new`` lacks some of the change from ``base`` to ``old``. Raises: CheckoutError."""
+    """Return the files in which ``new`` lacks some of the change from ``base`` to ``old``. Raises: CheckoutError."""
     found = []
     with closing(GitObjects(common_dir)) as objects:
         comparison = _Comparison(common_dir, objects, base, old, new)
@@ -53,6 +55,8 @@ def missing(common_dir: str, base: str, old: str, new: str) -> list[MissingChang
 
 
 class _Comparison:
+    """A comparison of the change ``base..old`` ("ours") with the commit ``new`` ("theirs")."""
+
     def __init__(self, common_dir: str, objects: GitObjects, base: str, old: str, new: str) -> None:
         self._objects = objects
         self._base, self._old, self._new = base, old, new
@@ -61,7 +65,10 @@ class _Comparison:
         self._moved_folders = {os.path.dirname(change.old_path): os.path.dirname(change.new_path) for change in renames}
 
     def path_in_new(self, change: DiffEntry) -> str:
-        """Only renames of the base's files count. A new file that merely looks like ours may be other work."""
+        """Return the path at which ``new`` should have the changed file, which may have been moved.
+
+        Only renames of files from ``base`` are followed. A new file that merely resembles ours may be unrelated.
+        """
         if self._file(self._new, change.new_path):
             return change.new_path
         moved = self._moved_files.get(change.old_path)
@@ -102,7 +109,10 @@ class _Comparison:
         return None if entry is None or stat.S_ISDIR(entry.mode) else entry
 
     def _text(self, entry: TreeEntry | None) -> bytes | None:
-        """None for what has no lines to compare: a link, a submodule, or a binary, large or missing file."""
+        """Return the file's text, or b'' if ``entry`` is None.
+
+        Return None if it has no lines to compare: a link, a submodule, or a binary, large or unavailable file.
+        """
         if entry is None:
             return b""
         with suppress(git.GitFailed):  # in a partial clone, an older Git exits at a missing object
@@ -113,7 +123,10 @@ class _Comparison:
 
 
 def _fate_of_hunk(hunk: Hunk, others: Sequence[Hunk]) -> Fate:
-    """It is kept if the hunks at its place remove all that it removes, and add all that it adds."""
+    """Return what has become of ``hunk``, given the hunks ``others`` of another change to the same base.
+
+    It is kept if the other hunks that touch it remove every line that it removes, and add every line that it adds.
+    """
     touching = [other for other in others if other.first <= hunk.after and hunk.first <= other.after]
     if not touching:
         return Fate.ABSENT
@@ -124,5 +137,5 @@ def _fate_of_hunk(hunk: Hunk, others: Sequence[Hunk]) -> Fate:
 
 
 def _added_lines(changed: Sequence[Hunk]) -> Counter[bytes]:
-    """Blank lines are left out, since two diffs may align them differently."""
+    """Count the lines that the hunks add. Blank lines are left out, since two diffs may align them differently."""
     return Counter(line.rstrip(b"\r\n") for hunk in changed for line in hunk.text if line.strip())

@@ -1,13 +1,17 @@
-"""New files that take the same sequence number, such as two migrations. Git merges them without a conflict."""
+"""Find new files on two branches that have the same sequence number, such as two migrations numbered 0003.
+
+Their names differ, so Git merges them without a conflict.
+"""
 
 from __future__ import annotations
 
 import re
 from collections.abc import Collection, Iterator, Mapping
 
-# 0003_users.sql, 12-title.md, 1.2.0.md, and Flyway's V1_2__users.sql.
+# The number at the start of a name: 0003_users.sql, 12-title.md, 1.2.0.md, or Flyway's V1_2__users.sql.
 _NUMBER = re.compile(r"V(\d+(?:[._]\d+)*)__|(\d+(?:\.\d+)*)(?=[-_. ])", re.ASCII)
 _YEAR, _MONTH, _DAY = r"(?:19|20)\d\d", "(?:0[1-9]|1[0-2])", r"(?:0[1-9]|[12]\d|3[01])"
+# A date is not a sequence number.
 _DATE = re.compile(
     rf"V?(?:{_YEAR}[-_.]\d\d?[-_.]\d\d?"  # 2026-03-01, 2026-3-1
     rf"|{_YEAR}[-_.]?{_MONTH}(?:{_DAY}\d*)?"  # 2026-03, 20260301120000
@@ -16,43 +20,59 @@ _DATE = re.compile(
     r"|20[2-9]\d)(?!\d)",  # 2026-review
     re.ASCII,
 )
+# Group 1 is a number after a separator, such as 12 in adr-12-title.md. The other branches skip dates and other digits.
 _DATE_OR_NUMBER = re.compile(rf"{_DATE.pattern}|(?<=[-_ ])(\d+)(?=[-_ ]|\.\D)|\d+", re.ASCII)
 
-_Place = tuple[str, tuple[int, ...]]
+# A directory, and a sequence number within it.
+_Slot = tuple[str, tuple[int, ...]]
 
 
-def new_by_number(changes: Mapping[str, str]) -> dict[_Place, set[str]]:
-    """The new files by directory and number. ``changes``: paths with Git's letter. A rename takes no new number."""
-    freed = {_place(path) for path, letter in changes.items() if letter == "D"}
-    found: dict[_Place, set[str]] = {}
+def new_by_number(changes: Mapping[str, str]) -> dict[_Slot, set[str]]:
+    """Group the added files by directory and number.
+
+    ``changes`` maps each path to Git's status letter. A number does not count if a deleted file had it too, since that
+    is a rename.
+    """
+    freed = {_slot(path) for path, letter in changes.items() if letter == "D"}
+    added: dict[_Slot, set[str]] = {}
     for path, letter in changes.items():
-        if letter == "A" and (place := _place(path)) and place not in freed:
-            found.setdefault(place, set()).add(path)
-    return found
+        if letter == "A" and (slot := _slot(path)) and slot not in freed:
+            added.setdefault(slot, set()).add(path)
+    return added
 
 
 def taken_twice(ours: Mapping[str, str], theirs: Mapping[str, str]) -> list[tuple[str, str]]:
-    """For each number that both sides take, a file of each. ``0003_a.up.sql`` and ``0003_a.down.sql`` are one."""
-    mine, others = new_by_number(ours), new_by_number(theirs)
+    """Return our file and their file for each number that both sides have newly used.
+
+    Names that differ only in their extensions, like ``0003_a.up.sql`` and ``0003_a.down.sql``, count as one file.
+
+    >>> taken_twice({"db/0003_users.sql": "A"}, {"db/0003_carts.sql": "A"})
+    [('db/0003_users.sql', 'db/0003_carts.sql')]
+    """
+    our_files, their_files = new_by_number(ours), new_by_number(theirs)
     return [
-        (min(mine[place]), min(others[place]))
-        for place in sorted(mine.keys() & others.keys())
-        if are_different(mine[place], others[place])
+        (min(our_files[slot]), min(their_files[slot]))
+        for slot in sorted(our_files.keys() & their_files.keys())
+        if are_different(our_files[slot], their_files[slot])
     ]
 
 
 def share_numbers(paths: Collection[str]) -> bool:
-    """Do different files among these have one number? Then it may be no sequence number."""
+    """Return true if different files among ``paths`` have the same number, which may then not be a sequence number."""
     return any(len(set(map(_stem, group))) > 1 for group in new_by_number(dict.fromkeys(paths, "A")).values())
 
 
 def are_different(ours: Collection[str], theirs: Collection[str]) -> bool:
-    """Do the names differ in more than their extensions?"""
+    """Return true if no name in ``ours`` equals a name in ``theirs``, ignoring directories and extensions."""
     return set(map(_stem, ours)).isdisjoint(map(_stem, theirs))
 
 
 def after_prefixes(path: str) -> Iterator[tuple[str, int]]:
-    """Each number in a file's name that follows a prefix and is no part of a date, with the path before it."""
+    """Yield each number that follows a prefix in the file's name, with the path up to that number. Skip dates.
+
+    >>> list(after_prefixes("docs/adr-12-title.md"))
+    [('docs/adr-', 12)]
+    """
     if is_numbered(path):
         return
     start = path.rfind("/") + 1
@@ -62,10 +82,10 @@ def after_prefixes(path: str) -> Iterator[tuple[str, int]]:
 
 
 def is_numbered(path: str) -> bool:
-    return _place(path) is not None
+    return _slot(path) is not None
 
 
-def _place(path: str) -> _Place | None:
+def _slot(path: str) -> _Slot | None:
     directory, _, name = path.rpartition("/")
     number = _NUMBER.match(name)
     if not number or _DATE.match(name):

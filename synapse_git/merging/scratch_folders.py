@@ -25,7 +25,7 @@ def temporary() -> Iterator[str]:
 
 
 def remove_abandoned() -> None:
-    """Remove the old folders that killed processes have left."""
+    """Remove our folders that are over an hour old, which killed processes have left behind."""
     with suppress(OSError), os.scandir(tempfile.gettempdir()) as entries:
         for entry in entries:
             if entry.name.startswith(_PREFIX) and os.path.lexists(f"{entry.path}/{_MARK}"):

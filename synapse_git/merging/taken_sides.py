@@ -1,7 +1,8 @@
-"""Find the conflicts that were resolved by taking one side of a whole file, which drops work of the other side.
+"""Find conflicts that were resolved by taking one side of a whole file, which drops the other side's changes.
 
-One line conflicts, and an agent runs ``git checkout --theirs FILE``. That also removes a colleague's fix elsewhere in
-the file, which Git had merged cleanly. The agent may mean to, so it is refused only once: see `first_refusal`.
+Say one line conflicts, and an agent runs ``git checkout --theirs FILE``. That also removes a colleague's fix elsewhere
+in the file, which Git had merged cleanly. The agent may intend this, so we refuse only its first attempt: see
+`first_refusal`.
 
 Functions may raise `CheckoutError`.
 """
@@ -23,16 +24,18 @@ from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.git_objects import GitObjects
 
 NAME = "taken-sides"
-"""The file in ``synapse/`` of a git dir that lists the resolutions which were refused once."""
+"""The name of the file, in the git dir's ``synapse/`` folder, that lists the resolutions which were refused once."""
 
 _MAX_FILE_BYTES = 32 << 20
 _MAX_NAMED_FILES = 10
 
 
 class TakenSide(NamedTuple):
-    """A staged file that equals one side. ``line``: where the first dropped change belongs, counted from 1.
+    """A staged file that is identical to one side of its conflict.
 
-    ``key``: the ids of the three merged versions and of the staged one, which identify this resolution.
+    Attributes:
+        line: where the first dropped change belongs, counted from 1.
+        key: identifies this resolution, by the blob ids of the three merged versions and the staged version.
     """
 
     path: str
@@ -41,9 +44,10 @@ class TakenSide(NamedTuple):
 
 
 def find(here: Checkout, env: Mapping[str, str] | None = None) -> list[TakenSide]:
-    """List the staged files that equal one side of their conflict, and lack a change that had merged cleanly.
+    """Return the staged files that equal one side of their conflict, and lack a change that had merged cleanly.
 
-    ``env``: a hook's environment, which names the index that is being committed. By default the worktree's is read.
+    In a Git hook, pass the hook's environment as ``env``, since that names the index which is being committed. By
+    default the worktree's index is read.
     """
     conflicts = {path: stages for path, stages in left_markers.conflicts(here.root).items() if len(stages) == 3}
     if not conflicts:
@@ -58,8 +62,9 @@ def find(here: Checkout, env: Mapping[str, str] | None = None) -> list[TakenSide
             base, ours, theirs = (blob for _, blob in sorted(conflicts[path].items()))
             if staged not in (ours, theirs) or not _is_merged_by_lines(here, path):
                 continue
-            # The index remembers a conflict after its resolution is committed. Without an operation, only
-            # `git stash pop` can have an open one. Then HEAD still has our side, and this commit replaces it.
+            # The index remembers a conflict even after its resolution is committed, and such a conflict must be
+            # ignored. If no merge or similar operation is in progress, an open conflict can only come from `git stash
+            # pop`. In that case HEAD still has our side, and this commit replaces it with theirs.
             committed = objects.entry(head, path)
             if not is_merging and not (committed and committed.id == ours and staged == theirs):
                 continue
@@ -70,9 +75,10 @@ def find(here: Checkout, env: Mapping[str, str] | None = None) -> list[TakenSide
 
 
 def first_refusal(here: Checkout, taken: Sequence[TakenSide]) -> bool:
-    """Record that these resolutions are refused. Returns false if all were refused before, and so pass now.
+    """Record that these resolutions are refused. Return false if all were refused before, and so are allowed now.
 
-    The record is in the git dir, because ``land --rebase`` and the hook of the commit that it makes must agree.
+    The record is kept in the git dir, because ``land --rebase`` and the Git hook of the commit that it makes must both
+    see it.
     """
     record, keys = f"{here.git_dir}/synapse/{NAME}", {side.key for side in taken}
     refused = set[str]()
@@ -89,20 +95,23 @@ def first_refusal(here: Checkout, taken: Sequence[TakenSide]) -> bool:
 
 
 def problem(taken: Sequence[TakenSide]) -> str:
-    """Say what is lost, for a refusal."""
+    """Return the part of the refusal that says which changes are dropped."""
     places = texts.few([f"{repo_paths.show(side.path)}:{side.line}" for side in taken], _MAX_NAMED_FILES)
     return f"taking one side of a whole file drops the other side's changes that had no conflict: {places}"
 
 
 def way_back(here: Checkout, taken: Sequence[TakenSide]) -> str:
-    """Advise the command that restores Git's merge of the files, with their markers."""
+    """Return advice with the command that restores Git's merge of the files, including the conflict markers."""
     paths = " ".join(texts.shell(os.fsdecode(repo_paths.to_bytes(side.path))) for side in taken)
     command = f"git -C {texts.shell(here.root)} --literal-pathspecs checkout --merge -- {paths}"
     return f"Bring the conflict back, then resolve only the marked lines and stage the file:  {command}"
 
 
 def _staged_blobs(repository: git.Repository, paths: Sequence[str]) -> dict[str, str]:
-    """Map the resolved ones of ``paths`` to their blobs in the index. For very many paths, all files are listed."""
+    """Map each resolved file among ``paths`` to its blob in the index.
+
+    If there are very many paths, the result has all resolved files in the index.
+    """
     pathspecs = uncommitted.specs(paths) or [":/"]
     listed = git.start(repository, "ls-files", "-z", "--full-name", "--stage", "--", *pathspecs).result()
     blobs = {}
@@ -115,14 +124,20 @@ def _staged_blobs(repository: git.Repository, paths: Sequence[str]) -> dict[str,
 
 
 def _is_merged_by_lines(here: Checkout, path: str) -> bool:
-    """False for a file that its attributes call binary, and for a lock file, which is made anew from one side."""
+    """Return true if the file is meant to be merged line by line.
+
+    That is not so if its attributes mark it as binary, or for a lock file, which is regenerated from one side.
+    """
     if package_managers.is_lock_file(path):
         return False
     return attributes.Attributes(here.common_dir).of(here.root, path).merge != "binary"
 
 
 def _first_dropped_line(objects: GitObjects, *, taken: str, base: str, other: str) -> int:
-    """Merge these blobs so that ``taken`` wins each conflict. Returns the first line that differs from it, or 0."""
+    """Return the line (from 1) of the first cleanly merged change that the blob ``taken`` lacks, or 0.
+
+    To find it, merge the three blobs so that ``taken`` wins each conflict, and compare the result with ``taken``.
+    """
     contents = {}
     for name, blob in (("taken", taken), ("base", base), ("other", other)):
         content = objects.read(blob, _MAX_FILE_BYTES)

@@ -1,6 +1,6 @@
-"""Merge commits without touching the repository.
+"""Try out merges of commits without changing the repository. Start at `opened`.
 
-Git does the work, so every object format and ref backend is supported. New objects go to a private temporary
+Git itself does the merging, so every object format and ref backend is supported. New objects go to a private temporary
 directory that is removed afterwards.
 """
 
@@ -26,7 +26,8 @@ DIFF_TREES = ("diff-tree", "--always", "-r", "-z", "--no-renames")
 _SETTINGS = ("core.fsync=none", "core.compression=0", f"core.hooksPath={os.devnull}")
 _MERGE_TREE = ("merge-tree", "--write-tree", "--stdin", "-z", "--no-messages")
 _TEXT_DRIVER = "git merge-file --quiet %A %O %B 2>/dev/null || exit 1"
-# As Git's merge compares. Without context, Git would cut off the common end first, which can move a change.
+# These options make the diff match the one that Git's merge uses. One line of context is needed: with none, Git first
+# cuts off the end that both versions share, which can move a change.
 _PATCH = ("-p", "-U1", "--histogram", "--no-indent-heuristic", "--full-index", "--no-ext-diff", "--no-textconv")
 _SHA256_DIGITS = 64
 _BLOBS_PER_CALL = 200
@@ -34,11 +35,11 @@ _USAGE_ERROR = 129
 
 
 Stages = dict[int, str]
-"""The blobs of a conflicting file: 1 is the base, 2 ours and 3 theirs."""
+"""The blob ids of a conflicting file, by stage: 1 is the base, 2 is ours and 3 is theirs."""
 
 
 class GitTooOld(CheckoutError):
-    """Git cannot merge without a checkout."""
+    """The installed Git is too old to merge without a checkout."""
 
 
 class CommitFile(NamedTuple):
@@ -50,9 +51,12 @@ class CommitFile(NamedTuple):
 
 
 class NewCommit(NamedTuple):
-    """``tree``, or else the first parent's tree, with ``entries`` applied. Entries are consumed one at a time.
+    """A commit for `Merger.commit` to write.
 
-    Among ``parents``, ``:1`` stands for the first commit that is written in the same call.
+    Attributes:
+        parents: commit ids. ``:1`` stands for the first commit that is written in the same call.
+        tree: the tree to start from. If '', the first parent's tree is used.
+        entries: the files to add, replace or remove in that tree. They are consumed one at a time.
     """
 
     parents: Sequence[str]
@@ -69,11 +73,14 @@ class Merged(NamedTuple):
 def opened(
     directory: str, common_dir: str, settings: Mapping[str, str], *, drivers_as_text: bool = False
 ) -> Iterator[Merger]:
-    """A `Merger` for the checkout at ``directory``, with its `Checkout.settings`. Raises: CheckoutError.
+    """Yield a `Merger` for the checkout at ``directory``. ``settings`` are its `Checkout.settings`.
 
-    No merge driver is run. A file that has one never conflicts, unless ``drivers_as_text``.
+    Custom merge drivers are not run. A file that has one never conflicts, unless ``drivers_as_text`` is set, which
+    merges it as plain text.
+
+    Raises: CheckoutError.
     """
-    # A merge driver may be any program, and may change files in the checkout.
+    # A merge driver can be any program, and might change files in the checkout. So replace it with a safe command.
     stand_in = _TEXT_DRIVER if drivers_as_text else "true"
     drivers = [f"{key}={stand_in}" for key in settings if key.startswith("merge.")]
     scratch_folders.remove_abandoned()
@@ -91,16 +98,19 @@ def opened(
 def conflicting_paths(
     directory: str, common_dir: str, settings: Mapping[str, str], pairs: Sequence[tuple[str, str]]
 ) -> list[list[str]]:
-    """For each pair of commits, list the paths at which a forge's merge would stop. It runs no merge driver.
+    """Return, for each pair of commits, the paths that would conflict on a forge, which runs no merge drivers.
 
-    The list is also empty if Git cannot try the merge, as in a shallow clone. Raises: CheckoutError.
+    A pair's list is also empty if Git cannot try the merge, as in a shallow clone. Raises: CheckoutError.
     """
     with opened(directory, common_dir, settings, drivers_as_text=True) as merger:
         return [[] if isinstance(merged, str) else sorted(merged.conflicts) for merged in merger.merge(pairs)]
 
 
 class Merger:
-    """Reads the repository's objects and writes to ``scratch``. All methods raise CheckoutError."""
+    """Runs Git commands that read the repository's objects, and write only to the folder ``scratch``.
+
+    All methods may raise `CheckoutError`.
+    """
 
     def __init__(self, directory: str, common_dir: str, drivers: Sequence[str], scratch: str) -> None:
         self._scratch = scratch
@@ -120,7 +130,7 @@ class Merger:
         """Write ``commits`` and return their ids."""
         if not commits:
             return []
-        # fast-import updates refs and leaves crash reports, so it gets a repository of its own.
+        # fast-import updates refs and can leave crash reports, so run it in a bare repository in the scratch folder.
         sample = commits[0].tree or commits[0].parents[0]
         hashing = "sha256" if len(sample) == _SHA256_DIGITS else "sha1"
         config = f"[core]\nrepositoryformatversion = 1\nbare = true\n[extensions]\nobjectformat = {hashing}\n"
@@ -135,19 +145,19 @@ class Merger:
         return self._start(["rev-parse", *names], ()).result().decode("ascii").split()
 
     def merge(self, pairs: Sequence[tuple[str, str]], *options: str) -> list[Merged | str]:
-        """For each pair of commits the result, or why Git refuses to merge them. Raises: GitTooOld."""
+        """Merge each pair of commits. Return for each pair the result, or Git's error message. Raises: GitTooOld."""
         return self._merge([*_MERGE_TREE, *options], pairs)
 
     def on_base(self, base: str, ours: str, theirs: str) -> tuple[str, str]:
-        """Commits of the trees ``ours`` and ``theirs`` whose merge base has the tree ``base``.
+        """Write and return two commits with the trees ``ours`` and ``theirs``, whose merge base has the tree ``base``.
 
-        This stands in for ``git merge-tree --merge-base``, which needs a newer Git.
+        This replaces ``git merge-tree --merge-base``, which needs a newer Git.
         """
         _, first, second = self.commit([NewCommit([], base), NewCommit([":1"], ours), NewCommit([":1"], theirs)])
         return first, second
 
     def merge_plainly(self, base: str, ours: str, theirs: str) -> str:
-        """Merge trees without any merge driver, not even ``union``. Returns the tree, or '' if they conflict.
+        """Merge trees without any merge driver, not even ``union``. Return the merged tree, or '' for a conflict.
 
         Raises: GitFailed, if the merge cannot be done.
         """
@@ -182,12 +192,15 @@ class Merger:
             results += _merges(printed)
             if not status:
                 break
-            # Git stops at the first pair that it cannot merge.
+            # Git stops at the first pair that it cannot merge. Record the error, and run Git again for the other pairs.
             results.append(errors.removeprefix("fatal: ") or f"git merge-tree ended with status {status}")
         return results
 
     def changed(self, pairs: Sequence[tuple[str, str]]) -> list[dict[str, str]]:
-        """For each pair of commits the paths in which they differ, with Git's letter: ``A`` if the second adds it."""
+        """Return, for each (old, new) pair of commits, the paths that differ, with Git's status letter.
+
+        The letter ``A`` means that the second commit adds the path.
+        """
         if not pairs:
             return []
         command = [*DIFF_TREES, "--stdin", "--ignore-submodules=none"]
@@ -195,18 +208,21 @@ class Merger:
         return parse_diffs(printed)
 
     def patches(self, old: str, commits: Sequence[str], path: str) -> list[bytes]:
-        """For each commit the diff of one file since ``old``."""
+        """Return, for each of ``commits``, the diff of the file ``path`` from ``old`` to that commit."""
         command = ["--literal-pathspecs", "diff-tree", "--stdin", "--always", *_PATCH, "--", path]
         printed = self._start(command, (f"{commit} {old}\n".encode() for commit in commits)).result()
         return re.split(rb"(?m)^[0-9a-f]{40,64}\n", printed)[1:]
 
     def beginnings(self, base: str, tips: Sequence[str]) -> dict[str, Beginning]:
-        """For the commits of ``tips`` that ``base`` lacks."""
+        """Return where the unmerged history begins, for each commit of ``tips`` that ``base`` lacks."""
         revisions = (f"{revision}\n".encode() for revision in (f"^{base}", *tips))
         return unmerged_history.parse(self._start([*unmerged_history.LISTING, "--stdin"], revisions).result())
 
     def read(self, names: Sequence[str]) -> Iterator[bytes | None]:
-        """The blobs that ids or ``COMMIT:PATH`` name. None for a missing one, or one with a newline in its name."""
+        """Yield the content of each blob, which is named by its id or as ``COMMIT:PATH``.
+
+        Yield None for a blob that is missing, or whose name contains a newline.
+        """
         for start in range(0, len(names), _BLOBS_PER_CALL):
             batch = names[start : start + _BLOBS_PER_CALL]
             lines = (b"\n" if "\n" in name else repo_paths.to_bytes(name) + b"\n" for name in batch)
@@ -223,15 +239,15 @@ class Merger:
         with open(f"{self._scratch}/{name}", "w", encoding="ascii") as file:
             file.write(text)
 
-    def _start(self, command: Sequence[str], given: Iterable[bytes]) -> git.GitProcess:
+    def _start(self, command: Sequence[str], input_chunks: Iterable[bytes]) -> git.GitProcess:
         with tempfile.TemporaryFile(dir=self._scratch) as file:
-            file.writelines(given)
+            file.writelines(input_chunks)
             file.seek(0)
             return git.GitProcess([*self._options, *command], self._env, stdin=file)
 
 
 def parse_diffs(printed: bytes) -> list[dict[str, str]]:
-    """Parse the output of `DIFF_TREES`: for each pair of commits, the paths with Git's letter."""
+    """Parse the output of `DIFF_TREES`. Return, for each pair of commits, the paths with Git's status letter."""
     changed: list[dict[str, str]] = []
     fields = iter(printed.split(b"\0")[:-1])
     for field in fields:
@@ -243,7 +259,7 @@ def parse_diffs(printed: bytes) -> list[dict[str, str]]:
 
 
 def _import_stream(commits: Iterable[NewCommit]) -> Iterator[bytes]:
-    """Commands for ``git fast-import``, which answers with one id a line."""
+    """Yield the input for ``git fast-import``, which then prints the id of each commit on its own line."""
     for mark, commit in enumerate(commits, 1):
         yield b"commit refs/heads/trial\nmark :%d\n" % mark
         yield b"committer synapse-git <synapse-git@localhost> 0 +0000\ndata 0\n"
@@ -269,7 +285,8 @@ def _quoted(path: bytes) -> bytes:
 def _merges(printed: bytes) -> Iterator[Merged]:
     """Parse the output of ``git merge-tree --stdin -z``."""
     fields = iter(printed.split(b"\0"))
-    while next(fields, b""):  # whether it is clean, which the entries tell as well
+    # Each result starts with a field that says whether the merge is clean. Skip it, since the entries show that too.
+    while next(fields, b""):
         merged = Merged(next(fields).decode("ascii"), {})
         for entry in iter(fields.__next__, b""):
             about, _, path = entry.partition(b"\t")

@@ -1,4 +1,7 @@
-"""Where the unmerged commits of many branches begin, from one listing. Pure."""
+"""Find where the unmerged commits of many branches begin, from a single listing of commits. Pure.
+
+A commit is unmerged if the base branch lacks it.
+"""
 
 from __future__ import annotations
 
@@ -7,13 +10,16 @@ from typing import NamedTuple
 from synapse_git.repo import commit_lists
 
 LISTING = commit_lists.PARENTS_FIRST
-"""The command whose output `parse` takes. Give it the tips, and the base with a ``^``."""
+"""The Git command whose output `parse` reads. Pass it the branches' tips, and the base with a leading ``^``."""
 
 
 class Beginning(NamedTuple):
-    """``forks``: the commits of the base at which a commit's history enters it. Of several, only two are kept.
+    """Where the unmerged history of one commit begins.
 
-    ``oldest``: its unmerged ancestors that have none of their own. Two branches that share a commit share one of these.
+    Attributes:
+        forks: the commits of the base from which that history branches off. At most two are kept.
+        oldest: the unmerged commits in that history that have no unmerged parent. If two branches share an unmerged
+            commit, they also share one of these.
     """
 
     forks: frozenset[str]
@@ -21,12 +27,14 @@ class Beginning(NamedTuple):
 
 
 def parse(listed: bytes) -> dict[str, Beginning]:
-    """For each commit that the base lacks."""
-    found: dict[str, Beginning] = {}
+    """Return the `Beginning` of each unmerged commit, by id. ``listed`` is the output of `LISTING`."""
+    beginnings: dict[str, Beginning] = {}
     for row in listed.decode("ascii").splitlines():
         commit, *parents = row.split()
-        unmerged = [found[parent] for parent in parents if parent in found]
-        forks = {parent for parent in parents if parent not in found}.union(*(below.forks for below in unmerged))
-        oldest = frozenset[str]().union(*(below.oldest for below in unmerged)) or frozenset([commit])
-        found[commit] = Beginning(frozenset(sorted(forks)[:2]), oldest)
-    return found
+        unmerged = [beginnings[parent] for parent in parents if parent in beginnings]
+        forks = {parent for parent in parents if parent not in beginnings}.union(
+            *(ancestor.forks for ancestor in unmerged)
+        )
+        oldest = frozenset[str]().union(*(ancestor.oldest for ancestor in unmerged)) or frozenset([commit])
+        beginnings[commit] = Beginning(frozenset(sorted(forks)[:2]), oldest)
+    return beginnings
