@@ -1,1 +1,1 @@
-"""What commands and the hub both know of coding agents: names, tasks, and open or waiting calls."""
+"""State about coding agents that the commands and the hub share: names, tasks, and running or waiting tool calls."""

@@ -1,6 +1,9 @@
-"""The stored record of one who acts: a coding agent's session, whoever has started it.
+"""`Actor`, the stored record of one session of a coding agent.
 
-`agent_names` finds and stores these records. `changes.uncommitted.relations` says what two actors are to each other.
+A session can be started by the user, by another agent, or within a "run". A run is one ``synapse-git run``, which holds
+a claim on some files while its command executes. The "holder" of the run is whoever holds that claim.
+
+`agent_names` finds and stores these records. `changes.uncommitted.relations` decides how two actors are related.
 """
 
 from __future__ import annotations
@@ -14,7 +17,7 @@ from typing import NamedTuple
 from synapse_git.base import hub_process, processes
 
 OVER = -1
-"""In the place of a process: the session has ended."""
+"""The value of `Actor.pid` for a session that has ended."""
 
 _DAY_S = 86_400.0
 
@@ -22,106 +25,118 @@ _DAY_S = 86_400.0
 class ActorKind(Enum):
     """How a session was started."""
 
-    # By the person, or by a script that holds nothing for it.
+    # Started by the user, or by a script that holds no claim for the session.
     INDEPENDENT = auto()
-    # By an agent's foreground call, which waits for it.
+    # Started by another agent's foreground tool call, which waits for the session. That agent is the "starter".
     DELEGATE = auto()
-    # By the command of a `run`, whose claim it uses. If an agent's call waits for that run, it has a starter too.
+    # Started by the command of a run, and uses the run's claim. If an agent's tool call waits for that run, the session
+    # has a starter too.
     WORKER = auto()
 
 
 class Actor(NamedTuple):
-    """A session. Times are Unix seconds. Numbered names are used again, so lasting references use `key`."""
+    """One session of a coding agent. Times are Unix seconds.
+
+    Names such as ``claude-1`` are reused for later sessions, so a lasting reference must use `key`.
+    """
 
     name: str
-    # What its program calls it. Empty for a subagent, and under a chosen name.
+    # The session id that the agent's program uses. It is empty for a subagent, and under a name that the user chose.
     id: str = ""
-    # The process in which it acted last, and when that started; 0 and '' if unknown.
+    # The process in which the session last acted, and that process's start time. They are 0 and '' if unknown.
     pid: int = 0
     start: str = ""
-    # The roots of the checkouts in which it was started, and of the worktrees that it has made.
+    # `places`: the roots of the checkouts in which the session was started. `made`: the worktrees that it has created.
     places: Sequence[str] = ()
     made: Sequence[str] = ()
-    # When it began or was resumed, and when this record was stored. An ended session was last stored at its end.
+    # When the session began or was resumed, and when this record was stored. For an ended session, `written` is its
+    # end.
     began: float = 0.0
     written: float = 0.0
-    # The id that it had before /clear or a fork gave it another.
+    # The session's original id, if /clear or a fork has given it another.
     first_id: str = ""
-    # Of an ended session: the keys of those that had begun before its end.
+    # For an ended session, the keys of the sessions that had begun before it ended.
     beside: Sequence[str] = ()
-    # The agent, and the id of its call, that waits for this session.
+    # The agent that waits for this session, and the id of the tool call in which it waits.
     starter: str = ""
     starter_call: str = ""
-    # The key of the one for whom it works: its starter, or else the holder of its run.
+    # The key of whoever the session works for: its starter, or else the holder of its run.
     parent: str = ""
-    # An agent has started it, also if in the background. No person reads this chat.
+    # True if an agent has started the session, even in the background. No user reads such a chat.
     is_spawned: bool = False
-    # The processes of the runs around it. Of the innermost run, the task and the key of the holder.
+    # The processes of the runs that enclose the session. `task` and `holder` (a key) belong to the innermost run.
     runs: Sequence[str] = ()
     task: str = ""
     holder: str = ""
-    # The holder's name, if the person's run has made it up.
+    # The holder's name, if the user has started the run and the run has generated that name.
     run_name: str = ""
-    # Of an unattended session: a digest of its first prompt.
+    # For an unattended session, a digest of its first prompt.
     request: str = ""
-    # The session ids of its teammates that have processes of their own. They count as its subagents.
+    # The session ids of this session's teammates that run in processes of their own. They count as its subagents.
     teammates: Sequence[str] = ()
-    # The PID and start of each further process that has it open, as in a second terminal.
+    # The PID and start time of each further process that has the session open, such as in a second terminal.
     other_processes: Sequence[tuple[int, str]] = ()
 
     @property
     def key(self) -> str:
-        """What identifies it for good: its first id, or its name if it has no id."""
+        """Return the session's permanent identifier: its first id, or its name if it has no id."""
         return self.first_id or self.id or self.name
 
     @property
     def kind(self) -> ActorKind:
-        """How it was started. A worker's own delegate is inside the run, but is no worker."""
+        """Return how the session was started. A delegate that a worker starts is inside the run, but is no worker."""
         if self.holder and self.parent == self.holder:
             return ActorKind.WORKER
         return ActorKind.DELEGATE if self.starter else ActorKind.INDEPENDENT
 
     @property
     def processes(self) -> list[tuple[int, str]]:
-        """The PID and start of each process that it is recorded to run in."""
+        """Return the PID and start time of each process in which the session is recorded to run."""
         return [(self.pid, self.start), *self.other_processes] if self.pid > 0 else []
 
     def running_processes(self) -> list[tuple[int, str]]:
-        """Select those of `processes` that have not exited."""
+        """Return the entries of `processes` that have not exited."""
         return [process for process in self.processes if processes.is_running(*process)]
 
     def with_processes(self, found: Sequence[tuple[int, str]]) -> Actor:
-        """Replace `processes`. There must be at least one."""
+        """Return a copy whose `processes` are ``found``, which must not be empty."""
         (pid, start), *others = dict.fromkeys(found)
         return self._replace(pid=pid, start=start, other_processes=tuple(others))
 
     def is_over(self) -> bool:
-        """Check whether it has ended, even if no hub has noticed. Without a known process it ends after a day."""
+        """Return true if the session has ended, even if the hub (our background server) has not noticed yet.
+
+        A session without a known process counts as ended one day after its record was last stored.
+        """
         if self.pid:
             return self.pid == OVER or not (self.running_processes() or _is_in_sandbox())
         return self.written < time.time() - _DAY_S
 
     def may_use(self, owner: str, process: str) -> bool:
-        """Do its runs lend it the claim with this owner and process?
+        """Return true if the session may use the claim with this ``owner`` and ``process``, through one of its runs.
 
-        A made-up name exists only for its run, so what the script has claimed under that name is lent too.
+        A name that a run has generated exists only for that run. So the session may also use any claim that the run's
+        script has taken under that name.
         """
         if process:
             return process in self.runs
         return owner == self.run_name
 
     def is_sibling_of(self, other: Actor) -> bool:
-        """Has one parent started both in one call, or both in the background?"""
+        """Return true if one parent has started both sessions, in the same tool call or both in the background."""
         has_same_origin = (self.parent, self.starter_call) == (other.parent, other.starter_call)
         return bool(self.parent) and has_same_origin and self.name != other.name
 
     def has_task_of(self, other: Actor) -> bool:
-        """Are both tries at the same task of a run, in one checkout?"""
+        """Return true if both sessions are attempts at the same task of a run, in the same checkout."""
         are_workers = self.kind is other.kind is ActorKind.WORKER
         return are_workers and (self.task, self.holder, self._home) == (other.task, other.holder, other._home)
 
     def has_loop_of(self, other: Actor) -> bool:
-        """Are both passes of one loop: unattended, with the same first prompt, in one checkout?"""
+        """Return true if both sessions are iterations of one loop.
+
+        That means that both are unattended, and were started in the same checkout with the same first prompt.
+        """
         return bool(self.request) and (self.request, self._home) == (other.request, other._home)
 
     @property
@@ -130,6 +145,9 @@ class Actor(NamedTuple):
 
 
 def _is_in_sandbox() -> bool:
-    """A sandbox may hide all other processes. There, only the hub's record says that a session has ended."""
+    """Return true if this process seems to be sandboxed, because it cannot write to the state directory.
+
+    A sandbox may hide all other processes. In a sandbox, only the hub's record can tell that a session has ended.
+    """
     state = hub_process.state_dir(os.environ)
     return os.path.isdir(state) and not os.access(state, os.W_OK)

@@ -1,6 +1,7 @@
-"""Find the Git operation that is unfinished in a worktree, from the state that Git keeps in its git dir.
+"""Detect an unfinished Git operation in a worktree, such as a rebase or a merge that stopped at a conflict.
 
-With the reftable backend, reading that state runs Git, which can raise `CheckoutError`.
+Everything is read from the state that Git keeps in the worktree's git dir. With the reftable backend, reading that
+state runs Git, which can raise `CheckoutError`.
 """
 
 from __future__ import annotations
@@ -15,11 +16,12 @@ from synapse_git.repo import refs
 Command = Literal["am", "rebase", "merge", "cherry-pick", "revert", "bisect"]
 
 LAND_RECORD = "rebase-merge/synapse-land"
-"""Where ``land --rebase`` records its stopped rebase in the git dir: the fields of `StoppedLand`, separated by NULs."""
+"""The file in the git dir where our ``land --rebase`` records its stopped rebase: a NUL-separated `StoppedLand`."""
 
 _REBASE_FOLDERS = ("rebase-merge", "rebase-apply")
 _MERGE_REFS: dict[str, Command] = {"MERGE_HEAD": "merge", "CHERRY_PICK_HEAD": "cherry-pick", "REVERT_HEAD": "revert"}
-# The first match counts: `git am` uses a rebase's folder, and a step of a rebase may pick or merge.
+# The files that show an operation. The first match counts, so the order matters: `git am` uses a rebase's folder, and a
+# step of a rebase may itself cherry-pick or merge.
 _MARKERS: dict[str, Command] = {
     "rebase-apply/applying": "am",
     "rebase-apply": "rebase",
@@ -34,8 +36,8 @@ _MAX_LINE_BYTES = 16_384
 class Unfinished(NamedTuple):
     """A Git command that has begun, and has been neither finished nor aborted.
 
-    ``is_applying``: the files may hold changes that Git has applied and not committed.
-    That is false in a bisection, and between two commits of a series of picks or reverts.
+    ``is_applying`` is true if the files may hold changes that Git has applied and not committed. It is false in a
+    bisection, and between two commits of a series of cherry-picks or reverts.
     """
 
     command: Command
@@ -43,17 +45,17 @@ class Unfinished(NamedTuple):
 
     @property
     def noun(self) -> str:
-        """Its name in a sentence, as in "a rebase is unfinished"."""
+        """Return the operation's name for use in a sentence, as in "a rebase is unfinished"."""
         return "`git am`" if self.command == "am" else self.command
 
     @property
     def abort(self) -> str:
-        """The arguments of the Git command that gives it up."""
+        """Return the arguments of the Git command that aborts the operation."""
         return "bisect reset" if self.command == "bisect" else f"{self.command} --abort"
 
 
 class StoppedLand(NamedTuple):
-    """A rebase that ``land --rebase`` began for ``agent``: from the commit ``start``, onto the base ``ref``."""
+    """A rebase that ``land --rebase`` began for ``agent``, from the commit ``start`` onto the base branch ``ref``."""
 
     ref: str
     start: str
@@ -61,7 +63,10 @@ class StoppedLand(NamedTuple):
 
 
 def unfinished(git_dir: str) -> Unfinished | None:
-    """The operation to finish or abort next, if there is one. A bisection comes last, since others can run in it."""
+    """Return the operation to finish or abort next, or None if there is none.
+
+    A bisection is checked last, since other operations can run during a bisection.
+    """
     for marker, command in _MARKERS.items():
         if refs.exists(git_dir, marker):
             return Unfinished(command, is_applying=True)
@@ -73,13 +78,13 @@ def unfinished(git_dir: str) -> Unfinished | None:
 
 
 def is_applying(git_dir: str) -> bool:
-    """Is there an operation for which `Unfinished.is_applying` holds?"""
+    """Return true if an unfinished operation may have applied changes to the files without committing them."""
     operation = unfinished(git_dir)
     return operation is not None and operation.is_applying
 
 
 def is_rebasing(git_dir: str) -> bool:
-    """Is a rebase or `git am` unfinished? This never runs Git."""
+    """Return true if a rebase or `git am` is unfinished. This never runs Git."""
     return any(os.path.isdir(f"{git_dir}/{folder}") for folder in _REBASE_FOLDERS)
 
 
@@ -93,16 +98,20 @@ def stopped_land(git_dir: str) -> StoppedLand | None:
 
 
 def plain_rebase_start(git_dir: str) -> str:
-    """Return the commit at which the unfinished rebase began; '' unless it only copies commits and moves refs."""
+    """Return the commit at which the unfinished rebase began, if the rebase only picks commits and updates refs.
+
+    Return '' if it has any other step, such as ``squash`` or ``edit``.
+    """
     steps = [*_rebase_steps(git_dir, "done"), *_rebase_steps(git_dir, "git-rebase-todo")]
     is_plain = set(steps) <= {b"pick", b"p", b"update-ref", b"u"}
     return _first_line(f"{git_dir}/rebase-merge/orig-head") if is_plain else ""
 
 
 def is_rebase_cut_off(git_dir: str) -> bool:
-    """Has Git left its rebase in the middle of a step, as when it is killed? It may also still be running.
+    """Return true if a rebase is in the middle of a step, because Git was killed or is still running.
 
-    Git lists a step as done before it copies the commit. So ``git rebase --continue`` would then skip that commit.
+    Git lists a step as done before it copies the commit. After such a kill, ``git rebase --continue`` would skip that
+    commit.
     """
     if not os.path.isdir(f"{git_dir}/rebase-merge"):
         return False
@@ -111,7 +120,7 @@ def is_rebase_cut_off(git_dir: str) -> bool:
 
 
 def _rebase_steps(git_dir: str, name: str) -> list[bytes]:
-    """List the first word of each step in one of a rebase's two lists."""
+    """List the first word of each step in the rebase's file ``name``, which is ``done`` or ``git-rebase-todo``."""
     with suppress(OSError), open(f"{git_dir}/rebase-merge/{name}", "rb") as file:
         return [line.split()[0] for line in file if line[:1].isalpha()]
     return []
@@ -123,12 +132,12 @@ def key(git_dir: str, began: float) -> str:
 
 
 def is_in_series(git_dir: str) -> bool:
-    """Is a rebase, or another operation that makes several commits, unfinished?"""
+    """Return true if a rebase, or another operation that makes several commits, is unfinished."""
     return is_rebasing(git_dir) or os.path.lexists(f"{git_dir}/sequencer")
 
 
 def open_merges(git_dir: str) -> dict[Command, float]:
-    """Each merge, pick or revert that waits for its commit, with the Unix time at which it stopped."""
+    """Map each merge, cherry-pick or revert that is not committed yet to the Unix time at which it stopped."""
     found = {}
     for ref, command in _MERGE_REFS.items():
         if stopped_at := refs.pseudo_ref_written_at(git_dir, ref):
@@ -137,7 +146,7 @@ def open_merges(git_dir: str) -> dict[Command, float]:
 
 
 def stop_times(git_dir: str) -> dict[str, float]:
-    """Each pseudo-ref that names a commit at which Git has stopped, with the Unix time of that stop."""
+    """Map each existing pseudo-ref of a stopped operation, such as MERGE_HEAD, to the Unix time of the stop."""
     found = {}
     for ref in (*_MERGE_REFS, "REBASE_HEAD"):
         if stopped_at := refs.pseudo_ref_written_at(git_dir, ref):
@@ -146,14 +155,14 @@ def stop_times(git_dir: str) -> dict[str, float]:
 
 
 def merged_heads(git_dir: str) -> list[str]:
-    """The other parents of a merge that is about to be committed; none if there is no merge."""
+    """Return the commits that an uncommitted merge is merging into HEAD. The list is empty without a merge."""
     with suppress(OSError), open(f"{git_dir}/MERGE_HEAD", encoding="ascii") as file:
         return file.read().split()
     return []
 
 
 def picked_commit(git_dir: str) -> str:
-    """The commit that a cherry-pick or a rebase is copying now; '' if there is none."""
+    """Return the commit that a cherry-pick or a rebase is copying now, or '' if there is none."""
     if picked := refs.pseudo_ref(git_dir, "CHERRY_PICK_HEAD"):
         return picked
     # Git can leave REBASE_HEAD behind after the rebase.
@@ -161,36 +170,39 @@ def picked_commit(git_dir: str) -> str:
 
 
 def detached_at(git_dir: str) -> float:
-    """When the unfinished rebase or bisection began, in Unix seconds; 0.0 if there is none."""
+    """Return when the unfinished rebase or bisection began, in Unix seconds, or 0.0 if there is none."""
     written_once = ("rebase-merge/onto", "rebase-apply/onto", "BISECT_START")
     return max(files.written_at(f"{git_dir}/{name}") for name in written_once)
 
 
 def return_ref(git_dir: str) -> str:
-    """The ref of the branch to which a rebase or bisection will return; '' if there is no such operation."""
+    """Return the ref of the branch to which a rebase or bisection will return, or '' without such an operation."""
     if branch := _first_line(f"{git_dir}/BISECT_START"):
         return f"refs/heads/{branch}"
     return _rebase_value(git_dir, "head-name")
 
 
 def rebase_base(git_dir: str) -> str:
-    """The commit onto which the unfinished rebase copies; '' if there is no rebase."""
+    """Return the commit onto which the unfinished rebase copies, or '' if there is no rebase."""
     return _rebase_value(git_dir, "onto")
 
 
 def autostashes(git_dir: str) -> list[str]:
-    """The commits in which an unfinished merge or rebase keeps what ``--autostash`` has put aside."""
+    """Return the stash commits that ``--autostash`` has made for an unfinished merge or rebase."""
     found = (refs.pseudo_ref(git_dir, "MERGE_AUTOSTASH"), _rebase_value(git_dir, "autostash"))
     return [commit for commit in found if commit]
 
 
 def last_step_at(git_dir: str) -> float:
-    """When a rebase last rewrote its list of steps, in Unix seconds. 0.0 without one, and for ``rebase --apply``."""
+    """Return when a rebase last rewrote its list of steps, in Unix seconds.
+
+    Return 0.0 if there is no rebase, and for ``rebase --apply``.
+    """
     return files.written_at(f"{git_dir}/rebase-merge")
 
 
 def is_squashing(git_dir: str) -> bool:
-    """Would the current step of a rebase become part of the commit before it?"""
+    """Return true if the current step of a rebase will become part of the commit before it."""
     with suppress(OSError), open(f"{git_dir}/rebase-merge/done", "rb") as file:
         step = file.read().strip().rpartition(b"\n")[2]
         return step.partition(b" ")[0] in (b"squash", b"fixup", b"s", b"f")
@@ -198,7 +210,7 @@ def is_squashing(git_dir: str) -> bool:
 
 
 def holds_state(name: str) -> bool:
-    """Does this entry of a git dir hold the state of a rebase or bisection?"""
+    """Return true if the entry ``name`` of a git dir holds the state of a rebase or bisection."""
     return name.startswith((*_REBASE_FOLDERS, "BISECT_"))
 
 

@@ -1,4 +1,7 @@
-"""Worktrees whose files are there, but whose record in the repository has been pruned. Git no longer works in them."""
+"""Detect and repair "orphans": worktrees whose files still exist, but whose record has been pruned.
+
+The record is the directory ``.git/worktrees/NAME``. Without it, Git no longer works in the worktree.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +13,10 @@ from synapse_git.repo.checkout import Checkout
 
 
 def is_orphan(root: str, common_dir: str) -> bool:
-    """Does the ``.git`` file in ``root`` name a record of this repository that is gone? It starts no Git."""
+    """Return true if the ``.git`` file in ``root`` points to a record of this repository that is gone.
+
+    This does not run Git.
+    """
     if not os.path.isfile(f"{root}/.git"):
         return False
     record = os.path.realpath(layout.git_dir_of(root))
@@ -18,9 +24,9 @@ def is_orphan(root: str, common_dir: str) -> bool:
 
 
 def repair_command(here: Checkout, root: str, head: str) -> str:
-    """Make the command that gives the orphan at ``root`` a new record, and changes none of its files.
+    """Return a shell command that gives the orphan at ``root`` a new record, without changing its files.
 
-    ``git worktree repair`` alone cannot do that. ``head``: the orphan's last known commit. Raises: CheckoutError.
+    ``git worktree repair`` alone cannot do that. ``head`` is the orphan's last known commit. Raises: CheckoutError.
     """
     branch = _free_branch_at(here, head)
     start = texts.shell(branch) if branch else f"--detach {head or 'HEAD'}"
@@ -36,7 +42,7 @@ def repair_command(here: Checkout, root: str, head: str) -> str:
 
 
 def _free_branch_at(here: Checkout, commit: str) -> str:
-    """The only branch at ``commit`` that no worktree has checked out; '' if there is none, or several."""
+    """Return the only branch at ``commit`` that no worktree has checked out, or '' if there are none or several."""
     if not commit:
         return ""
     at_commit = ref_lists.tips(here.root, "refs/heads", at=commit, missing="empty")

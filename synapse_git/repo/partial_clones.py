@@ -1,4 +1,4 @@
-"""Clones that lack history or objects, and which objects they lack. Functions may raise `CheckoutError`."""
+"""Detect shallow and partial clones, and list the objects that they lack. Functions may raise `CheckoutError`."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ def is_shallow(common_dir: str) -> bool:
 
 
 def is_partial(common_dir: str) -> bool:
-    """Was it cloned with ``--filter``?"""
+    """Return true if the repository was cloned with ``--filter``."""
     for entry in git_config.cached(common_dir).entries:
         is_promisor = entry.key.startswith("remote.") and entry.key.endswith(".promisor")
         if entry.key == "extensions.partialclone" or (is_promisor and settings.boolean(entry.value)):
@@ -26,7 +26,7 @@ def missing_trees(common_dir: str, commits: Collection[str]) -> list[str]:
 
 
 def missing_files(common_dir: str, commits: Collection[str], paths: Collection[str]) -> list[str]:
-    """The blobs that ``commits`` have at ``paths``."""
+    """Return the ids of the blobs that ``commits`` have at ``paths``, and that this clone lacks."""
     return _missing(common_dir, commits, "--sparse", "--", *uncommitted.specs(paths)) if paths else []
 
 

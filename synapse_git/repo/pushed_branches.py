@@ -17,36 +17,41 @@ def may_exist(common_dir: str) -> bool:
 
 
 def find(known: Bases, name: str) -> RemoteBranch | None:
-    """Return the remote's copy of the local feature branch ``name``. Raises: CheckoutError.
+    """Return the remote's copy of the local feature branch ``name``, or None. Raises: CheckoutError.
 
     A branch remembers its upstream after a pruning fetch, so the result's remote-tracking ref may not exist.
     """
-    lines = known.mainlines
-    ref = lines.refs.get(LOCAL + name)
-    if ref is None or lines.of_ref(ref.name):
+    mainlines = known.mainlines
+    ref = mainlines.refs.get(LOCAL + name)
+    if ref is None or mainlines.of_ref(ref.name):
         return None
-    upstream = lines.remote_branch(ref.upstream)
-    if upstream and lines.setting(name, "merge") != LOCAL + upstream.name:
-        return None  # it tracks something that is no branch there, such as refs/pull/7/head
+    upstream = mainlines.remote_branch(ref.upstream)
+    if upstream and mainlines.setting(name, "merge") != LOCAL + upstream.name:
+        # The branch tracks a ref that is not a branch on the remote, such as refs/pull/7/head.
+        return None
     if upstream and upstream.name == name:
         return upstream
-    # A push without -u sets no upstream. A colleague's branch of the same name has never been at one of our commits.
-    for remote in lines.remotes:
+    # A push without -u sets no upstream, so look for a remote branch of the same name. That could be a colleague's
+    # unrelated branch. Accept it only if it has at some time pointed to the same commit as our branch.
+    for remote in mainlines.remotes:
         namesake = RemoteBranch(remote, name)
-        if namesake.ref in lines.refs and _have_shared_tip(lines.common_dir, ref.name, namesake.ref):
+        if namesake.ref in mainlines.refs and _have_shared_tip(mainlines.common_dir, ref.name, namesake.ref):
             return namesake
     return upstream if upstream and not _is_built_on(known, name, upstream) else None
 
 
 def _have_shared_tip(common_dir: str, first_ref: str, second_ref: str) -> bool:
-    """Do the reflogs of two refs have a commit in common? Raises: CheckoutError."""
+    """Return true if the reflogs of two refs have a commit in common. Raises: CheckoutError."""
     return not set(earlier_tips.of_ref(common_dir, first_ref)).isdisjoint(earlier_tips.of_ref(common_dir, second_ref))
 
 
 def _is_built_on(known: Bases, name: str, upstream: RemoteBranch) -> bool:
-    """Is an upstream with another name the branch's base, such as main or the lower branch of a stack?"""
-    lines = known.mainlines
-    if lines.is_long_lived(upstream.name) or LOCAL + upstream.name in lines.refs:
+    """Return true if a differently named upstream is the base of the branch ``name``, rather than its pushed copy.
+
+    Such a base may be main, or the lower branch of a stack.
+    """
+    mainlines = known.mainlines
+    if mainlines.is_long_lived(upstream.name) or LOCAL + upstream.name in mainlines.refs:
         return True
     start = reflogs.created_from(known.origins.log(LOCAL + name))
-    return start.endswith(upstream.short) or lines.setting(name, REMEMBERED_KEY) == upstream.short
+    return start.endswith(upstream.short) or mainlines.setting(name, REMEMBERED_KEY) == upstream.short

@@ -1,6 +1,7 @@
-"""List refs, each time with one Git process. All functions may raise `CheckoutError`.
+"""List refs. Each function runs one Git process, and may raise `CheckoutError`.
 
-Names are full ones. A pattern is a name, a folder of refs or a glob, as for ``git for-each-ref``.
+Ref names are full names, such as ``refs/heads/main``, unless a docstring says otherwise. A pattern is a name, a folder
+of refs or a glob, as in ``git for-each-ref``.
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ SORT_KEYS = ("refname", "version:refname", "v:refname", "authordate", "committer
 
 
 class LocalBranch(NamedTuple):
-    """``worktree``: where it is checked out, or ''."""
+    """A local branch. ``worktree`` is the path at which it is checked out, or '' if it is not checked out."""
 
     ref: str
     commit: str
@@ -23,7 +24,10 @@ class LocalBranch(NamedTuple):
 
 
 class ShownBranch(NamedTuple):
-    """A branch as ``git branch -vv`` shows it, with short names. ``track``: such as ``gone`` or ``ahead 1``."""
+    """A branch as ``git branch -vv`` shows it, with short names.
+
+    ``track`` compares the branch with its upstream, such as ``gone`` or ``ahead 1``.
+    """
 
     name: str
     commit: str
@@ -41,10 +45,13 @@ def tips(
     at: str = "",
     missing: Literal["raise", "empty"] = "raise",
 ) -> dict[str, str]:
-    """Map each ref to its object, sorted by name.
+    """Map each matching ref to the object that it points to, sorted by name.
 
-    Only refs count that have any commit of ``containing``, do not have the commit ``lacking``, and point ``at`` one.
-    ``missing``: what it means if Git cannot find one of these commits.
+    Args:
+        containing: list only refs that contain at least one of these commits.
+        lacking: list only refs that do not contain this commit.
+        at: list only refs that point at this commit.
+        missing: whether to raise or to return an empty result if Git cannot find one of those commits.
     """
     filters = [f"--contains={commit}" for commit in containing]
     if lacking:
@@ -57,7 +64,7 @@ def tips(
 
 
 def newest_tips(repository: git.Repository, limit: int) -> list[str]:
-    """List the commits of the local and fetched branches that were last committed to, newest first."""
+    """List the tips of the ``limit`` local and remote-tracking branches with the newest commits, newest first."""
     options = (f"--count={limit}", "--sort=-committerdate")
     return [commit for (commit,) in _rows(repository, ("objectname",), options, ("refs/heads", "refs/remotes"))]
 
@@ -77,9 +84,12 @@ def local_branches(repository: git.Repository) -> list[LocalBranch]:
 def shown_branches(
     repository: git.Repository, conditions: Mapping[str, str], *, tracks: bool, order: str
 ) -> list[ShownBranch]:
-    """List the local branches in ``order``, which is one of `SORT_KEYS`, perhaps after a minus.
+    """List the local branches that meet ``conditions``.
 
-    ``conditions``: commit ids by ``merged``, ``contains`` and their negations. ``tracks``: with `ShownBranch.track`.
+    Args:
+        conditions: maps a filter (``merged``, ``contains`` or a negation such as ``no-merged``) to a commit id.
+        tracks: whether to fill in `ShownBranch.track`.
+        order: one of `SORT_KEYS`. A leading minus reverses the order.
     """
     fields = ["refname:lstrip=2", "objectname", "worktreepath", "subject", "upstream:short"]
     if tracks:
@@ -90,19 +100,19 @@ def shown_branches(
 
 
 def full_name(repository: git.Repository, revision: str) -> str:
-    """Find the ref that a typed revision names. '' if it names none, or several."""
-    asked = ("rev-parse", "--verify", "--quiet", "--symbolic-full-name", "--end-of-options", revision)
-    return git.output(repository, *asked, ok=(0, 1, 128))
+    """Return the full name of the ref that ``revision`` names, or '' if it names no ref or is ambiguous."""
+    arguments = ("rev-parse", "--verify", "--quiet", "--symbolic-full-name", "--end-of-options", revision)
+    return git.output(repository, *arguments, ok=(0, 1, 128))
 
 
 def upstream(repository: git.Repository, branch: str) -> str:
-    """Find the ref that the branch with this short name tracks. '' for none."""
+    """Return the ref that ``branch`` (a short name) tracks, or '' if there is none."""
     rows = _rows(repository, ("upstream",), ("--count=1",), (f"refs/heads/{branch}",))
     return rows[0][0] if rows else ""
 
 
 def push_ref(repository: git.Repository, branch: str) -> str:
-    """Find the ref to which a bare ``git push`` sends the branch with this short name. '' if Git cannot name one."""
+    """Return the ref to which a plain ``git push`` sends ``branch`` (a short name), or '' if Git names none."""
     rows = _rows(repository, ("push",), ("--count=1",), (f"refs/heads/{branch}",), ok=(0, 1, 128))
     return rows[0][0] if rows else ""
 
@@ -114,7 +124,7 @@ def _rows(
     patterns: Sequence[str],
     ok: Sequence[int] = (0,),
 ) -> list[list[str]]:
-    # The path of a worktree may have a newline, so a row ends with a NUL too.
+    # The path of a worktree may contain a newline, so each row ends with a NUL before Git's newline.
     form = "%00".join(f"%({field})" for field in fields) + "%00"
     listed = git.output(repository, "for-each-ref", f"--format={form}", *options, "--", *patterns, ok=ok)
     return [row.split("\0") for row in f"{listed}\n".split("\0\n")[:-1]]

@@ -1,4 +1,4 @@
-"""Read whole reflogs through Git. `refs` has cheaper ways to the newest entries."""
+"""Read whole reflogs through Git. If you need only the newest entries, `refs` has cheaper functions."""
 
 from __future__ import annotations
 
@@ -11,17 +11,18 @@ from synapse_git.repo import commit_lists, git
 from synapse_git.repo.commit_lists import Commit
 
 COMMITTING = ("commit", "cherry-pick", "revert", "am:")
-"""How the messages of entries begin that add a commit with new work."""
+"""The message prefixes of reflog entries that add a commit with new changes."""
 
 CREATED = "branch: Created from "
+"""The message prefix of a branch's first entry, if Git or our command `new` has created the branch."""
 SPLIT = "split: for the changes of "
-"""How a branch's first entry begins, if Git or `new` has made it, and if `split` has."""
+"""The message prefix of a branch's first entry, if our command `split` has created the branch."""
 
 
 class RefMove(NamedTuple):
     """One entry of a reflog: the commit that the ref moved to, its tree, and Git's message.
 
-    ``at``: in Unix seconds. ``parent``: the commit's first one, or ''.
+    ``at`` is the time of the move in Unix seconds. ``parent`` is the commit's first parent, or '' if it has none.
     """
 
     commit: str
@@ -32,21 +33,21 @@ class RefMove(NamedTuple):
 
     @property
     def rebased_onto(self) -> str:
-        """For the end of a rebase that has made commits, the commit below them. Otherwise ''."""
+        """Return the new base, if this entry finishes a rebase that has made commits. Otherwise return ''."""
         if "(finish)" not in self.message or " onto " not in self.message or self.message.endswith(self.commit):
             return ""
         return self.message.rpartition(" ")[2]
 
     @property
     def is_new_commit(self) -> bool:
-        """Was the commit made by this step, and not only reached by a reset, a switch or a pull?"""
+        """Return true if this step created the commit, rather than reaching it by a reset, a switch or a pull."""
         if self.rebased_onto or ": Merge made by " in self.message:
             return True
         return self.message.startswith((*COMMITTING, "land: Merge")) and self.message != "cherry-pick: fast-forward"
 
 
 def read(common_dir: str, refs: Collection[str]) -> defaultdict[str, list[RefMove]]:
-    """By ref, newest first. A ref without a reflog has an empty list. Raises: CheckoutError."""
+    """Map each ref to its reflog, newest first. A ref without a reflog has an empty list. Raises: CheckoutError."""
     logs = defaultdict[str, list[RefMove]](list)
     if not refs:
         return logs
@@ -61,12 +62,15 @@ def read(common_dir: str, refs: Collection[str]) -> defaultdict[str, list[RefMov
 
 
 def of(common_dir: str, ref: str) -> list[RefMove]:
-    """The reflog of one ref, newest first. Raises: CheckoutError."""
+    """Return the reflog of one ref, newest first. Raises: CheckoutError."""
     return read(common_dir, [ref])[ref]
 
 
 def was_renamed(common_dir: str, old: str, new: str) -> bool:
-    """Is the branch ``new`` the former ``old``, whose name no other branch has taken? Raises: CheckoutError."""
+    """Return true if the branch ``old`` was renamed to ``new``, and no other branch has taken the old name.
+
+    Raises: CheckoutError.
+    """
     if not old or not new:
         return False
     old_ref, new_ref = f"refs/heads/{old}", f"refs/heads/{new}"
@@ -104,12 +108,15 @@ def pushes(common_dir: str, limit: int = 2000) -> list[tuple[str, str]]:
 
 
 def head_ref(common_dir: str, git_dir: str) -> str:
-    """The name under which all worktrees find the HEAD of ``git_dir``."""
+    """Return the ref name under which any worktree can find the HEAD of ``git_dir``."""
     return "main-worktree/HEAD" if git_dir == common_dir else f"worktrees/{os.path.basename(git_dir)}/HEAD"
 
 
 def created_from(log: Sequence[RefMove]) -> str:
-    """What the branch with this reflog was created from, as it was typed; '' if that is not known."""
+    """Return the start point from which the branch with this reflog was created, or '' if it is unknown.
+
+    The start point is spelled as it was on the command line, such as ``HEAD`` or ``origin/main``.
+    """
     first = log[-1].message if log else ""
     if first.startswith(SPLIT):
         return first.partition(" from ")[2] or "HEAD"

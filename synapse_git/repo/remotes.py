@@ -1,4 +1,4 @@
-"""The remote that a repository's branches end on, as it was last fetched. Nothing here uses the network."""
+"""Look up a repository's remotes and their branches, as last fetched. Nothing here uses the network."""
 
 from __future__ import annotations
 
@@ -9,31 +9,31 @@ from synapse_git.repo import git
 from synapse_git.repo.settings import LAND_BY
 
 BY_PULL_REQUEST, LOCALLY = "pr", "local"
-"""The values of ``synapse.land.by``."""
+"""The values of ``synapse.land.by``, which says whether `land` opens a pull request or merges locally."""
 
 _HEADS, _REMOTES = "refs/heads/", "refs/remotes/"
 _ORIGIN = "origin"
 
 
 class RemoteBranch(NamedTuple):
-    """``name``: as the remote calls it, such as ``main``."""
+    """A branch on a remote. ``name`` is what the remote calls the branch, such as ``main``."""
 
     remote: str
     name: str
 
     @property
     def short(self) -> str:
-        """Such as ``origin/main``."""
+        """Return the short name, such as ``origin/main``."""
         return f"{self.remote}/{self.name}"
 
     @property
     def ref(self) -> str:
-        """The remote-tracking ref, which may not exist."""
+        """Return the full name of the remote-tracking ref, which may not exist."""
         return _REMOTES + self.short
 
 
 def landing_mode(settings: Mapping[str, str]) -> str:
-    """The value of ``synapse.land.by`` in `Checkout.settings`, which may be invalid."""
+    """Return the value of ``synapse.land.by`` in `Checkout.settings`. The value may be invalid."""
     return LAND_BY.given(settings).lower() or LAND_BY.default
 
 
@@ -42,14 +42,14 @@ def uses_pull_requests(settings: Mapping[str, str]) -> bool:
 
 
 def names(directory: str) -> list[str]:
-    """Raises: CheckoutError."""
+    """List the names of the remotes. Raises: CheckoutError."""
     return git.output(directory, "remote").splitlines()
 
 
 def counterpart(directory: str, main: str) -> RemoteBranch | None:
-    """The remote's main: the upstream of ``main``, else that name on origin or the only remote.
+    """Return the remote branch that corresponds to the local branch ``main``, or None.
 
-    Raises: CheckoutError.
+    That is its upstream, or else the branch of the same name on the `primary` remote. Raises: CheckoutError.
     """
     form = "%(refname) %(upstream:remotename) %(upstream:remoteref)"
     for row in git.output(directory, "for-each-ref", f"--format={form}", _HEADS + main).splitlines():
@@ -61,7 +61,7 @@ def counterpart(directory: str, main: str) -> RemoteBranch | None:
 
 
 def primary(directory: str) -> str:
-    """``origin``, or else the only remote; '' if there is neither. Raises: CheckoutError."""
+    """Return ``origin``, or else the only remote, or '' if there is neither. Raises: CheckoutError."""
     known = names(directory)
     if _ORIGIN in known:
         return _ORIGIN
@@ -69,7 +69,7 @@ def primary(directory: str) -> str:
 
 
 def upstream(directory: str, branch: str) -> RemoteBranch | None:
-    """The branch that ``branch`` tracks. Its remote may be an address, or ``.``. Raises: CheckoutError."""
+    """Return the branch that ``branch`` tracks, or None. Its remote may be a URL or ``.``. Raises: CheckoutError."""
     ref = setting(directory, f"branch.{branch}.merge")
     remote = setting(directory, f"branch.{branch}.remote") if ref.startswith(_HEADS) else ""
     return RemoteBranch(remote, ref.removeprefix(_HEADS)) if remote else None
@@ -85,16 +85,16 @@ def parse(directory: str, name: str) -> RemoteBranch | None:
 
 
 def url(directory: str, remote: str) -> str:
-    """The address from which ``remote`` fetches. Raises: CheckoutError."""
+    """Return the URL from which ``remote`` fetches. Raises: CheckoutError."""
     return git.output(directory, "remote", "get-url", "--", remote)
 
 
 def default_branch(directory: str, remote: str) -> str:
-    """The name of the remote's default branch, '' if it is not known. Raises: CheckoutError."""
+    """Return the name of the remote's default branch, or '' if it is not known. Raises: CheckoutError."""
     prefix = f"{_REMOTES}{remote}/"
     return git.output(directory, "symbolic-ref", "--quiet", f"{prefix}HEAD", ok=(0, 1)).removeprefix(prefix)
 
 
 def setting(directory: str, key: str) -> str:
-    """A value of Git's configuration, '' if it is not set. Raises: CheckoutError."""
+    """Return a value of Git's configuration, or '' if it is not set. Raises: CheckoutError."""
     return git.output(directory, "config", "--get", key, ok=(0, 1))

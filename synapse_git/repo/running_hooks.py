@@ -1,4 +1,8 @@
-"""Find out from the process table whether a checkout's hooks may have put unstaged work aside. This loads psutil."""
+"""Find out from the process table whether a commit's hooks are running in a checkout.
+
+Hook managers such as pre-commit stash the unstaged changes while their checks run, and restore them afterwards. During
+that time the changes look lost, although they are not. Importing this module loads psutil.
+"""
 
 from __future__ import annotations
 
@@ -17,12 +21,12 @@ _HOOK_RUNNERS = ("pre-commit", "pre_commit", "lint-staged", "lefthook", "prek")
 
 
 def are_running(root: str, git_dir: str) -> bool:
-    """Does a commit run its hooks in this checkout? Those may put unstaged work aside, and bring it back."""
+    """Return true if a commit is running its hooks in this checkout."""
     return any(_runners(root, git_dir))
 
 
 def have_started_us(root: str, git_dir: str) -> bool:
-    """Is this process a part of those hooks? Then it must not wait for them."""
+    """Return true if this process is a part of the running hooks. It must not wait for them in that case."""
     with suppress(psutil.Error, OSError):
         family = {os.getpid(), *(parent.pid for parent in psutil.Process().parents())}
         return not family.isdisjoint(_runners(root, git_dir))
@@ -30,7 +34,7 @@ def have_started_us(root: str, git_dir: str) -> bool:
 
 
 def are_about_to_stash(root: str) -> bool:
-    """Has pre-commit started, but none of its checks yet? It puts the work aside in between."""
+    """Return true if pre-commit has started, but none of its checks has. It stashes the changes in between."""
     for process, words in _in_checkout(root):
         if STASHING_COMMAND in words and "--hook-type=pre-commit" in words:
             with suppress(psutil.Error, OSError):
@@ -43,14 +47,15 @@ def _is_check(process: psutil.Process) -> bool:
 
 
 def _runners(root: str, git_dir: str) -> Iterator[int]:
-    """The PIDs of hook managers, and of each `git commit` that waits for a hook."""
+    """Yield the PID of each hook manager, and of each `git commit` that waits for a hook."""
     message_written = files.written_at(f"{git_dir}/COMMIT_EDITMSG")
     for process, words in _in_checkout(root):
         names = [os.path.basename(word) for word in words[:3]]
         if not set(names).isdisjoint(_HOOK_RUNNERS):
             yield process.pid
         with suppress(psutil.Error):
-            # Git writes the message after the pre-commit hook, and may wait for an editor then.
+            # The child of a `git commit` may be an editor rather than a hook. Git writes COMMIT_EDITMSG after the
+            # pre-commit hook, and may then wait for the editor.
             in_editor = process.create_time() <= message_written < time.time() - START_PRECISION_S
             if names[0] == "git" and "commit" in words and process.children() and not in_editor:
                 yield process.pid

@@ -1,4 +1,10 @@
-"""Which repositories get the guard by themselves after `setup`, and which are left alone."""
+"""Decide in which repositories the guard is installed automatically, once the user has run `setup`.
+
+Some repositories must be left alone. For example, the hub (our background server) runs Git outside the agents'
+sandboxes, so it must not use a configuration that an agent could have written. Start reading at `why_left_alone`.
+
+A "mark" is a stored reason for leaving a repository alone.
+"""
 
 from __future__ import annotations
 
@@ -21,8 +27,9 @@ _MAX_MARKS = 5000
 _STARTS_A_PROGRAM = re.compile(
     r"filter\..*\.(clean|smudge|process)|merge\..*\.driver|core\.(fsmonitor|worktree)|hook\..*"
 )
-_KNOWN_VALUE = re.compile(r"git-lfs (clean -- %f|smudge -- %f|filter-process)|true|false|")
-# What `git init` and `git clone` write, the user, and plain remotes and branches.
+# Values of those settings that are harmless.
+_HARMLESS_VALUE = re.compile(r"git-lfs (clean -- %f|smudge -- %f|filter-process)|true|false|")
+# Harmless keys: those that `git init` and `git clone` write, `user.*`, and the usual keys of remotes and branches.
 _PLAIN_KEY = re.compile(
     r"core\.(repositoryformatversion|filemode|bare|logallrefupdates|ignorecase|precomposeunicode|symlinks)"
     r"|extensions\.(objectformat|refstorage)|user\.\w+|remote\..*\.(url|pushurl|fetch|push|tagopt|gh-resolved)"
@@ -33,7 +40,7 @@ _REMOTE_HELPER = re.compile(r"[\w+.-]+::")
 
 
 class LeftAlone(StrEnum):
-    """Each value completes the sentence "The guard is not installed here, because …"."""
+    """A reason to leave a repository alone. Each value completes "The guard is not installed here, because …"."""
 
     NOT_SET_UP = "setup was not run"
     UNINSTALLED = "it was uninstalled here"
@@ -48,36 +55,42 @@ class LeftAlone(StrEnum):
 
 
 def is_set_up(env: Mapping[str, str]) -> bool:
-    return os.path.exists(_switch(env))
+    return os.path.exists(_switch_file(env))
 
 
 def switch(env: Mapping[str, str], *, on: bool) -> None:
-    """Raises: NewerFormat, OSError."""
+    """Turn automatic installation on or off. Raises: NewerFormat, OSError."""
     if on:
         _make_folder(env)
-        _FILE.write(_switch(env), {})
+        _FILE.write(_switch_file(env), {})
     else:
-        _FILE.remove(_switch(env))
+        _FILE.remove(_switch_file(env))
 
 
 def covers_agent(env: Mapping[str, str], name: str) -> bool:
-    """Was `setup` run, and the coding agent ``name`` not left out since? Raises: NewerFormat."""
+    """Return true if `setup` was run, and the coding agent ``name`` was not left out since. Raises: NewerFormat."""
     return is_set_up(env) and name not in _agents_left_out(env)
 
 
 def leave_out_agents(env: Mapping[str, str], names: Iterable[str]) -> None:
-    """Remember until the next `setup` that the user wants no hooks in these. Raises: NewerFormat, OSError."""
+    """Remember, until the next `setup`, that the user wants no hooks in these coding agents.
+
+    Raises: NewerFormat, OSError.
+    """
     if is_set_up(env):
-        _FILE.write(_switch(env), {"agents_left_out": sorted({*_agents_left_out(env), *names})})
+        _FILE.write(_switch_file(env), {"agents_left_out": sorted({*_agents_left_out(env), *names})})
 
 
 def _agents_left_out(env: Mapping[str, str]) -> list[str]:
-    names = _FILE.read(_switch(env)).get("agents_left_out")
+    names = _FILE.read(_switch_file(env)).get("agents_left_out")
     return [*map(str, names)] if isinstance(names, list) else []
 
 
 def mark(env: Mapping[str, str], common_dir: str, why: LeftAlone | None) -> None:
-    """Remember that the repository is to be left alone; with None, forget that. Raises: CheckoutError, OSError."""
+    """Store why the repository is to be left alone. If ``why`` is None, delete the mark.
+
+    Raises: CheckoutError, OSError.
+    """
     key = os.path.realpath(common_dir)
     if _marks(env).get(key) == (why and why.name):
         return
@@ -88,9 +101,11 @@ def mark(env: Mapping[str, str], common_dir: str, why: LeftAlone | None) -> None
 
 
 def why_left_alone(root: str, env: Mapping[str, str], agent_began: float = math.inf) -> LeftAlone | None:
-    """None if the guard is to be installed in the checkout at ``root``, whose links are resolved.
+    """Return why the guard must not be installed in a checkout, or None if it should be installed.
 
-    ``agent_began``: the Unix time since which the agent that works there has been running.
+    Args:
+        root: the checkout's root, with symbolic links resolved.
+        agent_began: the Unix time at which the agent that works there was started.
 
     Raises: CheckoutError, OSError.
     """
@@ -99,50 +114,59 @@ def why_left_alone(root: str, env: Mapping[str, str], agent_began: float = math.
     git_dir = layout.git_dir_of(root)
     common_dir = os.path.realpath(layout.common_dir(git_dir))
     marked = LeftAlone.__members__.get(_marks(env).get(common_dir, ""))
+    # An agent may have written this repository's configuration. Install the guard only if there is no other obstacle,
+    # and all of the repository's settings are harmless.
     if marked in (LeftAlone.MADE_BY_AGENT, LeftAlone.CHANGED):
         if _obstacle(root, git_dir, common_dir, env, agent_began):
             return marked
-        own = _own_settings(git_config.read(root, env), common_dir, env)
-        return None if all(map(_is_plain, own)) else marked
-    if marked and marked is not LeftAlone.FAILED:  # that one is tried again, unless there is another reason
+        entries = _repository_settings(git_config.read(root, env), common_dir, env)
+        return None if all(map(_is_plain, entries)) else marked
+    # A mark of FAILED does not end the checks: the installation is tried again, unless there is another obstacle.
+    if marked and marked is not LeftAlone.FAILED:
         return marked
     return _obstacle(root, git_dir, common_dir, env, agent_began) or marked
 
 
 def is_opted_out(root: str, env: Mapping[str, str], config: git_config.Config) -> bool:
-    """Has the user uninstalled the guard in this checkout, or excluded it in ``config``? Raises: CheckoutError."""
+    """Return true if the user has uninstalled the guard in this checkout, or excluded the checkout in ``config``.
+
+    Raises: CheckoutError.
+    """
     common_dir = os.path.realpath(layout.common_dir(layout.git_dir_of(root)))
     return _marks(env).get(common_dir) == LeftAlone.UNINSTALLED.name or _is_excluded(root, common_dir, config)
 
 
 def _obstacle(root: str, git_dir: str, common_dir: str, env: Mapping[str, str], agent_began: float) -> LeftAlone | None:
-    """Why the checkout is left alone, whatever its mark."""
-    around = [*layout.projects_around(root)]
-    if root not in around:
+    """Return a reason to leave the checkout alone that does not depend on its mark, or None."""
+    enclosing = [*layout.projects_around(root)]
+    if root not in enclosing:
         return LeftAlone.HOME
     if any(os.lstat(path).st_uid != os.geteuid() for path in (root, f"{root}/.git", git_dir, common_dir)):
         return LeftAlone.OTHER_USER
-    if any(os.path.realpath(layout.common_dir(layout.git_dir_of(outer))) != common_dir for outer in around):
+    if any(os.path.realpath(layout.common_dir(layout.git_dir_of(outer))) != common_dir for outer in enclosing):
         return LeftAlone.NESTED
     if os.stat(f"{common_dir}/config").st_ctime > agent_began:
         return LeftAlone.CHANGED
     config = git_config.read(root, env)
     if _is_excluded(root, common_dir, config):
         return LeftAlone.EXCLUDED
-    own = _own_settings(config, common_dir, env)
-    if any(_STARTS_A_PROGRAM.fullmatch(entry.key) and not _KNOWN_VALUE.fullmatch(entry.value) for entry in own):
+    entries = _repository_settings(config, common_dir, env)
+    if any(_STARTS_A_PROGRAM.fullmatch(entry.key) and not _HARMLESS_VALUE.fullmatch(entry.value) for entry in entries):
         return LeftAlone.PROGRAMS
     return None
 
 
 def _is_excluded(root: str, common_dir: str, config: git_config.Config) -> bool:
     patterns = [os.path.expanduser(value).rstrip("/") for value in config.all_values(SETUP_EXCLUDE) if value]
-    places = [*layout.upwards(root), *layout.upwards(common_dir)]
-    spellings = [spelled for pattern in patterns for spelled in _spellings(pattern)]
-    return any(fnmatchcase(place, spelled) for spelled in spellings for place in places)
+    directories = [*layout.upwards(root), *layout.upwards(common_dir)]
+    globs = [path_glob for pattern in patterns for path_glob in _absolute_patterns(pattern)]
+    return any(fnmatchcase(directory, path_glob) for path_glob in globs for directory in directories)
 
 
-def _own_settings(config: git_config.Config, common_dir: str, env: Mapping[str, str]) -> list[git_config.ConfigEntry]:
+def _repository_settings(
+    config: git_config.Config, common_dir: str, env: Mapping[str, str]
+) -> list[git_config.ConfigEntry]:
+    """Return the entries that the repository and its submodules set, without the global and system entries."""
     own = [entry for entry in config.entries if entry.scope in ("local", "worktree")]
     return [*own, *_settings_of_submodules(common_dir, env)]
 
@@ -151,8 +175,8 @@ def _is_plain(entry: git_config.ConfigEntry) -> bool:
     return bool(_PLAIN_KEY.fullmatch(entry.key)) and not _REMOTE_HELPER.match(entry.value)
 
 
-def _spellings(pattern: str) -> set[str]:
-    """A pattern without a slash matches a directory's name at any depth."""
+def _absolute_patterns(pattern: str) -> set[str]:
+    """Turn an exclusion pattern into patterns for absolute paths. A relative pattern matches at any depth."""
     return {pattern, os.path.realpath(pattern)} if pattern.startswith("/") else {f"*/{pattern}"}
 
 
@@ -163,19 +187,19 @@ def _settings_of_submodules(common_dir: str, env: Mapping[str, str]) -> Iterator
 
 
 def _marks(env: Mapping[str, str]) -> dict[str, str]:
-    """By git dir, the name of a `LeftAlone`."""
+    """Return the stored marks: the name of a `LeftAlone` member for each common git dir."""
     marks = _FILE.read(_marks_file(env)).get("repositories")
     return marks if isinstance(marks, dict) else {}
 
 
 def _make_folder(env: Mapping[str, str]) -> str:
-    folder = os.path.dirname(_switch(env))
+    folder = os.path.dirname(_switch_file(env))
     for path in (os.path.dirname(folder), folder):
         os.makedirs(path, mode=0o700, exist_ok=True)
     return folder
 
 
-def _switch(env: Mapping[str, str]) -> str:
+def _switch_file(env: Mapping[str, str]) -> str:
     return f"{hub_process.state_dir(env)}/setup/on.json"
 
 

@@ -1,7 +1,8 @@
-"""Restore the spelling of paths for display.
+"""Restore the real letter case of paths, for display.
 
-With core.ignorecase, claims and events store paths folded to lower case, and JSON answers keep them so. Texts for
-people and agents look the real spelling up in the worktree, and for a deleted file in HEAD.
+With core.ignorecase, claims and events store paths "folded" to lower case, so ``README.md`` becomes ``readme.md``. JSON
+answers keep the folded form. Texts for users and agents should show the real spelling. We look it up in the worktree,
+or in HEAD if the file was deleted.
 """
 
 from __future__ import annotations
@@ -17,7 +18,8 @@ from synapse_git.base.errors import CheckoutError
 from synapse_git.repo import checkout, git
 from synapse_git.repo.checkout import Checkout
 
-# In a notice: a word with a dot or slash inside, or the last of a list of paths. Names of tasks and agents are left.
+# Finds the paths in a notice. A path is a word with a dot or slash inside, or the last word of a list of paths (before
+# ", which " or " in /"). Names of tasks and agents (after "-t ", "--to " or "task ") are skipped.
 _PATH_IN_NOTICE = re.compile(
     r"""(?<![^\s('])(?<!-t\ )(?<!--to\ )(?<!task\ )
     (?: [^\s,()']*[./][^\s,()']*[^\s,()'.:] | [^\s,()']+(?=,\ which\ |\ in\ /) )""",
@@ -26,13 +28,16 @@ _PATH_IN_NOTICE = re.compile(
 
 
 class Spelling:
-    """The paths of one checkout and its submodules. ``here``: None leaves all paths as they are."""
+    """A lookup of the real spelling of paths in one checkout and its submodules.
+
+    If ``here`` is None, all paths are left as they are.
+    """
 
     def __init__(self, here: Checkout | None) -> None:
         self._here = here.outer if here and here.folds() else None
         self._root = self._here.root if self._here else ""
         self._hints: dict[str, str] = {}
-        # By directory: its modification time, and its names by their folded form.
+        # Maps a directory to its modification time, and to its entries' real names by their folded names.
         self._listings: dict[str, tuple[int, dict[str, str]]] = {}
         self._committed: dict[str, dict[str, str]] = {}
 
@@ -41,58 +46,59 @@ class Spelling:
         return self._here is not None
 
     def add_hints(self, paths: Iterable[str]) -> None:
-        """Spellings to use for files that do not exist."""
+        """Add the real spellings of paths, to be used if the files exist neither on disk nor in HEAD."""
         self._hints |= self._by_folded(above for path in paths for above in repo_paths.upwards(path))
 
     @classmethod
     def at(cls, root: str, env: Mapping[str, str]) -> Spelling:
-        """For the checkout at ``root``, which may be gone."""
+        """Create a lookup for the checkout at ``root``. If that checkout is gone, paths are left as they are."""
         with suppress(CheckoutError):
             if root and os.path.isdir(root):
                 return cls(checkout.find(root, env))
         return cls(None)
 
     def of(self, path: str) -> str:
-        """``path``, relative to the root, as it is really spelled. Parts that are found nowhere stay as they are."""
+        """Return the real spelling of ``path``, which is relative to the root. Unknown parts stay as they are."""
         if self._here is None or not path or self._here.fold(path) != path:
             return path
         spelled = ""
         exists = True
         for folded in reversed([*repo_paths.upwards(path)][:-1]):
             name = os.path.basename(folded)
-            found = (self._on_disk(spelled).get(name) or self._in_head(spelled).get(name)) if exists else None
-            exists = found is not None
-            spelled = os.path.join(spelled, found or os.path.basename(self._hints.get(folded, name)))
+            real_name = (self._on_disk(spelled).get(name) or self._in_head(spelled).get(name)) if exists else None
+            exists = real_name is not None
+            spelled = os.path.join(spelled, real_name or os.path.basename(self._hints.get(folded, name)))
         return spelled
 
     def all(self, paths: Iterable[repo_paths.WirePath]) -> list[str]:
         return [self.of(repo_paths.from_wire(path)) for path in paths]
 
     def problem(self, problem: Mapping[str, Any]) -> dict[str, Any]:
-        """A problem document with its paths restored, for `texts.refusal`."""
+        """Return a copy of a problem document (the hub's JSON error) with its paths restored, for `texts.refusal`."""
         spelled = dict(problem)
         conflicts = problem.get("conflicts") or ()
         if conflicts and self._here:
             spelled["conflicts"] = [
-                one | {key: self.all(one[key]) for key in ("paths", "changed") if one.get(key)} for one in conflicts
+                conflict | {key: self.all(conflict[key]) for key in ("paths", "changed") if conflict.get(key)}
+                for conflict in conflicts
             ]
         if problem.get("unclaimed") and self._here:
             spelled["unclaimed"] = self.all(problem["unclaimed"])
-        # The hub's sentences name the first path that was refused: at their start or their end.
-        first = conflicts[0].get("changed") if conflicts else problem.get("unclaimed")
-        if first and "detail" in problem:
-            old = repo_paths.from_wire(first[0])
-            new = self.of(old)
-            if problem["detail"].startswith(repo_paths.show(old) + " "):
-                spelled["detail"] = repo_paths.show(new) + problem["detail"].removeprefix(repo_paths.show(old))
-            elif problem["detail"].endswith(" " + repo_paths.show(old)):
-                spelled["detail"] = problem["detail"].removesuffix(repo_paths.show(old)) + repo_paths.show(new)
-            if problem.get("fix", "").endswith(" " + texts.shell_path(old)):
-                spelled["fix"] = problem["fix"].removesuffix(texts.shell_path(old)) + texts.shell_path(new)
+        # The hub's sentences name the first refused path, either at their start or at their end.
+        refused_paths = conflicts[0].get("changed") if conflicts else problem.get("unclaimed")
+        if refused_paths and "detail" in problem:
+            folded = repo_paths.from_wire(refused_paths[0])
+            real = self.of(folded)
+            if problem["detail"].startswith(repo_paths.show(folded) + " "):
+                spelled["detail"] = repo_paths.show(real) + problem["detail"].removeprefix(repo_paths.show(folded))
+            elif problem["detail"].endswith(" " + repo_paths.show(folded)):
+                spelled["detail"] = problem["detail"].removesuffix(repo_paths.show(folded)) + repo_paths.show(real)
+            if problem.get("fix", "").endswith(" " + texts.shell_path(folded)):
+                spelled["fix"] = problem["fix"].removesuffix(texts.shell_path(folded)) + texts.shell_path(real)
         return spelled
 
     def notice(self, text: str) -> str:
-        """A notice of the hub, which is stored as text. Only letter case changes."""
+        """Restore the paths in the text of a notice from the hub. Only letter case changes."""
         return _PATH_IN_NOTICE.sub(lambda found: self._in_notice(found[0]), text) if self._here else text
 
     def _in_notice(self, word: str) -> str:
@@ -112,7 +118,7 @@ class Spelling:
     def _in_head(self, directory: str) -> dict[str, str]:
         if directory not in self._committed:
             self._committed[directory] = {}
-            # HEAD may not have the directory, and a path in lower case is better than no answer.
+            # HEAD may not have the directory. Ignore the error: showing a path in lower case is better than failing.
             with suppress(CheckoutError, ValueError):
                 tree = "HEAD:" + os.fsdecode(repo_paths.to_bytes(directory))
                 env = git.scrubbed(os.environ) | {"GIT_NO_LAZY_FETCH": "1"}
@@ -121,6 +127,7 @@ class Spelling:
         return self._committed[directory]
 
     def _by_folded(self, names: Iterable[str]) -> dict[str, str]:
+        """Map the folded form of each name to its real spelling."""
         if self._here is None:
             return {}
         spelled = (repo_paths.fold(name, case=False, compose=self._here.composes()) for name in names)

@@ -1,7 +1,8 @@
-"""Recognise and remove the temporary worktrees that `land` makes. This module starts no Git.
+"""Recognise and remove the temporary worktrees that our command `land` makes. This module does not run Git.
 
-Their names prove nothing: in a repository named ``synapse-git``, a user's worktree can have the same prefix.
-So `land` has Git lock each one with the reason `MARK`. That is the first file that Git writes in its git dir.
+Their names are not enough to recognise them: in a repository named ``synapse-git``, a user's worktree can have the same
+prefix. So `land` has Git lock each temporary worktree, with `MARK` as the reason. That lock is the first file that Git
+writes in the worktree's git dir.
 """
 
 from __future__ import annotations
@@ -17,19 +18,19 @@ MARK = "temporary worktree of synapse-git land"
 
 
 def is_marked(git_dir: str) -> bool:
-    """Is this the git dir of a temporary worktree?"""
+    """Return true if this is the git dir of a temporary worktree."""
     return checkout.lock_reason(git_dir) == MARK
 
 
 def is_at(root: str) -> bool:
-    """Is the checkout at ``root`` a temporary worktree? False for ''."""
+    """Return true if the checkout at ``root`` is a temporary worktree. ``root`` may be ''."""
     return bool(root) and is_marked(checkout.at(root))
 
 
 def remove_all(common_dir: str) -> None:
-    """Remove the temporary worktrees, also those of a landing that was killed. The caller has the landing lock."""
+    """Remove all temporary worktrees, including those of a killed `land`. The caller must hold the landing lock."""
     for git_dir in filter(is_marked, checkout.all_git_dirs(common_dir)[1:]):
-        # `git worktree remove` refuses a worktree whose creation was killed.
+        # Delete the files ourselves, because `git worktree remove` refuses a worktree whose creation was killed.
         with suppress(OSError):
             _remove_files(checkout.linked(git_dir), git_dir)
         shutil.rmtree(git_dir, ignore_errors=True)

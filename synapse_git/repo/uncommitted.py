@@ -1,4 +1,4 @@
-"""Ask Git about a worktree without side effects: no lock, no hook, no fetch."""
+"""Helpers for inspecting a worktree without side effects, and for naming its files on Git's command line."""
 
 from __future__ import annotations
 
@@ -10,31 +10,44 @@ from contextlib import suppress
 from synapse_git.base import repo_paths, texts
 from synapse_git.repo import git
 
-# Paths that are named on one command line.
+# A path that needs no `literal` magic in a pathspec.
 _PLAIN_PATH = re.compile(r"[\w.][\w./@+-]*")
+# How many paths one command line may name.
 _MOST_SPECS = 500
 
 
 def specs(paths: Collection[str]) -> list[str]:
-    """``paths`` as Git's command line takes them; none where they are too many for one, which means all."""
+    """Return literal pathspecs for ``paths``.
+
+    If there are too many for one command line, return no pathspecs, which makes Git consider all files.
+    """
     if len(paths) > _MOST_SPECS:
         return []
     return [f":(top,literal){os.fsdecode(repo_paths.to_bytes(path))}" for path in paths]
 
 
 def add_arguments(paths: Iterable[str]) -> str:
-    """Spell the arguments of a printed ``git add`` for exactly these files. It works in any folder of the worktree."""
+    """Return the arguments of a ``git add`` for exactly these files, quoted for printing.
+
+    The command works in any folder of the worktree.
+    """
     pathspecs = (f":/{path}" if _PLAIN_PATH.fullmatch(path) else f":(top,literal){path}" for path in paths)
     return " ".join(["add", *map(texts.shell, pathspecs)])
 
 
 def ask(root: str, arguments: Sequence[str]) -> bytes:
-    """What Git says about the worktree at ``root``, of which it runs no hook. Raises: CheckoutError."""
+    """Return Git's output for the worktree at ``root``. Git takes no lock, runs no hook and fetches nothing.
+
+    Raises: CheckoutError.
+    """
     return git.start(git.offline(root), *arguments).result()
 
 
 def directory_changed_at(full: bytes) -> float:
-    """When the nearest directory changed that a missing file was in: nothing else tells since when it is gone."""
+    """Estimate when the file at the path ``full`` was deleted, in Unix seconds.
+
+    The only evidence is the modification time of the nearest parent directory that still exists.
+    """
     while full := os.path.dirname(full):
         with suppress(OSError):
             return os.stat(full).st_mtime

@@ -1,7 +1,7 @@
-"""Worktrees that Git has a record of, and whose directory is not at the recorded path.
+"""Find "unseen" worktrees: Git has a record of them, but their directory is not at the recorded path.
 
 Such a worktree need not be gone. It may be on a disk that is not mounted, or belong to a container or a host that has
-the repository at another path. ``git worktree prune`` would delete its index and HEAD. This module starts no Git.
+the repository at another path. ``git worktree prune`` would delete its index and HEAD. This module does not run Git.
 """
 
 from __future__ import annotations
@@ -14,9 +14,12 @@ from synapse_git.repo import checkout, checkout_ids
 
 
 class Unseen(NamedTuple):
-    """``recorded``: the path that Git has; ``found_at``: where it lies in or beside the checkout, else ''.
+    """A worktree that is not at its recorded path.
 
-    ``is_locked``: ``git worktree prune`` leaves it alone.
+    Attributes:
+        recorded: the path that Git has recorded.
+        found_at: where we found the worktree instead, in or beside a checkout, or '' if we did not find it.
+        is_locked: the worktree is locked, so ``git worktree prune`` leaves it alone.
     """
 
     git_dir: str
@@ -26,8 +29,8 @@ class Unseen(NamedTuple):
 
 
 def of(common_dir: str) -> list[Unseen]:
-    """All such worktrees of the repository."""
-    tops = [os.path.dirname(common_dir)]
+    """List the unseen worktrees of the repository."""
+    search_dirs = [os.path.dirname(common_dir)]
     missing = {}
     for git_dir in checkout.all_git_dirs(common_dir)[1:]:
         try:
@@ -35,20 +38,20 @@ def of(common_dir: str) -> list[Unseen]:
         except OSError:
             continue
         if os.path.lexists(recorded + "/.git"):
-            tops.append(recorded)
+            search_dirs.append(recorded)
         else:
             missing[git_dir] = recorded
-    tops.append(os.path.dirname(tops[0]))
+    search_dirs.append(os.path.dirname(search_dirs[0]))
     return [
-        Unseen(git_dir, recorded, _search(git_dir, recorded, tops), os.path.lexists(git_dir + "/locked"))
+        Unseen(git_dir, recorded, _search(git_dir, recorded, search_dirs), os.path.lexists(git_dir + "/locked"))
         for git_dir, recorded in missing.items()
     ]
 
 
 def has_other_side(common_dir: str) -> bool:
-    """Do a host and a container share the repository? Raises: CheckoutError.
+    """Return true if a host and a container seem to share the repository. Raises: CheckoutError.
 
-    That shows if the other side has the guard too, or if the checkout is mounted by itself.
+    We can detect that if the other side has our guard too, or if the checkout is itself a mount point.
     """
     if os.path.ismount(common_dir) or os.path.ismount(os.path.dirname(common_dir)):
         return True
@@ -56,10 +59,13 @@ def has_other_side(common_dir: str) -> bool:
 
 
 def advice(common_dir: str, recorded: str) -> str:
-    """What to do about the worktree that is not at ``recorded``. The command in it touches no other worktree."""
-    for one in of(common_dir):
-        if one.recorded == recorded and one.found_at:
-            place = repo_paths.show(one.found_at)
+    """Return advice for the user about the worktree that is missing at ``recorded``.
+
+    The suggested command affects no other worktree.
+    """
+    for worktree in of(common_dir):
+        if worktree.recorded == recorded and worktree.found_at:
+            place = repo_paths.show(worktree.found_at)
             return f"It is at {place} here, and was made under another path, as in a container. Run the command there"
     return (
         "It may be in a container, or on a disk that is not mounted. "
@@ -67,19 +73,22 @@ def advice(common_dir: str, recorded: str) -> str:
     )
 
 
-def _search(git_dir: str, recorded: str, tops: list[str]) -> str:
-    """Try each tail of the recorded path below each of ``tops``, the longest tail first."""
+def _search(git_dir: str, recorded: str, search_dirs: list[str]) -> str:
+    """Return the path at which the worktree really is, or '' if it is not found.
+
+    For the recorded path ``/a/b/c``, this tries ``a/b/c``, then ``b/c``, then ``c`` in each of ``search_dirs``.
+    """
     parts = recorded.strip("/").split("/")
     for start in range(len(parts)):
-        for top in tops:
-            root = os.path.join(top, *parts[start:])
+        for directory in search_dirs:
+            root = os.path.join(directory, *parts[start:])
             if _points_to(root, git_dir):
                 return root
     return ""
 
 
 def _points_to(root: str, git_dir: str) -> bool:
-    """Does the ``.git`` file in ``root`` name ``git_dir``, by this path or by one that does not exist here?"""
+    """Return true if the ``.git`` file in ``root`` names ``git_dir``, possibly by a path that does not exist here."""
     target = layout.git_dir_of(root)
     if not target.endswith(f"/worktrees/{os.path.basename(git_dir)}"):
         return False

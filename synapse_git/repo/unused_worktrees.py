@@ -1,4 +1,4 @@
-"""Tell from Git's own files whether a linked worktree has been left behind."""
+"""Tell from Git's own files whether a linked worktree has been abandoned."""
 
 from __future__ import annotations
 
@@ -11,14 +11,15 @@ from synapse_git.repo import operations
 
 UNUSED_AFTER_S = 3 * 86_400.0
 
-# One of these is written by each checkout, commit, reset, stash or move. The reflog is left out: `git gc` rewrites it.
+# Each checkout, commit, reset, stash or move writes one of these files. The reflog is not listed, because `git gc`
+# rewrites it even in an unused worktree.
 _WRITTEN_BY_USE = ("index", "HEAD", "ORIG_HEAD", "COMMIT_EDITMSG", "gitdir")
 
 
 def is_unused(git_dir: str) -> bool:
-    """Is it a linked worktree in which Git has done nothing for three days, and has no operation in progress?
+    """Return true if Git has done nothing in this linked worktree for three days, and no operation is unfinished.
 
-    It reads only ``git_dir``, so the worktree may still have uncommitted files.
+    This reads only ``git_dir``, so the worktree may still have uncommitted files.
     """
     try:
         names = set(os.listdir(git_dir))
