@@ -1,7 +1,10 @@
-"""Find merges that Git makes without a conflict, and whose result is broken. Start reading in `finder`.
+"""Find "breaks": merges that Git makes without a conflict, but whose result is broken.
 
-Breaks are rare, and a false alarm makes an agent change working code. So nothing is reported in doubt, as for
-``order.total``, whose type is unknown. A break changes no exit status.
+For example, one branch removes a function while another branch adds a call to it. Start reading in `finder`.
 
-An outline gives a removed name as its position in a shared commit, because a hash of the name could be guessed.
+Breaks are rare, and a false alarm makes an agent change working code. So a doubtful case is not reported, such as a use
+of ``order.total`` where the type of ``order`` is unknown. A break never changes a command's exit status.
+
+Machines exchange summaries of their unmerged changes, called "outlines". An outline identifies a removed name by its
+position in a shared commit. It does not send a hash of the name, because the name could be guessed from the hash.
 """

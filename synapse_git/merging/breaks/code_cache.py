@@ -1,4 +1,4 @@
-"""Parse the versions of a repository's files, and keep the answers by version."""
+"""Parse versions of a repository's files, and cache the results for each version."""
 
 from __future__ import annotations
 
@@ -23,14 +23,17 @@ from synapse_git.repo import git
 
 _MAX_CHANGES = 10_000
 _MAX_ANSWERS = 2000
-# A syntax tree is large, and is needed only for the few questions that follow each other.
+# Syntax trees are large. Each is needed only for a few consecutive look-ups, so few are cached.
 _MAX_TREES = 4
 _MAX_LISTINGS = 16
 _MAX_WORD_SETS = 100
 
 
 class CodeCache:
-    """For one repository, and one thread at a time. Methods may raise `CheckoutError`."""
+    """The cached parse results of one repository. Use it from one thread at a time.
+
+    Methods may raise `CheckoutError`.
+    """
 
     def __init__(self, common_dir: str, contents: Contents) -> None:
         self.contents = contents
@@ -53,7 +56,7 @@ class CodeCache:
         return self.contents.read(version) or b""
 
     def files_with(self, commit: str, family: str, names: Collection[str]) -> Mapping[str, Sequence[str]]:
-        """For each name, the files of a language in ``commit`` that have it as a word."""
+        """Map each name to the files in ``commit`` that contain it as a whole word, in the language ``family``."""
         trim(self._files_with, _MAX_ANSWERS)
         if unknown := [name for name in names if (commit, family, name) not in self._files_with]:
             found = self._grep(commit, family, unknown)
@@ -65,15 +68,16 @@ class CodeCache:
         patterns = [word for name in names for word in ("-e", name)]
         files = [f"*{extension}" for extension in parsers.extensions(family)]
         env = {**git.scrubbed(os.environ), "GIT_NO_LAZY_FETCH": "1"}
-        words = ["--git-dir", self._common_dir, "grep", "--full-name", *options, *patterns, commit, "--", *files]
-        status, printed, errors = git.ask(["-C", self._common_dir, *words], env)
-        if status > 1 or errors:  # Git only warns of a file that a partial clone lacks
+        command = ["--git-dir", self._common_dir, "grep", "--full-name", *options, *patterns, commit, "--", *files]
+        status, printed, errors = git.ask(["-C", self._common_dir, *command], env)
+        # If a partial clone lacks a file, Git only prints a warning. Treat that as a failure too.
+        if status > 1 or errors:
             raise git.GitFailed(f"git grep failed: {errors}")
-        found = defaultdict[str, dict[str, None]](dict)
+        paths_by_name = defaultdict[str, dict[str, None]](dict)
         for line in repo_paths.from_bytes(printed).split(f"{commit}:")[1:]:
             path, _, name = line.removesuffix("\n").partition("\0")
-            found[name][path] = None
-        return found
+            paths_by_name[name][path] = None
+        return paths_by_name
 
     def _words(self, version: Version) -> frozenset[str]:
         return frozenset(changed_lines.WORD.findall(self.text(version).decode(errors="replace")))
@@ -85,11 +89,13 @@ class CodeCache:
         return self.text(version).replace(b"\r\n", b"\n").split(b"\n")
 
     def _landmarks(self, commit: str) -> Sequence[str]:
+        """Return the paths in ``commit`` that an import can lead to from anywhere, such as ``package.json``."""
         arguments = ["--git-dir", self._common_dir, "ls-tree", "-rz", "--full-tree", "--name-only", commit]
         printed = git.run(["-C", self._common_dir, *arguments], git.scrubbed(os.environ))
         return [path for path in repo_paths.from_bytes(printed).split("\0") if path.endswith(LANDMARKS)]
 
     def _specifiers(self, path: str, version: Version) -> set[str]:
+        """Return the patterns of the imports that the manifest at ``path`` makes possible."""
         return manifests.specifiers(path, self.text(version))
 
     def _changed_lines(self, family: str, old: Version, new: Version) -> ChangedLines:
@@ -104,7 +110,7 @@ class CodeCache:
         return None if content is None else parsers.source(path, content)
 
     def _declarations(self, path: str, version: Version) -> Declarations | None:
-        """None if the file does not parse. One that does not exist declares nothing."""
+        """Return what the file declares, or None if it does not parse. A missing file declares nothing."""
         if not version:
             return Declarations((), frozenset())
         source = self._source(path, version)
@@ -115,7 +121,7 @@ class CodeCache:
         return source.uses(names) if source else ()
 
     def _mentions(self, path: str, version: Version, name: str) -> Sequence[Mention] | None:
-        """None if the file has the word, and does not parse."""
+        """Return the mentions of ``name`` in the file, or None if the file contains the word but does not parse."""
         if not version:
             return ()
         if (words := self.words(version)) and name not in words:
@@ -126,7 +132,10 @@ class CodeCache:
         return [*source.mentions([name])]
 
     def _repeated_in_merge(self, path: str, base: Version, ours: Version, theirs: Version) -> frozenset[str]:
-        """The identities that Git's merge of the file defines more than once. None at all if the merge conflicts."""
+        """Merge the file with Git, and return each `Definition.identity` that occurs more than once in the result.
+
+        The set is empty if the merge conflicts.
+        """
         texts = {"ours": self.text(ours), "base": self.text(base), "theirs": self.text(theirs)}
         if texts["ours"] == texts["theirs"]:
             return frozenset()

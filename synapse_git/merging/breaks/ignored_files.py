@@ -1,4 +1,7 @@
-"""Does a side's ``.gitignore`` match a path? The side may have no worktree in which to ask Git."""
+"""Check whether the ``.gitignore`` files of one version of a project match a path.
+
+Git cannot be asked, because that version may not be checked out in any worktree.
+"""
 
 from __future__ import annotations
 
@@ -12,13 +15,16 @@ _parse = lru_cache(32)(ignore_patterns.parse)
 
 
 def is_ignored(files: ProjectFiles, path: str) -> bool:
-    """It is also if a directory above it is. Raises: CheckoutError."""
+    """Return true if ``path`` or a directory above it is ignored. Raises: CheckoutError."""
     above = [f"{directory}/" for directory in directories(path) if directory]
     return any(_matches(files, entry) for entry in (*above, path))
 
 
 def _matches(files: ProjectFiles, entry: str) -> bool:
-    """The nearest file with a matching pattern decides. A directory ends in a slash."""
+    """Return true if the nearest ``.gitignore`` with a matching pattern ignores ``entry``.
+
+    If ``entry`` is a directory, it must end in a slash.
+    """
     for directory in directories(entry.removesuffix("/")):
         content = files.read(posixpath.join(directory, ".gitignore")).removeprefix(b"\xef\xbb\xbf")
         if content:

@@ -1,4 +1,9 @@
-"""Judge the uses that no import leads to: members, scripts' globals, and Rust's macros and inline modules."""
+"""Decide whether a removal breaks a new use that cannot be traced to its definition through imports.
+
+Such uses include members (``self.total``), the globals of JavaScript scripts, and Rust's macros and inline modules. Of
+the two sides of a merge, ``remover`` has removed the definition, and ``user`` has added the use. An "owner" is the
+class or type that a member belongs to.
+"""
 
 from __future__ import annotations
 
@@ -13,12 +18,13 @@ _OWN_CRATE = ("crate", "self", "super")
 
 
 def is_lost(remover: Remover, removal: Removal, user: SideCode, change: SideFile, use: Use) -> bool:
-    """Does the removal break this new use in a file of ``user``? Raises: CheckoutError."""
+    """Return true if ``removal`` breaks this new use in a file of ``user``. Raises: CheckoutError."""
     definition, after = removal.definition, user.after(change)
     if definition is None or definition.is_import or after is None:
         return False
     defining = user.after(user.change(removal.path))
-    if defining is None or not defining.named(use.name):  # then the merge changes nothing
+    # If the using side's own version of the file lacks the name too, the merge changes nothing.
+    if defining is None or not defining.named(use.name):
         return False
     case = _Case(user, change, after, use, removal.path)
     if not case.may_mean(definition) or user.defines_anew(use.name):
@@ -29,7 +35,7 @@ def is_lost(remover: Remover, removal: Removal, user: SideCode, change: SideFile
 
 
 class _Case:
-    """One use, and the ``path`` of a removed definition of its name."""
+    """One use of a name, together with the ``path`` of the file from which a definition of that name was removed."""
 
     def __init__(self, user: SideCode, change: SideFile, after: Declarations, use: Use, path: str) -> None:
         self._user = user
@@ -38,37 +44,41 @@ class _Case:
         self._use = use
         self._path = path
         self._family = parsers.family(path)
-        self._around = after.around(use.row)
+        self._enclosing = after.around(use.row)
 
     def may_mean(self, definition: Definition) -> bool:
+        """Return true if the use may refer to ``definition``."""
         use, after = self._use, self._after
         if use.form is Form.OWN:
-            return not after.has_every_member and self._knows_owner(definition)
+            return not after.has_every_member and self._may_be_instance_of_owner(definition)
         if use.module:
             return self._may_be_in_module(definition.owner)
-        if definition.owner:  # only Java reaches a member without `this`
-            return self._family == "Java" and self._knows_owner(definition)
+        # Only Java can refer to a member without `this` or `self`.
+        if definition.owner:
+            return self._family == "Java" and self._may_be_instance_of_owner(definition)
         if self._family == "Rust":
             return all(module.startswith(_OWN_CRATE) for module in after.wildcards)
         # A script without imports shares its names with other scripts.
         return self._family == "JavaScript" and not after.imports and not definition.is_importable
 
     def is_on(self, owner: str) -> bool:
-        """Is it certain that the member is looked up in this very type, or in a subclass without it?"""
+        """Return true if the member is certainly looked up in the type ``owner``, or in a subclass that inherits it."""
         types = {self._use.module.rpartition(".")[2]}
         if not self._use.module:
-            types = {found.owner for found in self._around if found.owner}
+            types = {found.owner for found in self._enclosing if found.owner}
             types = types.union(*map(self._after.bases, types))
         providers = {found.owner for found in self._after.named(self._use.name)}
         if owner not in types or providers & (types - {owner}):
             return False
         if self._family == "Go" or self._change.old_path == self._path:
             return True
-        if self._family == "Java" and self._use.module:  # `may_mean` has resolved it
+        # `may_mean` has already checked that the module resolves to the file of the definition.
+        if self._family == "Java" and self._use.module:
             return True
         return (self._path, owner) in self._user.bindings.in_file(self._change.path, owner).links
 
     def _may_be_in_module(self, owner: str) -> bool:
+        """Return true if the module that the use names may contain the definition. This covers only Java and Rust."""
         module, resolver = self._use.module, self._user.bindings.resolver
         if self._family == "Java":
             return self._path in resolver.resolve(self._change.path, module)
@@ -77,8 +87,8 @@ class _Case:
         head = module.partition(".")[0]
         return head in (*_OWN_CRATE, owner, parsers.module_name(self._path)) or head in resolver.crates
 
-    def _knows_owner(self, definition: Definition) -> bool:
-        """Could ``self`` be of the class that had the member, or of a subclass?"""
+    def _may_be_instance_of_owner(self, definition: Definition) -> bool:
+        """Return true if ``self`` could be an instance of the class that had the member, or of a subclass."""
         is_special = definition.name.startswith("__") and definition.name.endswith("__")
         if not definition.owner or is_special:
             return False
@@ -89,8 +99,8 @@ class _Case:
         return bool(self._user.code.mentions(self._change.path, self._change.new, definition.owner))
 
     def _has_other_base(self, owner: str) -> bool:
-        """Could the class around the use inherit the member from another class than ``owner``?"""
-        around = [found.name for found in self._around]
+        """Return true if the class around the use could inherit the member from a class other than ``owner``."""
+        around = [found.name for found in self._enclosing]
         if owner in around:
             return False
         bases = set[str]().union(*map(self._after.foreign_bases, around)) - self._after.foreign_bases(owner)

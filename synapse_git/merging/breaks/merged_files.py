@@ -1,4 +1,8 @@
-"""The files that a merge of two sides would have. Declarations are merged, and no text."""
+"""Predict the files that a merge of two branches or worktrees would have, so that imports can be resolved in them.
+
+Only the files' declarations are merged, not their text. ``remover`` is the side that may have removed names, and
+``user`` is the side that may have added uses of them.
+"""
 
 from __future__ import annotations
 
@@ -15,17 +19,21 @@ from synapse_git.merging.outlines import directory_renames
 
 
 class MergedFiles:
-    """A `ProjectFiles`: those of ``user`` with the changes of ``remover``."""
+    """A `ProjectFiles` that has the files of ``user``, with the changes of ``remover`` applied."""
 
     def __init__(self, remover: Remover, user: SideCode) -> None:
         self._remover = remover
         self._side = remover.side
         self._user = user
-        self._carried: dict[str, str] = {}
+        # For the files that move with a renamed directory: maps the path after the merge to the path in `user`.
+        self._original_paths: dict[str, str] = {}
         self._new_directory = cache(partial(directory_renames.new_name, user.code.contents, self._side))
 
     def place(self, change: SideFile) -> str:
-        """Where the merge has a file of the user. '' if it is deleted, which Git reports itself."""
+        """Return the path that a file of ``user`` has after the merge.
+
+        Return '' if ``remover`` has deleted the file. Git reports that conflict itself.
+        """
         if self._is_deleted(change.old_path):
             file = self._side.file(change.old_path)
             return from_wire(file.renamed) if file else ""
@@ -33,7 +41,7 @@ class MergedFiles:
         if not self._new_directory(directory):
             return change.path
         path = posixpath.normpath(posixpath.join(self._new_directory(directory), name))
-        self._carried[path] = change.path
+        self._original_paths[path] = change.path
         return path
 
     def has(self, path: str) -> bool:
@@ -42,7 +50,7 @@ class MergedFiles:
         return self._is_added(path) or self._user.has(path)
 
     def read(self, path: str) -> bytes:
-        """Of a file that both have changed, this is the remover's version."""
+        """Return the file's content. If both sides have changed the file, return the version of ``remover``."""
         theirs = self._remover.read(path) if path in self._side.paths else None
         return self._user.read(path) if theirs is None else theirs
 
@@ -54,18 +62,19 @@ class MergedFiles:
         return [*self._user.landmarks(), *self._side.added]
 
     def declarations(self, path: str) -> Declarations | None:
+        """Merge both sides' declarations of the file. Return None if one of the versions does not parse."""
         if self._is_added(path) and (file := self._side.file(path)) and file.renamed:
             path = from_wire(file.renamed)
-        change = self._user.change(self._carried.get(path, path))
+        change = self._user.change(self._original_paths.get(path, path))
         ours = self._user.after(change)
         if change.old_path not in self._side.paths:
             return ours
         base, theirs = self._remover.versions(change.old_path)
         if base is None or ours is None or theirs is None:
             return None
-        before = {definition.binding for definition in base.definitions}
-        dropped = before - {definition.binding for definition in theirs.definitions}
-        definitions = [added for added in theirs.definitions if added.binding not in before]
+        base_bindings = {definition.binding for definition in base.definitions}
+        dropped = base_bindings - {definition.binding for definition in theirs.definitions}
+        definitions = [added for added in theirs.definitions if added.binding not in base_bindings]
         for definition in ours.definitions:
             if definition.binding not in dropped or definition.row in change.lines.added_rows:
                 definitions.append(definition)

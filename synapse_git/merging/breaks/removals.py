@@ -1,4 +1,8 @@
-"""The definitions and modules that a side has removed."""
+"""Describe the definitions and modules that one side of a merge has removed.
+
+A "side" is a branch or worktree, and its "base" is the commit that it is compared with. `LocalRemover` implements
+`Remover` for a side on this machine, and `PeerRemover` for a side on another machine.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +16,12 @@ from synapse_git.merging.outlines.sides import Side
 
 
 class Removal(NamedTuple):
-    """``path``: in the side's base. ``definition``: None for a module, a wildcard or a manifest's entry."""
+    """A name or module that a side has removed.
+
+    Attributes:
+        path: the file that had the name, as it is called in the side's base.
+        definition: None if the side has removed a module, a wildcard import or an entry of a manifest.
+    """
 
     name: str
     path: str
@@ -21,41 +30,42 @@ class Removal(NamedTuple):
 
 
 class Remover(Protocol):
-    """A side, as far as it has removed names. Methods may raise `CheckoutError`."""
+    """Answers questions about the names that one side has removed. Methods may raise `CheckoutError`."""
 
     @property
     def side(self) -> Side: ...
 
     @property
     def words(self) -> Collection[str]:
-        """The names for which `removals` may have an answer."""
+        """The names for which `removals` may return something."""
 
     @property
     def rewired(self) -> Sequence[str]:
-        """As in `SideCode`."""
+        """The files that have lost a wildcard import, and deleted entry files such as ``index.js``."""
 
     @property
     def lost_specifiers(self) -> Mapping[str, str]:
-        """As in `SideCode`."""
+        """The import patterns that a manifest such as package.json no longer offers, mapped to the manifest's path."""
 
     def removals(self, name: str) -> Sequence[Removal]: ...
 
     def removal_in(self, path: str, name: str) -> Removal | None:
-        """The top-level definition or import of that name which a file has lost."""
+        """Return the removal of the top-level definition or import ``name`` from the file, if there is one."""
 
     def read(self, path: str) -> bytes | None:
-        """None if the side's text is not on this machine."""
+        """Return the side's version of the file, or None if its text is not on this machine."""
 
     def versions(self, path: str) -> tuple[Declarations | None, Declarations | None]:
-        """What a file declares in the base, and on this side as far as that is known."""
+        """Return what the file declares in the base, and what it is known to declare on this side."""
 
     def is_certain(self, removal: Removal, missing: Binding) -> bool:
-        """Is enough known of the searched files to say that none has gained the name?"""
+        """Return true if we know enough to say that none of the files searched for ``missing`` has gained the name."""
 
     def has_left_its_type(self, removal: Removal) -> bool:
-        """Is it certain that a member has not only moved, as to a base or into the constructor?"""
+        """Return true if the member is certainly gone, and has not just moved to a base class or the constructor."""
 
     def is_gone_everywhere(self, removal: Removal) -> bool:
-        """Has none of the side's code in that language the name any more?"""
+        """Return true if the name no longer occurs in any of the side's code in that language."""
 
-    def successor(self, removal: Removal) -> Successor: ...
+    def successor(self, removal: Removal) -> Successor:
+        """Return the new name and the new file of what was removed, as far as they are known."""

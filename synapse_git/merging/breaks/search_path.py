@@ -1,4 +1,7 @@
-"""Python's search path is not in the repository, so a moved module may still be found."""
+"""Guess whether an import of a deleted Python module may still work, because the module has only moved.
+
+The repository does not record Python's search path, so the answer cannot be certain.
+"""
 
 from __future__ import annotations
 
@@ -10,12 +13,13 @@ from synapse_git.languages.imports.resolver import SOURCE_ROOTS, relative_target
 
 
 def may_be_replaced(files: ProjectFiles, added: Iterable[str], importer: str, module: str, deleted: str) -> bool:
-    """Could one of the ``added`` files satisfy an import of the ``deleted`` one?"""
+    """Return true if one of the ``added`` files could satisfy an import that used to find the file ``deleted``."""
     stems = [posixpath.splitext(path)[0] + "/" for path in added]
     if module.startswith("."):
         return any(stem.startswith(f"{relative_target(importer, module)}/") for stem in stems)
     wanted = f"{module.replace('.', '/')}/"
-    # A script finds the module beside it by itself. Any other importer's search path may have changed too.
+    # A script finds a module in its own directory without any configuration. Any other importer relies on a search
+    # path, which may have been changed along with the move.
     was_beside = posixpath.dirname(importer) == posixpath.dirname(deleted)
     for stem in stems:
         for root in directories(stem):

@@ -1,4 +1,8 @@
-"""The code that one side has changed, by the words on its changed lines."""
+"""Index the source code that one side of a merge has changed, by the words on its changed lines.
+
+A "side" is a branch or worktree, and its "base" is the commit that it is compared with. The search for broken merges
+uses this index to parse only the files that could matter.
+"""
 
 from __future__ import annotations
 
@@ -21,12 +25,15 @@ from synapse_git.merging.breaks.code_cache import CodeCache
 from synapse_git.merging.outlines.contents import MissingBlob, Version
 from synapse_git.merging.outlines.sides import LocalSide
 
-# Each file that a partial clone lacks costs two processes.
+# Stop after this many files that a partial clone lacks, because each of them costs two processes.
 _MAX_MISSING = 20
 
 
 class SideFile(NamedTuple):
-    """``old`` is the base's version of ``old_path``, and ``new`` the side's version of ``path``."""
+    """One file, in the base and on the side.
+
+    ``old`` is the base's version of ``old_path``, and ``new`` is the side's version of ``path``.
+    """
 
     old_path: str
     path: str
@@ -36,7 +43,10 @@ class SideFile(NamedTuple):
 
 
 class SideCode:
-    """Also the side's `ProjectFiles`. Nothing is read before it is asked for. Methods may raise `CheckoutError`."""
+    """The source code of one side, and its changes. It also implements `ProjectFiles`.
+
+    Files are read only when they are needed. Methods may raise `CheckoutError`.
+    """
 
     def __init__(self, code: CodeCache, side: LocalSide) -> None:
         self.code = code
@@ -69,7 +79,11 @@ class SideCode:
 
     @cached_property
     def rewired(self) -> Sequence[str]:
-        """The files that have lost a wildcard, or are gone and were imported by another name than theirs."""
+        """The files whose change can break an import that contains none of the removed words.
+
+        Such a file has lost a wildcard import, or it is deleted and was not imported by its own name, like
+        ``index.js``.
+        """
         found = []
         for path, lines in self._lines.items():
             is_root_package = path.endswith(".go") and "/" not in path
@@ -80,7 +94,7 @@ class SideCode:
 
     @cached_property
     def lost_specifiers(self) -> Mapping[str, str]:
-        """The patterns of imports that a manifest no longer offers, each with its path."""
+        """The import patterns that a manifest such as package.json no longer offers, mapped to the manifest's path."""
         lost: dict[str, str] = {}
         for path in self.manifests:
             before = self.code.specifiers(path, self.in_base(path))
@@ -91,12 +105,12 @@ class SideCode:
 
     @cached_property
     def paths_by_added_word(self) -> Mapping[str, Sequence[str]]:
-        """The files that have each word on an added line."""
+        """For each word, the files that have it on an added line."""
         return _by_word({path: lines.added_words for path, lines in self._lines.items()})
 
     @cached_property
     def lost(self) -> Mapping[str, Sequence[str]]:
-        """The files that may have lost a definition of each word, or that were a module of that name."""
+        """For each word, the files that may have lost a definition of it, and the deleted modules of that name."""
         words = {}
         for path, lines in self._lines.items():
             words[path] = lines.lost if self.side.version(path) else lines.lost | {module_word(path)}
@@ -104,12 +118,12 @@ class SideCode:
 
     @cached_property
     def reshaped(self) -> Mapping[str, Sequence[str]]:
-        """The files in which each function may have other parameters."""
+        """For each function name, the files in which the function's parameters may have changed."""
         return _by_word({path: lines.reshaped for path, lines in self._lines.items()})
 
     @cached_property
     def by_scope(self) -> Mapping[str, Sequence[str]]:
-        """The changed files by what shares their top-level names: the file itself, or in Go its directory."""
+        """The changed files, grouped by the scope of their top-level names: the file itself, or in Go its directory."""
         return _by_word({path: [posixpath.dirname(path) if path.endswith(".go") else path] for path in self.paths})
 
     def added_words(self, path: str) -> frozenset[str]:
@@ -125,63 +139,69 @@ class SideCode:
         return self.code.declarations(change.path, change.new)
 
     def _new_definitions(self, change: SideFile) -> list[Definition]:
-        """Those that the base's version of the file lacks, by row."""
+        """Return the definitions that the base's version of the file lacks, sorted by row."""
         before, after = self.before(change), self.after(change)
         if before is None or after is None:
             return []
-        known = {(one.owner, one.name, one.identity) for one in before.definitions}
+        known = {(old.owner, old.name, old.identity) for old in before.definitions}
         added = [new for new in after.definitions if (new.owner, new.name, new.identity) not in known]
         return sorted(added, key=lambda new: new.row)
 
     def new_uses(self, change: SideFile, names: frozenset[str]) -> Iterator[Use]:
-        """The uses on added lines, if the file has more uses of that kind than before."""
+        """Yield the uses of ``names`` on added lines, if the file now has more uses of the same kind than before."""
         wanted = names & change.lines.added_words
         if not wanted or self.after(change) is None or self.before(change) is None:
             return
-        earlier = Counter(map(_kind, self.code.uses(change.old_path, change.old, wanted)))
+        old_counts = Counter(map(_kind_of_use, self.code.uses(change.old_path, change.old, wanted)))
         uses = self.code.uses(change.path, change.new, wanted)
-        more = Counter(map(_kind, uses)) - earlier
+        increased = Counter(map(_kind_of_use, uses)) - old_counts
         for use in uses:
             time_limit.check()
-            is_added = _kind(use) in more and use.row in change.lines.added_rows
-            if is_added and (_kind(use) not in earlier or self._is_in_diff(change, use.row)):
+            is_added = _kind_of_use(use) in increased and use.row in change.lines.added_rows
+            if is_added and (_kind_of_use(use) not in old_counts or self._is_in_diff(change, use.row)):
                 yield use
 
     def _is_in_diff(self, change: SideFile, row: int) -> bool:
-        """`ChangedLines` goes by text, so it cannot tell an added line from an equal old one."""
+        """Return true if the file's diff adds the line at ``row``.
+
+        `ChangedLines` compares only the text of lines, so it cannot tell an added line from an identical old line.
+        """
         diff = self.code.contents.diff(self.in_base(change.old_path), change.new)
         places = diff.places if diff else ()
         index = bisect_right(places, row, key=lambda place: place[1])
         return index < len(places) and places[index][0] <= row
 
     def _defines_anew(self, name: str) -> bool:
-        """Does a line that it adds define the name? True in doubt."""
+        """Return true if a line that the side adds defines ``name``, or if that is unknown."""
         for path in self.paths_by_added_word.get(name, ()):
             change = self.change(path)
             mentions = self.code.mentions(path, change.new, name)
             if mentions is None:
                 return True
             if any(
-                one.role is Role.OFFERS and one.name == name and one.row in change.lines.added_rows for one in mentions
+                mention.role is Role.OFFERS and mention.name == name and mention.row in change.lines.added_rows
+                for mention in mentions
             ):
                 return True
         return False
 
     @cached_property
     def _lines(self) -> dict[str, ChangedLines]:
-        """Without regard to renames, which are costly to find."""
-        found, missing = {}, 0
+        """The changed lines of each source file. Renames are not followed, because finding them is slow."""
+        by_path, missing_count = {}, 0
         for path in self.paths:
             try:
-                found[path] = self.code.changed_lines(parsers.family(path), self.in_base(path), self.side.version(path))
+                by_path[path] = self.code.changed_lines(
+                    parsers.family(path), self.in_base(path), self.side.version(path)
+                )
             except MissingBlob:
-                missing += 1
-            if missing == _MAX_MISSING:
+                missing_count += 1
+            if missing_count == _MAX_MISSING:
                 break
-        return found
+        return by_path
 
     def _change(self, path: str) -> SideFile:
-        """``path``: the old or the new name of any file, also of an unchanged one."""
+        """Return the change of a file, following a rename. ``path`` is its old or new name. It may be unchanged."""
         old_path = new_path = path
         if path in self.side.paths and self.side.letter(path) in "AD" and (file := self.side.file(path)):
             if file.kind == "moved":
@@ -193,16 +213,17 @@ class SideCode:
 
 
 def module_word(path: str) -> str:
-    """A word that every import of this file has."""
+    """Return a word that appears in every import of this file, such as ``cart`` for shop/cart.py."""
     word = WORD.search(parsers.module_name(path))
     return word[0] if word else ""
 
 
-def _kind(use: Use) -> object:
+def _kind_of_use(use: Use) -> object:
     return use.name, use.form, use.module, use.call
 
 
 def _by_word(words: Mapping[str, Collection[str]]) -> dict[str, list[str]]:
+    """Invert a mapping from paths to words."""
     found: dict[str, list[str]] = {}
     for path, in_file in words.items():
         for word in in_file:

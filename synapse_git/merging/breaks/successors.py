@@ -1,4 +1,8 @@
-"""Find out what has become of a definition or a module that a side has removed."""
+"""Find out whether a removed definition or module was really renamed or moved.
+
+The report of a broken merge can then give the new name or file. A "side" is the branch or worktree that made the
+removal, and its "base" is the commit that it is compared with.
+"""
 
 from __future__ import annotations
 
@@ -23,18 +27,19 @@ _MIN_DISTINCTIVE_WORDS = 12
 
 
 class Successor(NamedTuple):
-    """Its new name and its new file. Each is '' if it is the same, or not known."""
+    """The new name and the new file of a removed definition or module. Each is '' if unchanged or unknown."""
 
     name: str = ""
     path: str = ""
 
 
 def of_module(contents: Contents, side: Side, path: str) -> Successor:
-    """``path``: a file that ``side`` no longer has. Raises: CheckoutError."""
+    """Return where the file ``path``, which ``side`` no longer has, was moved. Raises: CheckoutError."""
     file = side.file(path)
     if file and file.renamed:
         return Successor(path=from_wire(file.renamed))
-    # An empty file is similar to none, but moves with its directory.
+    # Renames are detected by similar content, which fails for an empty file. Check whether its whole directory has
+    # moved.
     directory, name = posixpath.split(path)
     new_directory = directory_renames.new_name(contents, side, directory)
     new_path = posixpath.join(new_directory or "", name)
@@ -42,19 +47,21 @@ def of_module(contents: Contents, side: Side, path: str) -> Successor:
 
 
 def find(changes: SideCode, path: str, definition: Definition) -> Successor:
-    """``definition``: one in the base's ``path``. Raises: CheckoutError."""
+    """Return what has become of ``definition``, which the base has in ``path``. Raises: CheckoutError."""
     change = changes.change(path)
     new_path = change.path if change.path != path else ""
     after = changes.after(change)
     if new_path and after and after.named(definition.name):
         return Successor(path=new_path)
-    if definition.name == "default":  # many files have one
+    # Many files have a default export, so finding one in another file proves nothing.
+    if definition.name == "default":
         return Successor()
     for other in changes.paths_by_added_word.get(definition.name, ()):
         for new in changes.new_definitions(changes.change(other)):
             if (new.owner, new.name) == (definition.owner, definition.name) and not new.is_import and other != path:
                 return Successor(path=other)
-    if definition.is_import:  # another import names another thing
+    # A similar import with another name refers to something else. It is not a rename.
+    if definition.is_import:
         return Successor()
     similar = _most_similar(changes, change, definition)
     if similar and _is_rename(changes, change, definition, similar):
@@ -63,7 +70,10 @@ def find(changes: SideCode, path: str, definition: Definition) -> Successor:
 
 
 def _most_similar(changes: SideCode, change: SideFile, old: Definition) -> Definition | None:
-    """None unless one new name is closer than all others, and close enough."""
+    """Return the new definition whose text is most like ``old``.
+
+    Return None if no definition is similar enough, or if several names are equally similar.
+    """
     old_words = _words(changes, change.old, old)
     similarities: dict[Definition, float] = {}
     added = changes.new_definitions(change)
@@ -79,18 +89,22 @@ def _most_similar(changes: SideCode, change: SideFile, old: Definition) -> Defin
 
 
 def _is_rename(changes: SideCode, change: SideFile, old: Definition, new: Definition) -> bool:
-    """Is there more evidence than that two short definitions are similar?"""
+    """Return true if there is enough evidence that ``old`` was renamed to the similar definition ``new``.
+
+    Similarity is enough for long definitions, but not for short ones.
+    """
     if len(_words(changes, change.old, old)) >= _MIN_DISTINCTIVE_WORDS:
         return True
     if len(old.rows) > 1:
         for hunk in changes.code.hunks(change.old, change.new):
             if hunk.first <= old.row < hunk.after and hunk.starts <= new.row < hunk.starts + len(hunk.text):
                 return True
-    return _count_replacements(changes, old.name, new.name) > 1  # the definition itself is one
+    # The definition's own line accounts for one replacement, so require a second.
+    return _count_replacements(changes, old.name, new.name) > 1
 
 
 def _count_replacements(changes: SideCode, old_name: str, new_name: str) -> int:
-    """The number of changed lines that differ only by the new name."""
+    """Count the changed lines whose only change is that ``old_name`` became ``new_name``."""
     word = re.compile(rb"(?<![\w$])%s(?![\w$])" % re.escape(old_name.encode()))
     count = 0
     for path in changes.paths_by_added_word.get(new_name, ())[:_MAX_CANDIDATES]:
@@ -102,6 +116,6 @@ def _count_replacements(changes: SideCode, old_name: str, new_name: str) -> int:
 
 
 def _words(changes: SideCode, version: Version, definition: Definition) -> list[bytes]:
-    """The text of a definition, without its name."""
+    """Return the words of a definition, with its name replaced by an underscore."""
     lines = changes.code.lines(version)[definition.rows.start : definition.rows.stop]
     return b" ".join(lines).replace(definition.name.encode(), b"_").split()[:_MAX_WORDS]

@@ -1,4 +1,4 @@
-"""Limit the time of a search for breaks. One deadline stops both Git and our own loops."""
+"""Limit how long the search for broken merges may take. The same deadline stops Git commands and our own loops."""
 
 from __future__ import annotations
 
@@ -9,7 +9,9 @@ from contextlib import contextmanager
 from synapse_git.repo import git
 
 PAIR_S = 10.0
+"""The seconds allowed for comparing one pair of branches or worktrees."""
 SEARCH_S = 20.0
+"""The seconds allowed for all pairs together."""
 
 
 class TimeLimit:
@@ -20,7 +22,10 @@ class TimeLimit:
 
     @contextmanager
     def pair(self) -> Iterator[None]:
-        """Set the deadline for two sides. It leaves the caller half of an earlier deadline."""
+        """Set the deadline for comparing one pair.
+
+        If the caller already has a deadline, use at most half of the time that remains.
+        """
         began = time.monotonic()
         try:
             with git.deadline(min(PAIR_S, SEARCH_S - self._spent_s, git.time_left() / 2)):
@@ -30,6 +35,6 @@ class TimeLimit:
 
 
 def check() -> None:
-    """Raises: GitTimeout, once the deadline has passed."""
+    """Raise `GitTimeout` if the deadline has passed."""
     if not git.time_left():
         raise git.GitTimeout("the search for breaks took too long")
