@@ -1,4 +1,7 @@
-"""Each agent's task and state, as the views show them."""
+"""Take a snapshot of each agent's task and state, for views such as `status`.
+
+A "turn" is an agent's work on one prompt.
+"""
 
 from __future__ import annotations
 
@@ -11,11 +14,16 @@ from synapse_git.agents.known_actors import KnownActors, WorkState
 
 
 class AgentState(NamedTuple):
-    """``state`` is '' for a person, and for an agent whose hooks have told of no turn.
+    """The task and state of one agent.
 
-    ``task``: as it is shown. ``first_prompt``: the start of it. ``question``: what its program waits with.
-    ``is_hidden``: it is idle and has never called a tool, like the chats in which editors make up titles.
-    ``activity``: what advice must go by. An agent that waits has the ``state`` idle, and views add its waits.
+    Attributes:
+        task: the current task, as it is displayed.
+        state: '' for a user, and for an agent whose hooks have not reported any turn.
+        first_prompt: the start of the agent's first prompt.
+        question: the question, if any, with which the agent's program is waiting for the user.
+        is_hidden: the agent is idle and has never called a tool, like the chats that editors start to generate titles.
+        activity: use this field, not ``state``, to choose advice. An agent that waits for a claim has the ``state``
+            "idle", and views display its wait separately.
     """
 
     task: str = ""
@@ -27,40 +35,42 @@ class AgentState(NamedTuple):
 
     @property
     def is_idle_or_ended(self) -> bool:
-        """Would a wait for this agent be in vain?"""
+        """Return true if the agent is idle or has ended, so that waiting for it would be pointless."""
         return self.state == "ended" or self.activity is WorkState.IDLE
 
 
 @dataclass(frozen=True)
 class AgentStates:
-    """A snapshot, by the names of sessions."""
+    """A snapshot of the agents' states, by session name."""
 
     known: Mapping[str, AgentState] = field(default_factory=dict)
 
     def of(self, name: str) -> AgentState:
-        """A subagent has its session's."""
+        """Return the state of the agent ``name``. A subagent has the state of its session."""
         return self.known.get(agent_names.session_of(name), AgentState())
 
 
 def read(env: Mapping[str, str], actors: KnownActors | None = None) -> AgentStates:
-    """Take a snapshot. Without the hub's ``actors``, waits and subagents are unknown.
+    """Take a snapshot. Waits and subagents are known only if the hub (our server) passes its own ``actors``.
 
     Raises: HubUnreachable, if the sessions are stored in a newer format.
     """
     actors = actors or KnownActors(env)
-    known = {}
+    states = {}
     for session in agent_names.sessions(env):
-        found = agent_tasks.of(env, session.name)
+        record = agent_tasks.of(env, session.name)
         if session.is_over():
-            known[session.name] = AgentState(found.shown, "ended", found.task) if found else AgentState(state="ended")
-        elif found:
+            states[session.name] = (
+                AgentState(record.shown, "ended", record.task) if record else AgentState(state="ended")
+            )
+        elif record:
             activity = actors.activity(session.name)
-            known[session.name] = AgentState(
-                found.shown,
+            states[session.name] = AgentState(
+                record.shown,
                 "working" if actors.is_at_work(session.name) else "idle",
-                found.task,
-                found.question,
-                is_hidden=found.only_talked and activity is WorkState.IDLE and not found.failed,
+                record.task,
+                record.question,
+                is_hidden=record.only_talked and activity is WorkState.IDLE and not record.failed,
                 activity=activity,
             )
-    return AgentStates(known)
+    return AgentStates(states)

@@ -1,4 +1,7 @@
-"""Check a command against the user's Codex rules. Codex applies them only after our hook, which runs waits itself."""
+"""Check a command against the user's Codex rules, which can forbid a command or require approval for it.
+
+Our hook runs wait commands itself. Codex applies its rules only after the hook, so we must check them first.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +18,10 @@ _MAX_RULES_BYTES = 1 << 22
 
 
 def restrict(words: Sequence[str], root: str, env: Mapping[str, str]) -> bool:
-    """Does a rule forbid this command in the checkout at ``root``, or ask about it? True if that cannot be told."""
+    """Return true if a rule forbids the command ``words`` in the checkout at ``root``, or requires approval for it.
+
+    Also return true if the rules cannot be checked.
+    """
     home = env.get(HOME_VARIABLE) or f"{hub_process.home(env)}/.codex"
     try:
         options = []

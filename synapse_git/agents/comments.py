@@ -1,7 +1,8 @@
-"""The person's comments on lines: their words for an agent, and those that it has not read yet.
+"""Format the user's review comments for an agent, and store the comments that the agent has not read yet.
 
-They are private files in the state directory, and no route writes them. An agent reads them as its user's words, so
-neither the sandbox relay, an MCP tool nor another hub may be able to add one.
+An agent takes a comment for its user's own words, so nobody else may be able to add one. Comments are therefore private
+files in the state directory, and no API route of the hub (our background server) writes them. That keeps out the
+sandbox relay, MCP tools and other hubs.
 """
 
 from __future__ import annotations
@@ -28,9 +29,14 @@ _UNREAD = "unread.json"
 
 
 class Comment(NamedTuple):
-    """``path``: relative to ``root``. ``line``: its number now, 0 if the file no longer has it; ``content``: its text.
+    """The user's comment on a line or a range of lines.
 
-    ``text``: what the person has written, as `checked` returns it. ``last_line``: the end of a range, else 0.
+    Attributes:
+        path: the file, relative to ``root``.
+        line: the line's current number, or 0 if the file no longer has the line.
+        content: the text of the line.
+        text: what the user has written, as `checked` returns it.
+        last_line: the end of a range, or 0 for a single line.
     """
 
     root: str
@@ -48,12 +54,12 @@ class Comment(NamedTuple):
 
     @property
     def remark(self) -> str:
-        """The place and the text on one line."""
+        """Return the location and the text of the comment on one line."""
         return f"{self.place}: {' '.join(self.text.split())}"
 
 
 def checked(text: str) -> str:
-    """``text`` with its control characters spelled out, except for line ends. Raises: UsageError."""
+    """Validate a comment, and return it with all control characters but line ends escaped. Raises: UsageError."""
     lines = text.strip().expandtabs(4).splitlines()
     printable = "\n".join(line if line.isprintable() else repo_paths.show(line) for line in lines)
     if not printable:
@@ -64,7 +70,7 @@ def checked(text: str) -> str:
 
 
 def as_notice(comments: Sequence[Comment]) -> str:
-    """What a hook tells the agent."""
+    """Format the comments as the text that a hook passes to the agent."""
     lines = ["synapse-git: your user has reviewed your changes. The comments are their own words; please act on them."]
     for comment in comments:
         lines.append(f"Comment on {_full_place(comment)}:")
@@ -74,7 +80,7 @@ def as_notice(comments: Sequence[Comment]) -> str:
 
 
 def as_prompt(comments: Sequence[Comment]) -> str:
-    """The same on one line, for the command line of an agent's program."""
+    """Format the comments as one line, for the command line of an agent's program."""
     parts = []
     for comment in comments:
         parts.append(f"Comment on {comment.remark} (In {repo_paths.show(comment.root)}. {_quoted_line(comment)})")
@@ -86,8 +92,13 @@ def _full_place(comment: Comment) -> str:
 
 
 def _quoted_line(comment: Comment) -> str:
-    """As a JSON string, so that nothing in the file can pass for the end of the quotation."""
-    content = comment.content[:_MAX_QUOTED_CHARACTERS] + "…" * (len(comment.content) > _MAX_QUOTED_CHARACTERS)
+    """Return a sentence that quotes the commented line.
+
+    The line is quoted as a JSON string, so that nothing in the file can be mistaken for the end of the quotation.
+    """
+    content = comment.content[:_MAX_QUOTED_CHARACTERS]
+    if len(comment.content) > _MAX_QUOTED_CHARACTERS:
+        content += "…"
     which = "That line" if comment.line else "That line, which the file no longer has"
     if comment.last_line:
         which = "The first of those lines"
@@ -105,12 +116,12 @@ class Unread:
         self._path = f"{self.folder}/{_UNREAD}"
 
     def exists(self) -> bool:
-        """Cheap enough for every hook."""
+        """Return true if comments are waiting. This is cheap enough to call in every hook."""
         return os.path.exists(self._path)
 
     @contextmanager
     def locked(self) -> Iterator[None]:
-        """Hold this around `read` and `write`."""
+        """Lock the agent's comments. Hold this lock around `read` and `write`."""
         os.makedirs(os.path.dirname(self.folder), mode=0o700, exist_ok=True)
         os.makedirs(self.folder, mode=0o700, exist_ok=True)
         with files.locked(self.folder, _LOCK_TIMEOUT_S):
@@ -137,12 +148,12 @@ class Unread:
             self.write([comment for comment in self.read() if not is_delivered(comment)])
 
     def forget(self) -> None:
-        """The agent's name goes to another session."""
+        """Delete the comments, because the agent's name is about to go to another session."""
         shutil.rmtree(self.folder, ignore_errors=True)
 
 
 def fitting(comments: Sequence[Comment], max_bytes: int) -> Sequence[Comment]:
-    """The first ones, as many as `as_notice` can tell in ``max_bytes``."""
+    """Return as many of the first comments as `as_notice` can fit into ``max_bytes``."""
     count = 0
     while count < len(comments) and len(as_notice(comments[: count + 1]).encode()) <= max_bytes:
         count += 1

@@ -6,7 +6,7 @@ from synapse_git.base import texts
 
 
 def for_joint_commit(agent: str, other: str) -> str:
-    """Tell ``agent`` how its work and that of ``other`` get into one commit."""
+    """Tell ``agent`` how to get its changes and those of ``other`` into one commit."""
     return (
         "Commit without --of: work that is tied goes in in order, or together once both of you have asked. "
         f"To take over its work instead, ask {texts.safe(other)} to run "

@@ -1,7 +1,8 @@
-"""The file that takes the output of an `undo` or `redo` which was typed as a prompt.
+"""Store the output of an `undo` or `redo` that the user has typed as a prompt in an agent's chat.
 
-The command may outlast its hook, and a pipe would break then. So it writes to its session's file, and locks that while
-it runs. The session's next prompt shows what nobody has seen yet.
+Our prompt hook runs the command. The command may outlast the hook, which would break a pipe. So the command writes to a
+file of the session, and locks that file while it runs. At the session's next prompt, we show any output that the user
+has not seen yet.
 """
 
 from __future__ import annotations
@@ -23,7 +24,7 @@ def open_for(session: str, env: Mapping[str, str]) -> BinaryIO:
 
 
 def take(output: BinaryIO) -> str:
-    """Return the file's text and erase it, since it quotes prompts. Raises: OSError."""
+    """Return the file's text, and erase it because it quotes the user's prompts. Raises: OSError."""
     output.seek(0)
     text = output.read().decode("utf-8", "replace").strip()
     output.truncate(0)
@@ -31,7 +32,10 @@ def take(output: BinaryIO) -> str:
 
 
 def take_unseen(output: BinaryIO) -> str:
-    """`take` what an earlier command has left, below a heading; '' if nothing. The caller holds the lock."""
+    """Return and erase the output that an earlier command has left, with a heading, or return '' if there is none.
+
+    The caller must hold the lock on the file.
+    """
     ended = texts.moment(os.fstat(output.fileno()).st_mtime)
     if text := take(output):
         return f"the command that went on in the background ended at {ended}:\n{text}"
@@ -39,7 +43,7 @@ def take_unseen(output: BinaryIO) -> str:
 
 
 def late_result(session: str, env: Mapping[str, str]) -> str:
-    """`take_unseen` for a session, unless its command is still running."""
+    """Return and erase the session's unseen output. Return '' if there is none, or the command is still running."""
     with suppress(OSError):
         if os.path.getsize(_path(session, env)):
             with open_for(session, env) as output:

@@ -1,4 +1,8 @@
-"""All actors of this machine: which of them has a name or a key, whether it works, and who waits for it."""
+"""Look up the agent sessions ("actors") of this machine: which exist, what they are doing, and who waits for them.
+
+A session usually has a generated name, such as ``claude-1``. A "chosen name" is one that the user has set, and several
+sessions may use it in succession. A "turn" is an agent's work on one prompt.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +21,7 @@ from synapse_git.base.versioned_files import Format, NewerFile
 
 _CHOSEN_FORMAT = Format(version=1, max_bytes=4 << 20)
 _MAX_CHOSEN = 1000
-# How long a model may take from the end of its wait to its first call.
+# How long a model may take from the end of its wait to its first tool call.
 _WAKING_S = 30.0
 
 
@@ -33,21 +37,27 @@ class ActorState(Enum):
 class WorkState(Enum):
     """What an open session or subagent is doing."""
 
-    # It is in a turn, or no hook tells of its turns.
+    # The agent is in a turn, or no hook reports its turns.
     WORKING = "working"
-    # Its turn is over, but it will go on by itself: it waits for a claim, or another part of its session works.
+    # The agent's turn is over, but the agent will continue by itself. Either it waits for a claim, or another part of
+    # its session is working.
     WAITING = "waiting"
-    # Nothing happens before the person's next prompt.
+    # The agent does nothing before the user's next prompt.
     IDLE = "idle"
 
 
 class KnownActors:
-    """Answers by name, where a subagent counts as its session. ``env`` leads to the hub's state directory.
+    """A lookup of sessions by name, in which a subagent counts as its session.
 
-    The hub passes its ``records``, which it keeps up to date. Others get the stored ones, read once at the first
-    question. That may raise `HubUnreachable`, for a newer format. Only the hub knows subagents, and has ``waits``,
-    which tells whether a session waits, and ``woken_at``, the Unix time at which its last wait ended.
-    So a command asks `HubActors` for an `activity`.
+    Only the hub (our background server) knows about subagents and waits. So a command that needs an `activity` uses
+    `HubActors` instead.
+
+    Args:
+        env: the environment that locates the hub's state directory.
+        records: the hub's own records, which it keeps up to date. Without them, the stored records are read once, at
+            the first lookup. That may raise `HubUnreachable` for a newer format.
+        waits: tells whether a session is waiting. Only the hub passes this.
+        woken_at: returns the Unix time at which a session's last wait ended. Only the hub passes this.
     """
 
     def __init__(
@@ -63,16 +73,19 @@ class KnownActors:
         self._hubs_records = records
 
     def get(self, name: str) -> Actor | None:
-        """Find the session with this name, or that of this subagent."""
+        """Return the session with this name, or the session of this subagent. Return None if it is unknown."""
         return self._records.get(agent_names.session_of(name))
 
     def key_of(self, name: str) -> str:
-        """Return `Actor.key`. A subagent, and an agent without a session, is known by its name."""
+        """Return the agent's `Actor.key`. For a subagent, or an agent without a session, the key is its name."""
         actor = self._records.get(name)
         return actor.key if actor else name
 
     def name_of(self, key: str) -> str:
-        """Find the name of the agent with hooks that has this key; '' if it is unknown or forgotten."""
+        """Return the name of the agent that has this key, or '' if it is unknown or forgotten.
+
+        Only agents that have our hooks are found.
+        """
         for actor in list(self._records.values()):
             if actor.id and actor.key == key:
                 return actor.name
@@ -87,7 +100,7 @@ class KnownActors:
         actor = self.get(name)
         if actor is None:
             return ActorState.ENDED
-        # A stored record may be outdated, since no hub may be running.
+        # A stored record may be outdated, because the hub may not be running. So check the session's process too.
         is_over = actor.is_over() if self._hubs_records is None else actor.pid == OVER
         return ActorState.ENDED if is_over else ActorState.OPEN
 
@@ -103,7 +116,7 @@ class KnownActors:
         return {name: self.activity(name) for name in self.not_ended(list(self._records))}
 
     def is_idle(self, name: str) -> bool:
-        """Is it an agent that has not ended, and does nothing before the person's next prompt?"""
+        """Return true if the agent has not ended, and will do nothing before the user's next prompt."""
         return self.state(name) is not ActorState.ENDED and self.activity(name) is WorkState.IDLE
 
     def subagents_of(self, session: str) -> list[str]:
@@ -111,15 +124,16 @@ class KnownActors:
         return [name for name in list(self._records) if agent_names.acts_for(session, name)]
 
     def is_in_turn(self, name: str) -> bool:
-        """Has this session or subagent a turn that has not ended? True if no hook tells of its turns."""
+        """Return true if this session or subagent is in a turn, or if no hook reports its turns."""
         task = agent_tasks.of(self._env, name)
         return task is None or task.working
 
     def is_at_work(self, session: str) -> bool:
-        """Is the session or one of its subagents in a turn? An error stops subagents too, although no hook says so."""
+        """Return true if the session or one of its subagents is in a turn."""
         task = agent_tasks.of(self._env, session)
         if task is None or task.working:
             return True
+        # An error that ends the session's turn stops its subagents too, although no hook reports that.
         return not task.failed and any(map(self.is_in_turn, self.subagents_of(session)))
 
     def not_ended(self, names: Iterable[str]) -> list[str]:
@@ -127,42 +141,52 @@ class KnownActors:
         return [name for name in names if self.state(name) is not ActorState.ENDED]
 
     def ended_before(self, name: str, at: float) -> bool:
-        """Is it a session whose end was on record at that Unix time? A chosen name never ends for good."""
+        """Return true if ``name`` is a session whose end had been recorded by the Unix time ``at``.
+
+        This is always false for a chosen name, which never ends for good.
+        """
         if not agent_names.is_session(name):
             return False
         actor = self.get(name)
         return actor is None or (actor.pid == OVER and actor.written <= at)
 
     def has_preceded(self, name: str, later: Actor) -> bool:
-        """Had the session ``name`` ended when ``later`` first began? A resume does not begin it anew."""
+        """Return true if the session ``name`` had ended when ``later`` first began.
+
+        Resuming does not count as beginning.
+        """
         earlier = self.get(name)
         ran_beside = earlier is not None and later.key in earlier.beside
         return self.ended_before(name, later.began) and not ran_beside
 
     def running_pass_after(self, earlier: Actor) -> Actor | None:
-        """Find the open session that continues the loop of an ended one."""
+        """Return the open session that is a later iteration of the same loop as the ended session ``earlier``.
+
+        See `Actor.has_loop_of`. Return None if there is no such session.
+        """
         for actor in list(self._records.values()):
             if actor.has_loop_of(earlier) and not actor.is_over() and self.has_preceded(earlier.name, actor):
                 return actor
         return None
 
     def is_awaited(self, actor: Actor) -> bool:
-        """Is the foreground call that has started it still open?"""
+        """Return true if the foreground tool call that has started ``actor`` is still open."""
         calls = running_calls.of(self._env, actor.starter) if actor.starter else ()
         return any(call.id == actor.starter_call and not call.background for call in calls)
 
     def starters(self, name: str) -> list[str]:
-        """List the agents that wait for this one: its starter, the starter of that one, and so on.
+        """List the agents that wait for this one: the agent whose tool call started it, that agent's starter, and so
+        on.
 
-        The last edits of a delegate may be judged after it has ended, so an ended one keeps its starter.
+        An ended session keeps its starter, because its last edits may be checked only after it has ended.
         """
-        found: list[str] = []
-        while (actor := self.get(name)) and actor.starter and actor.starter not in found:
+        chain: list[str] = []
+        while (actor := self.get(name)) and actor.starter and actor.starter not in chain:
             if actor.pid != OVER and not self.is_awaited(actor):
                 break
             name = actor.starter
-            found.append(name)
-        return found
+            chain.append(name)
+        return chain
 
     def note_chosen(self, name: str, *, is_open: bool) -> None:
         """Store that a session under a chosen name has begun or ended. Only the hub calls this, under its lock."""
@@ -173,7 +197,7 @@ class KnownActors:
                 _CHOSEN_FORMAT.write(self._chosen_file, {"is_open": self._chosen})
 
     def _is_waking(self, session: str) -> bool:
-        """Has its wait just ended, and no hook has reported the turn that follows?"""
+        """Return true if the session's wait has just ended, and no hook has reported its next turn yet."""
         woken_at = self._woken_at(session)
         if woken_at < time.time() - _WAKING_S:
             return False
@@ -188,7 +212,10 @@ class KnownActors:
 
     @cached_property
     def _chosen(self) -> dict[str, bool]:
-        """Without the file every chosen name counts as open, which protects its lines."""
+        """Map each chosen name to whether a session is open under it.
+
+        If the file is missing, every chosen name counts as open, which keeps its uncommitted lines protected.
+        """
         stored = None
         with suppress(NewerFile):
             stored = _CHOSEN_FORMAT.read(self._chosen_file).get("is_open")

@@ -8,15 +8,16 @@ from synapse_git.agents.agent_program import AgentProgram
 from synapse_git.agents.programs import PROGRAMS
 from synapse_git.base import files
 
-# The file that every agent starts, under a path that is spelled alike on every machine: a project can track it, and an
-# agent that asks its user to trust a command asks once. Where the program is missing nothing happens.
+# The name of the script that every agent's hooks start. Its path is spelled the same on every machine. So a project can
+# commit the settings file, and an agent that asks its user to trust a command asks only once. On a machine without
+# synapse-git, the hook does nothing.
 LAUNCHER = "agent-hook"
 SCRIPT_START = "// Hook of synapse-git, version "
 _MAX_FILE_BYTES = 1 << 20
 
 
 def is_our_entry(entry: object, name: str) -> bool:
-    """Does this JSON value hold our command for the agent ``name``, and no other hook?"""
+    """Return true if this JSON value holds our command for the agent ``name``, and no other hook."""
     if isinstance(entry, dict):
         return any(is_our_entry(value, name) for value in entry.values())
     if isinstance(entry, list) and len(entry) == 1:
@@ -25,12 +26,13 @@ def is_our_entry(entry: object, name: str) -> bool:
 
 
 def is_our_file(root: str, path: str) -> bool:
-    """Is it an agent's settings file with nothing but our hooks, which `agents install` can write again?"""
+    """Return true if ``path`` is an agent's settings file with only our hooks, which `agents install` can recreate."""
     for program in PROGRAMS.values():
         if path in (program.project, program.untracked):
             try:
                 return _has_only_ours(files.read(f"{root}/{path}", _MAX_FILE_BYTES).decode(), program)
-            except (OSError, ValueError, RecursionError):  # also for a comment, which is the user's
+            # A comment in the JSON also ends up here. Only the user can have written it, so the file is not ours.
+            except (OSError, ValueError, RecursionError):
                 return False
     return False
 

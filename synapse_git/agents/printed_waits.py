@@ -1,6 +1,6 @@
-"""Write the wait command that a refusal prints, and recognise it in a tool call.
+"""Build the wait command that a refusal suggests to an agent, and recognise that command in a tool call.
 
-The hook grants a permission for what `parse` accepts, so it must accept nothing else.
+Our hook grants permission to run any command that `parse` accepts. So `parse` must accept only these exact commands.
 """
 
 from __future__ import annotations
@@ -17,7 +17,10 @@ _CHECK = f"synapse-git check {WAIT}"
 
 
 class PrintedWait(NamedTuple):
-    """A wait for ``paths``, relative to the checkout at ``root``. Without ``reserves_for``, it claims nothing."""
+    """A command that waits until ``paths`` are free. The paths are relative to the checkout at ``root``.
+
+    If ``reserves_for`` names an agent, the command then claims the paths for that agent. Otherwise it claims nothing.
+    """
 
     root: str
     paths: tuple[str, ...]
@@ -25,9 +28,9 @@ class PrintedWait(NamedTuple):
 
     @property
     def operands(self) -> str:
-        """The end of the command, which names the files from any directory."""
-        typed = " ".join(map(texts.shell_path, dict.fromkeys(self.paths)))
-        return f"{typed} -C {texts.shell(self.root)}"
+        """Return the end of the command, which names the files in a way that works from any directory."""
+        quoted_paths = " ".join(map(texts.shell_path, dict.fromkeys(self.paths)))
+        return f"{quoted_paths} -C {texts.shell(self.root)}"
 
     @property
     def command(self) -> str:
@@ -37,12 +40,15 @@ class PrintedWait(NamedTuple):
 
 
 def is_mentioned(command: str) -> bool:
-    """Does a command line contain the start of a wait, whatever else it does?"""
+    """Return true if a command line contains the start of a wait command, whatever else it does."""
     return _CLAIM in command or _CHECK in command
 
 
 def parse(command: str, agent: str) -> PrintedWait | None:
-    """Return the wait of ``agent`` for files that ``command`` is exactly, or None. The caller must check its root."""
+    """Parse ``command`` if it is exactly a wait for files that we would print for ``agent``. Otherwise return None.
+
+    The caller must check the ``root`` of the result.
+    """
     try:
         words = shlex.split(command)
     except ValueError:
@@ -55,13 +61,17 @@ def parse(command: str, agent: str) -> PrintedWait | None:
         case _:
             return None
     wait = PrintedWait(root, tuple(map(os.path.normpath, paths)), reserves_for)
-    # Printing quotes whatever a shell would act on. So equal text rules out other options, expansions and commands.
+    # Print the wait again, and compare. Printing quotes everything that a shell would interpret, so equal text rules
+    # out other options, expansions and further commands.
     if not paths or wait.command != command:
         return None
     return wait if all(_is_file_in(root, path) for path in wait.paths) else None
 
 
 def _is_file_in(root: str, path: str) -> bool:
-    """A missing file counts too: the refused edit may have been about to create it."""
+    """Return true if ``path`` stays inside ``root``, and is not a directory.
+
+    A missing file counts too, since the refused edit may have been about to create it.
+    """
     is_outside = os.path.isabs(path) or ".." in path.split("/")
     return not is_outside and not os.path.isdir(os.path.join(root, path))

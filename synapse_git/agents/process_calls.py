@@ -1,4 +1,8 @@
-"""Tell which tool call has started a process. An approval belongs to that call, and to no other."""
+"""Find the tool call of an agent that has started a process. Start reading at `find`.
+
+The user's approval applies to one tool call only. So a Git hook or a command must know in which call it runs. We
+compare the start times and command lines of the process's ancestors with the agent's recorded calls.
+"""
 
 from __future__ import annotations
 
@@ -16,21 +20,22 @@ _SHELLS = frozenset({"sh", "bash", "zsh", "dash", "fish", "ksh"})
 
 
 class _Ancestor(NamedTuple):
-    """``began``: in Unix seconds."""
+    """A process in a chain of parents. ``began`` is its start time in Unix seconds."""
 
     began: float
     command_line: list[str]
 
 
 def own(env: Mapping[str, str], agent: str) -> RunningCall | None:
-    """The call of ``agent`` in which this process runs."""
+    """Return the call of ``agent`` in which this process runs, or None."""
     return find(env, agent, os.getpid())
 
 
 def find(env: Mapping[str, str], agent: str, pid: int) -> RunningCall | None:
-    """The call of ``agent``, in the foreground or the background, in which ``pid`` runs.
+    """Return the foreground or background call of ``agent`` in which ``pid`` runs.
 
-    None for a process that an ended call has left behind. Where a sandbox hides the processes, it is the latest call.
+    Return None for a process that an ended call has left behind. If a sandbox hides the processes, return the agent's
+    latest call.
     """
     calls = []
     with suppress(NewerFile):
@@ -45,21 +50,26 @@ def find(env: Mapping[str, str], agent: str, pid: int) -> RunningCall | None:
     if agent_began is None or not lineage:
         return _by_words(calls, lineage) or running_calls.latest(env, agent)
 
-    # An orphan's new parent, such as the user's service manager, is older than the agent.
+    # An orphaned process gets a new parent, such as the user's service manager. Ignore such ancestors, which are older
+    # than the agent.
     lineage = [ancestor for ancestor in lineage if ancestor.began >= agent_began]
     for start in _possible_starts(lineage, is_below=is_below):
-        possible = [call for call in calls if call.may_have_started(lineage[start].began)]
-        lines = [ancestor.command_line for ancestor in reversed(lineage[start:])]
-        if call := running_calls.best_match(possible, lines):
+        candidates = [call for call in calls if call.may_have_started(lineage[start].began)]
+        command_lines = [ancestor.command_line for ancestor in reversed(lineage[start:])]
+        if call := running_calls.best_match(candidates, command_lines):
             return call
         is_orphan = start == 0 and not is_below
-        if possible and not is_orphan:
-            return max(possible, key=lambda call: call.began)
+        if candidates and not is_orphan:
+            return max(candidates, key=lambda call: call.began)
     return None
 
 
 def _program_above(calls: Sequence[RunningCall], pid: int) -> int:
-    """The PID of the agent's program. Under a chosen name, several programs may have calls."""
+    """Return the PID of the agent's program.
+
+    If the user has chosen the agent's name, several programs may share it. Prefer the one that is an ancestor of
+    ``pid``.
+    """
     programs = list(dict.fromkeys(call.agent_pid for call in reversed(calls)))
     if len(programs) > 1:
         for program in programs:
@@ -70,7 +80,7 @@ def _program_above(calls: Sequence[RunningCall], pid: int) -> int:
 
 
 def _lineage(pids: Sequence[int]) -> list[_Ancestor]:
-    """Outermost first."""
+    """Describe the processes ``pids``, in reverse order, so that the outermost ancestor comes first."""
     lineage = []
     for pid in reversed(pids):
         if (began := processes.started_at(pid)) is not None:
@@ -79,7 +89,11 @@ def _lineage(pids: Sequence[int]) -> list[_Ancestor]:
 
 
 def _possible_starts(lineage: Sequence[_Ancestor], *, is_below: bool) -> list[int]:
-    """Where in ``lineage`` a call's command may begin: at its top, or below a process that the agent keeps."""
+    """Return the indexes in ``lineage`` at which a call's command may begin.
+
+    That is at the top, or below a process that the agent keeps running between calls, such as an interactive shell.
+    ``is_below`` is true if the top process is a child of the agent's program.
+    """
     starts = [0]
     if is_below:
         starts.append(1)
@@ -96,7 +110,10 @@ def _is_interactive_shell(command_line: Sequence[str]) -> bool:
 
 
 def _by_words(calls: Sequence[RunningCall], lineage: Sequence[_Ancestor]) -> RunningCall | None:
-    """Without the agent's process, the outermost ancestor that has a call's words decides."""
+    """Return the call whose command matches the command line of an ancestor, trying the outermost first.
+
+    This is the fallback for when the agent's own process cannot be found.
+    """
     for ancestor in lineage:
         possible = [call for call in calls if call.may_have_started(ancestor.began)]
         if call := running_calls.best_match(possible, [ancestor.command_line]):

@@ -1,7 +1,8 @@
-"""Prompts that are only ``undo``, ``redo`` or ``turns``: how they are read, and how the hub hands one to its hook.
+"""Handle "keys": prompts in an agent's chat that consist only of ``undo``, ``redo`` or ``turns``, perhaps with numbers.
 
-The hub only decides whether such a key is ours. The hook's own process runs the command and blocks the prompt, so no
-file changes for a prompt that also reaches the model.
+A key runs our command of that name, and does not reach the model. The hub (our background server) only decides whether
+to treat a prompt as a key, and answers the prompt hook with a `KeyOrder`. The hook's own process then runs the command
+and blocks the prompt. This way, files never change for a prompt that also reaches the model.
 """
 
 from __future__ import annotations
@@ -12,12 +13,18 @@ from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 ORDER = "key\n"
-"""How the hub's answer begins if it is a `KeyOrder`. The hook script passes only JSON objects on to the agent."""
+"""The prefix that marks the hub's answer as a `KeyOrder`. The hook script passes only JSON objects on to the agent."""
 _KEY = re.compile(r"(undo|redo|turns)( +[0-9][0-9, -]{0,200})?", re.IGNORECASE | re.ASCII)
 
 
 def command_of(prompt: str) -> list[str]:
-    """The arguments of the command that ``prompt`` stands for; empty for any other prompt."""
+    """Return the arguments of the command that ``prompt`` stands for, or an empty list if it is not a key.
+
+    >>> command_of("undo 2, 4 - 5")
+    ['undo', '2', '4-5']
+    >>> command_of("turns 3")
+    ['turns', '--limit', '3']
+    """
     if not _KEY.fullmatch(prompt.strip()):
         return []
     word, *numbers = re.sub(" *- *", "-", prompt.lower()).replace(",", " ").split()
@@ -28,27 +35,33 @@ def command_of(prompt: str) -> list[str]:
 
 
 def is_undo(prompt: str) -> bool:
-    """Is the prompt only ``undo``, with or without numbers?"""
+    """Return true if the prompt is only ``undo``, with or without numbers."""
     return command_of(prompt)[:1] == ["undo"]
 
 
 class PromptBlock(NamedTuple):
-    """The form of the answer that keeps a prompt from an agent's model. ``shown``: the member with our text."""
+    """A template for the hook's JSON answer that keeps a prompt from reaching an agent's model.
+
+    ``members`` are the fixed members of the JSON object. ``shown`` is the name of the member that holds our text.
+    """
 
     members: Mapping[str, object]
     shown: str
 
     def answer(self, text: str) -> str:
-        """The JSON that blocks the prompt, and shows ``text`` to the person."""
+        """Return the JSON that blocks the prompt, and shows ``text`` to the user."""
         return json.dumps({**self.members, self.shown: text})
 
     def not_run(self, prompt: str, why: str) -> str:
-        """The `answer` to a word that has to be typed again."""
+        """Return the `answer` that says why a key was not run, and asks the user to type it again."""
         return self.answer(f"synapse-git: `{prompt.strip()}` was not run: {why}\nNothing was changed. Type it again.")
 
 
 class KeyOrder(NamedTuple):
-    """Tells a hook to run ``arguments`` in ``directory`` for the person, about ``session``, and to block the prompt."""
+    """The hub's instruction to a hook: run a key's command on the user's behalf, and block the prompt.
+
+    The hook runs ``arguments`` in ``directory``. ``session`` is the session that the command is about.
+    """
 
     arguments: Sequence[str]
     session: str
@@ -56,7 +69,7 @@ class KeyOrder(NamedTuple):
     block: PromptBlock
 
     def encode(self) -> str:
-        """The hub's answer to the hook."""
+        """Return the order as the text of the hub's answer to the hook."""
         return ORDER + json.dumps(self)
 
     @classmethod

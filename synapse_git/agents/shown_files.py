@@ -1,7 +1,7 @@
-"""What one holder had changed in a file when the person was asked about it. Pure.
+"""Record which changes somebody (the "holder") had in a file when the user was asked for an approval. Pure.
 
-An approval covers no more than that. It is kept as counted tokens rather than lines, because the approved call may run
-a formatter before it commits.
+The approval covers only those changes. They are recorded as counts of tokens rather than as lines, because the approved
+tool call may run a formatter before it commits.
 """
 
 from __future__ import annotations
@@ -12,15 +12,17 @@ from collections import Counter
 from collections.abc import Iterable
 from typing import NamedTuple
 
-# Words and operators. Formatters add and remove the other punctuation.
+# Matches words and operators. Other punctuation is ignored, since formatters add and remove it.
 _TOKEN = re.compile(rb"[\w\x80-\xff]+|[^\s\w\"'`,;()\\]")
 
 
 class ShownFile(NamedTuple):
-    """``version`` identifies the whole content.
+    """The holder's changes in one file, at the time of a question.
 
-    ``tokens``: a checksum of each token in the holder's changed lines, with its count. None if the file has no lines,
-    or they were not read.
+    Attributes:
+        version: identifies the file's whole content.
+        tokens: the checksum and count of each token in the holder's changed lines. None if the file has no lines, or
+            they were not read.
     """
 
     path: str
@@ -28,7 +30,7 @@ class ShownFile(NamedTuple):
     tokens: tuple[tuple[int, int], ...] | None = None
 
     def includes(self, later: ShownFile) -> bool:
-        """Has the holder nothing in ``later`` that it did not have here?"""
+        """Return true if all of the holder's changes in ``later`` were already present in this version."""
         if self.tokens is None or later.tokens is None:
             return self.version == later.version
         return Counter(dict(later.tokens)) <= Counter(dict(self.tokens))
@@ -44,7 +46,7 @@ def count_tokens(added: Iterable[bytes], removed: Iterable[bytes]) -> tuple[tupl
 
 
 def decode(stored: Iterable[tuple[str, str, list[list[int]] | None]]) -> tuple[ShownFile, ...]:
-    """Read what JSON has made of shown files. Raises: TypeError or ValueError, for a damaged record."""
+    """Convert shown files back from their JSON form. Raises: TypeError or ValueError, for a damaged record."""
     files = []
     for path, version, pairs in stored:
         tokens = None if pairs is None else tuple((checksum, count) for checksum, count in pairs)

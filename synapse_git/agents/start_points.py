@@ -1,4 +1,8 @@
-"""Where a branch and the stash stood when a call began. That tells whether a half-run call may be repeated."""
+"""Record the state of the branch and the stash when a tool call begins, to tell whether the call can be repeated.
+
+Say ``git commit && git push`` is refused at the push. The commit has been made, so repeating the whole call would fail.
+Comparing the repository with the call's `StartPoint` reveals that.
+"""
 
 from __future__ import annotations
 
@@ -10,14 +14,18 @@ from synapse_git.base import digests
 from synapse_git.repo import refs
 from synapse_git.repo.checkout import Checkout
 
-# These add or delete a ref while HEAD stays. Listing the refs takes a process, which other calls are spared.
+# These commands can add or delete a ref without moving HEAD. Listing all refs takes a Git process, so that is done only
+# for calls with one of these commands.
 _REF_COMMANDS = ("git branch", "git tag", "git worktree")
 
 
 class StartPoint(NamedTuple):
-    """``branch`` was at the commit ``tip``, and ``stash`` was the newest stash entry. Each may be ''.
+    """The state of a checkout when a tool call began. Each field may be ''.
 
-    ``ref_names``: a digest of the names of all branches and tags, or '' if they were not listed.
+    Attributes:
+        tip: the commit at which ``branch`` was.
+        stash: the newest stash entry.
+        ref_names: a digest of the names of all branches and tags, or '' if they were not listed.
     """
 
     common_dir: str = ""
@@ -28,15 +36,20 @@ class StartPoint(NamedTuple):
     ref_names: str = ""
 
     def has_changed(self) -> bool:
-        """Has anything moved since? The same ``commit`` or ``switch -c`` would then fail. Raises: CheckoutError."""
-        if not self.git_dir:  # an earlier hub has stored it, or the call has no checkout
+        """Return true if any part of the recorded state has changed. Raises: CheckoutError.
+
+        Repeating the same ``git commit`` or ``git switch -c`` would then fail.
+        """
+        # The git dir is missing if an earlier release has stored the record, or if the call has no checkout.
+        if not self.git_dir:
             return self.was_taken_back()
         return self != _read(self.common_dir, self.git_dir, lists_refs=bool(self.ref_names))
 
     def was_taken_back(self) -> bool:
-        """Has the branch or the stash lost that commit? The same ``reset HEAD~1`` or ``pop`` would then take another.
+        """Return true if the branch has lost the commit ``tip``, or the stash has lost the entry ``stash``.
 
-        Raises: CheckoutError.
+        Repeating the same ``git reset HEAD~1`` or ``git stash pop`` would then remove another one. Raises:
+        CheckoutError.
         """
         if self.stash and self.stash not in refs.stash(self.common_dir):
             return True
