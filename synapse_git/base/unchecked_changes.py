@@ -1,6 +1,8 @@
-"""Changes on which a team's owner gave no verdict: how to recognise them, and what to advise.
+"""Recognise changes that could not be checked against a team's claims, and word the advice for them.
 
-Such a change goes on with a warning, unless ``synapse.guard.ownerDown`` is ``refuse``.
+In a team, one machine's hub (the "owner") decides whether a change conflicts with somebody's claim. If the owner gives
+no verdict, for example because it is offline, the change is allowed with a warning. The setting
+``synapse.guard.ownerDown = refuse`` refuses the change instead.
 """
 
 from __future__ import annotations
@@ -11,29 +13,30 @@ from typing import Any
 from synapse_git.base import texts
 
 REASONS = ("OWNER_UNREACHABLE", "NOT_AUTHORISED", "UNGOVERNED", "EXPIRED", "JOURNAL_UNAVAILABLE", "QUOTA_EXCEEDED")
-"""The refusals that say nothing about the change itself. ``CONTESTED`` is not among them: it stops a change."""
+"""The refusals that mean that a change was not checked. ``CONTESTED`` is not among them: it always stops a change."""
 
 SEE_STATUS = "To see what is wrong: synapse-git team status"
 
-# The journal stores an unchecked change as an override whose reason begins so. Hubs of every release accept that.
+# The hub's journal records an unchecked change as if its author had overridden a refusal, because hubs of every release
+# accept that event. One of these prefixes in the event's reason marks the difference.
 _OWNER_DOWN = "synapse.guard.ownerDown = warn, and "
 _HUB_DOWN = "synapse.guard.hubDown = warn, and "
 
 
 def advice(problem: Mapping[str, Any]) -> str:
-    """What to do about a missing verdict. The change has gone on, so there is nothing to try again."""
+    """Return the advice for a missing verdict. The change was allowed, so the advice is never to retry it."""
     if problem["reason"] in ("OWNER_UNREACHABLE", "QUOTA_EXCEEDED"):
         return SEE_STATUS
     return texts.safe(problem.get("fix", ""), most=None) or SEE_STATUS
 
 
 def reason_text(reason: str) -> str:
-    """The ``reason_text`` under which the journal records a change that had no verdict because of ``reason``."""
+    """Return the journal's ``reason_text`` for a change that got no verdict because of ``reason``."""
     return _OWNER_DOWN + reason
 
 
 def cause(recorded: str) -> str:
-    """Why an override with this ``reason_text`` was not checked; '' if its author really overrode a refusal."""
+    """Explain why a change was not checked, given its ``recorded`` reason. Return '' for a real override."""
     if recorded.startswith(_OWNER_DOWN):
         return f"the team's owner gave no verdict ({texts.safe(recorded.removeprefix(_OWNER_DOWN))})"
     if recorded.startswith(_HUB_DOWN):

@@ -1,4 +1,4 @@
-"""Facts about the URL of a hub that need no name lookup."""
+"""Inspect the URL of a hub (our background server) without a DNS lookup."""
 
 from __future__ import annotations
 
@@ -8,5 +8,5 @@ _LOOPBACK = re.compile(r"https://(127(\.\d+){3}|localhost|\[::1\]):\d+")
 
 
 def is_loopback(url: str) -> bool:
-    """Does ``url`` name this machine? Then another machine's hub is behind it only through a tunnel."""
+    """Return true if ``url`` names this machine. Such a URL reaches another machine only through a tunnel."""
     return _LOOPBACK.fullmatch(url) is not None

@@ -1,6 +1,6 @@
-"""Small JSON files that carry their format's version in the field ``format``.
+"""Read and write small JSON files that store the version of their format in the field ``format``.
 
-A file of a newer format is never read, replaced or deleted. A damaged one counts as missing.
+A file in a newer format than this release knows is never read, replaced or deleted. A damaged file counts as missing.
 """
 
 from __future__ import annotations
@@ -17,29 +17,32 @@ from synapse_git.base.errors import CheckoutError
 
 
 class NewerFile(CheckoutError):
-    """A newer release wrote the file. The text names it, and says how to go on."""
+    """A newer release wrote the file. The message names the file, and tells the user what to do."""
 
 
 class Format(NamedTuple):
-    """One kind of file. ``version``: the newest that this release reads, and the one that it writes."""
+    """One kind of file. This release writes the format ``version``, and reads formats up to ``version``."""
 
     version: int
     max_bytes: int
 
     def read(self, path: str) -> dict[str, Any]:
-        """Empty if the file is missing or damaged. One without a marker has version 1. Raises: NewerFile."""
+        """Return the file's fields, or {} if the file is missing or damaged.
+
+        A file without a ``format`` field has version 1. Raises: NewerFile.
+        """
         try:
             document = json.loads(files.read(path, self.max_bytes))
         except (OSError, ValueError, RecursionError):
             return {}
         if not isinstance(document, dict):
             return {}
-        found = document.pop("format", 1)
-        if not isinstance(found, int | float):
+        file_version = document.pop("format", 1)
+        if not isinstance(file_version, int | float):
             return {}
-        if found > self.version:
+        if file_version > self.version:
             raise NewerFile(
-                f"{repo_paths.show(path)} has format {found}, and this synapse-git reads up to {self.version}. "
+                f"{repo_paths.show(path)} has format {file_version}, and this synapse-git reads up to {self.version}. "
                 f"It is untouched. Install the newer synapse-git again, or delete it: rm {texts.shell(path)}"
             )
         return document
@@ -48,19 +51,22 @@ class Format(NamedTuple):
         return json.dumps({"format": self.version, **fields}).encode()
 
     def write(self, path: str, fields: Mapping[str, Any], *, sync: bool = True) -> None:
-        """Only the user can read the file. Raises: NewerFile, OSError."""
+        """Write the file so that only the user can read it. Raises: NewerFile, OSError."""
         self.read(path)
         files.write(path, self.encode(fields), 0o600, sync=sync)
 
     def remove(self, path: str) -> None:
-        """Raises: NewerFile, OSError."""
+        """Delete the file unless it has a newer format. Raises: NewerFile, OSError."""
         self.read(path)
         files.remove(path)
 
     def expire(self, folder: str, age_s: float, is_in_use: Callable[[str], bool] = lambda _: False) -> None:
-        """Delete the files that are older than that, drafts included. Raises: OSError.
+        """Delete the files in ``folder`` that are older than ``age_s``, including temporary files.
 
-        ``is_in_use``: gets the path of an old file, and can spare it. A session can outlast any age in a long sleep.
+        ``is_in_use`` is called with the path of each old file, and returns true to keep it. For example, a session's
+        file can reach any age while the machine sleeps, although the session is still open.
+
+        Raises: OSError.
         """
         for name in os.listdir(folder):
             path = f"{folder}/{name}"
@@ -69,17 +75,17 @@ class Format(NamedTuple):
                     self.remove(path)
 
     def refusals(self, *paths: str) -> list[str]:
-        """One message for each of the files that has a newer format."""
-        found = []
+        """Return an error message for each of the files that has a newer format."""
+        messages = []
         for path in paths:
             try:
                 self.read(path)
             except NewerFile as error:
-                found.append(str(error))
-        return found
+                messages.append(str(error))
+        return messages
 
 
 def in_folder(folder: str) -> list[str]:
-    """The paths of its files, without drafts. Empty if there is no such folder."""
+    """Return the paths of the files in ``folder``, except temporary files. A missing folder has none."""
     names = os.listdir(folder) if os.path.isdir(folder) else []
     return [f"{folder}/{name}" for name in sorted(names) if not name.endswith(files.DRAFT)]

@@ -10,9 +10,10 @@ from synapse_git.repo.checkout import Checkout
 
 
 class Caller(Protocol):
-    """The running command's agent, checkout and hub.
+    """The running command's agent, checkout and connection to the hub (our background server).
 
-    ``agent`` and ``hub`` are resolved at first use and can raise, so a command that needs neither works without them.
+    ``agent`` and ``hub`` are looked up at first use, which can raise. A command that uses neither works even if they
+    cannot be found.
     """
 
     @property
@@ -27,7 +28,7 @@ class Caller(Protocol):
 
     @property
     def hub(self) -> Mapping[str, str]:
-        """The environment that leads to the hub."""
+        """The environment variables that select the repository's hub. Pass them to `hub_client`."""
 
     def query(self, route: str, **filters: str) -> Answer: ...
 

@@ -1,7 +1,7 @@
-"""The types of a claim in the hub's JSON.
+"""The types of a claim (an agent's reservation of files for a task) in the hub's JSON.
 
-They describe the parsed dictionaries, so a command starts without msgspec, and `--json` passes on the keys that a later
-hub adds. Mark a new key `NotRequired`: a hub of an earlier release does not send it.
+These are TypedDicts for the parsed JSON, for two reasons. A command starts without importing msgspec, and `--json`
+passes on keys that a newer hub adds. Mark each new key `NotRequired`, because an older hub does not send it.
 """
 
 from typing import Any, NotRequired, TypedDict
@@ -10,14 +10,17 @@ from synapse_git.base.repo_paths import WirePath
 
 
 class ClaimScope(TypedDict):
-    """What a claim covers. No ``paths`` means the whole tree, and no ``worktree`` the tree that all worktrees share."""
+    """What a claim covers.
+
+    Empty ``paths`` mean the whole tree. An empty ``worktree`` means that the claim applies to all worktrees.
+    """
 
     worktree: str
     paths: list[WirePath]
 
 
 class TaskDocument(TypedDict):
-    """A task, and what its next holder needs to continue it. It may outlive its claim."""
+    """A task, with the data that its next holder needs to continue it. A task may outlive its claim."""
 
     task_id: str
     checkpoint: Any
@@ -46,15 +49,16 @@ class Claim(ClaimScope, TaskDocument):
     origin: NotRequired[str]
     # Only in a claim that another machine has reported.
     host: NotRequired[str]
-    # The team's owner, if it has not answered since this hub started. Then ``checkpoint`` is unknown.
+    # The name of the hub that grants the team's claims, if it has not answered since the local hub started. In that
+    # case, ``checkpoint`` is unknown.
     unconfirmed_by: NotRequired[str]
 
 
 class ClaimReply(Claim):
-    """The answer to a command that takes, changes or ends a claim. ``now``: the time by the claim's clock."""
+    """The reply to a command that takes, changes or ends a claim. ``now`` is on the same clock as its other times."""
 
     now: float
     # The paths that the task had before this grant, and no longer has.
     freed: NotRequired[list[WirePath]]
-    # Others' claims that were granted too, but block the same commits.
+    # Other agents' claims that did not prevent this grant, but that block the same commits.
     besides: NotRequired[list[Claim]]

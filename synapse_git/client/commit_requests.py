@@ -1,6 +1,9 @@
-"""The commits that wait for other agents, as commands and the hub exchange them.
+"""Exchange pending commit requests between `synapse-git commit` and the hub (our background server).
 
-The functions that ask the hub may raise `Refused` and `HubUnreachable`.
+An agent's commit may have to wait until another agent has committed its changes. The hub stores each waiting request.
+If several agents wait for each other in a cycle, one of them makes a "joint commit" for all.
+
+The functions that contact the hub may raise `Refused` and `HubUnreachable`.
 """
 
 from __future__ import annotations
@@ -17,14 +20,22 @@ from synapse_git.client import hub_client
 ROUTE = "/v2/commit_requests"
 
 Phase = Literal["committing", "paused", "sleeping", "refused"]
-"""`commit` runs; it has printed a wait; that wait runs; or `commit` has found that no wait would help."""
+"""The state of a request.
+
+committing: the `commit` command is running.
+paused: `commit` has printed a command with which the agent can wait.
+sleeping: that waiting command is running.
+refused: `commit` has found that waiting would not help.
+"""
 
 
 class RequestedCommit(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """What an agent has asked for, at the Unix time ``at``.
+    """The commit that an agent asked for at the Unix time ``at``.
 
-    ``message``: '' unless another agent may make the commit. ``flags``: the switches of `commit`.
-    ``sources``: from whom the agent had its changes then, such as by a handoff.
+    Attributes:
+        message: the commit message, if another agent may make the commit. Otherwise ''.
+        flags: the switches that were passed to `commit`.
+        sources: the agents whose changes this agent had received at that time, for example by a handoff.
     """
 
     at: float
@@ -35,9 +46,9 @@ class RequestedCommit(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=T
 
 
 class JointResult(msgspec.Struct, frozen=True):
-    """The result for an agent whose work ``maker`` has committed with its own. ``report``: what it is told.
+    """The result for an agent whose changes the agent ``maker`` has included in a joint commit.
 
-    ``writers``, ``files``: as in `commit --json`.
+    ``writers`` and ``files`` are as in `commit --json`. ``report`` is the text to show to the agent.
     """
 
     commit: str
@@ -48,13 +59,16 @@ class JointResult(msgspec.Struct, frozen=True):
 
 
 class CommitRequest(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """A commit of ``agent`` in the checkout at ``root``, which is or lies in the worktree with the id ``worktree``.
+    """A pending commit of ``agent`` in the checkout at ``root``.
 
-    ``process``: the command that waits, as ``PID:START``; '' while none does.
-    ``waits_for``: the agents whose commit it needs while HEAD is ``head``. ``path``: a file with their work.
-    ``joins``: the agents whose work the command is committing with its own right now.
-    ``has_failed``: Git has rejected its joint commit, so a partner is to try next.
-    ``untested``: `RequestedCommit.at` of the partners' requests for which it has found no matching test run.
+    Attributes:
+        worktree: the id of the worktree that is, or contains, that checkout.
+        process: the waiting command as ``PID:START``, or '' while no command waits.
+        waits_for: the agents that must commit first, as long as HEAD is ``head``.
+        path: one file that has those agents' changes.
+        joins: the agents whose changes the command is including in a joint commit right now.
+        has_failed: Git has rejected this agent's joint commit, so one of the other agents should try next.
+        untested: the `RequestedCommit.at` of those partners' requests for which no matching test run was found.
     """
 
     agent: str
@@ -73,11 +87,11 @@ class CommitRequest(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=Tru
 
     @property
     def is_waiting(self) -> bool:
-        """Does a command wait for this commit? The hub forgets the request of one that was killed."""
+        """True if a command is waiting for this commit. The hub forgets the request of a killed command."""
         return bool(self.process) and self.result is None
 
     def is_called_off(self, env: Mapping[str, str]) -> bool:
-        """Has the person told the agent anything since, or given its task to another?"""
+        """Return true if, since the request, the user has prompted the agent or given its task to another agent."""
         task = agent_tasks.of(env, agent_names.session_of(self.agent))
         return task is not None and (task.request_start > self.terms.at or bool(task.taken_by))
 
@@ -90,11 +104,14 @@ def in_checkout(env: Mapping[str, str], worktree: str, root: WirePath) -> dict[s
 
 
 def put(env: Mapping[str, str], request: CommitRequest) -> bool:
-    """Store a request. Returns whether its ``joins`` were granted: only one agent of a circle may make the commit."""
+    """Store a request, and return true if the hub has granted its ``joins``.
+
+    Of the agents that wait for each other, only one may make the joint commit.
+    """
     return bool(hub_client.command(env, ROUTE, msgspec.to_builtins(request)).document["joins"])
 
 
 def end(env: Mapping[str, str], request: CommitRequest, results: Mapping[str, JointResult] | None = None) -> None:
-    """Remove a request. ``results``: by agent, the answers to the requests that it has joined."""
+    """Remove a request. After a joint commit, ``results`` has the result for each of the other agents."""
     body = {"agent": request.agent, "root": request.root, "results": msgspec.to_builtins(results or {})}
     hub_client.command(env, f"{ROUTE}/end", body)

@@ -1,4 +1,8 @@
-"""Keep a delegate or worker from waiting for a claim whose holder waits for it. The hub cannot see that cycle."""
+"""Detect a deadlock in which an agent would wait for a claim of the agent that started it.
+
+Say Ana claims a.py, starts Ben in a tool call or through `synapse-git run`, and waits for Ben to finish. If Ben then
+waits for a claim on a.py, neither can continue. The hub cannot see this cycle, so the client checks for it.
+"""
 
 from __future__ import annotations
 
@@ -10,15 +14,17 @@ from synapse_git.client.caller import Caller
 
 
 def check(caller: Caller, refused: Refused) -> None:
-    """Refuse to wait for the claims in ``refused`` if one cannot end before the caller does. Raises: Refused."""
+    """Raise `Refused` if one of the blocking claims in ``refused`` cannot end until the caller has finished."""
     session = agent_names.record_of(caller.agent, caller.hub)
     if not session.starter and not session.run_name:
         return
-    waiting = [*KnownActors(caller.hub).starters(caller.agent), session.run_name]
+    waiting_for_caller = [*KnownActors(caller.hub).starters(caller.agent), session.run_name]
     for conflict in refused.problem.get("conflicts", ()):
         holder = conflict["owner"]
-        # Another run of the same starter ends by itself.
-        if not texts.ends_with_command(conflict) and any(agent_names.related(holder, name) for name in waiting):
+        # A claim that belongs to another running command ends with that command, even if the same agent started it.
+        if not texts.ends_with_command(conflict) and any(
+            agent_names.related(holder, name) for name in waiting_for_caller
+        ):
             detail = f"this would wait for {texts.safe(holder)}, which waits for you"
             fix = f"Edit the files without a claim, or leave this command to {texts.safe(holder)}"
             raise Refused({**refused.problem, "reason": "WAIT_CYCLE", "detail": detail, "fix": fix})

@@ -1,4 +1,7 @@
-"""Ask the hub what the agents are doing. It alone knows their waits and their subagents."""
+"""Ask the hub (our background server) what the agents are doing.
+
+Only the hub knows which agents are waiting, and which subagents are running.
+"""
 
 from __future__ import annotations
 
@@ -14,26 +17,33 @@ from synapse_git.client import hub_client
 
 
 class HubActors(KnownActors):
-    """The `KnownActors` of a command. It asks a running hub once, and without an answer uses the stored turns."""
+    """A command's view of the agents' states.
+
+    It asks a running hub once, and caches the answer. Without an answer, it relies on the states stored on disk.
+    """
 
     def activity(self, name: str) -> WorkState:
-        """Tell what an agent that has not ended is doing, as the guard sees it."""
+        """Return what an agent that has not ended is doing, as the hub sees it."""
         stored = super().activity(name)
-        if stored is WorkState.WORKING:  # no wait changes that
+        # A working agent counts as working whatever it waits for, so there is no need to ask the hub.
+        if stored is WorkState.WORKING:
             return stored
         reported = self._answer["activities"].get(name)
         return WorkState(reported) if reported else stored
 
     def subagents_of(self, session: str) -> list[str]:
-        """Name the subagents of a session that have not finished."""
+        """Return the names of the session's subagents that have not finished."""
         return [name for name in self._answer["activities"] if agent_names.acts_for(session, name)]
 
     def is_woken(self, name: str) -> bool:
-        """Would the end of a printed wait wake this agent? Of one with a prompt queue, only the hub knows that."""
+        """Return true if this agent would be resumed when a wait that it runs in the background ends.
+
+        For an agent that is resumed through its program's prompt queue, only the hub knows this.
+        """
         return name in self._answer.get("woken", ())
 
     def waits(self) -> WaitGraph:
-        """Tell who waits for whom."""
+        """Return the graph of which agent waits for which."""
         listed = self._answer["waits"]
         return WaitGraph([WaitEdge(wait["agent"], wait["holder"], wait.get("for_commit", False)) for wait in listed])
 

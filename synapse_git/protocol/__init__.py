@@ -1,4 +1,5 @@
-"""The types of what the hub tells the views, and of `status --json`. Their fields are the keys of the JSON.
+"""The types of the hub's JSON replies to the status views, and of the output of `status --json`.
 
-The hub builds them and the command line decodes them. Give a new field a default: an earlier hub does not send it.
+The hub (our background server) builds them, and the command line decodes them. Their fields are the keys of the JSON.
+Give each new field a default, because an older hub does not send it.
 """

@@ -1,4 +1,9 @@
-"""A predicted conflict, and a side that could not be compared. Both `trials` and `outlines` report these."""
+"""The types that describe predicted merge conflicts, and the comparisons that could not be completed.
+
+A prediction compares two "sides", such as a worktree on this machine ("ours") and another branch ("theirs"). The
+packages `merging.trials` and `merging.outlines` both report their results in these types. An "outline" is a summary of
+another machine's unmerged changes, as line ranges.
+"""
 
 from __future__ import annotations
 
@@ -10,15 +15,27 @@ import msgspec
 from synapse_git.base.repo_paths import WirePath
 
 Kind = Literal["changed", "inserted", "added", "deleted", "moved", "numbered", "driver", "unknown"]
-"""Both sides change the same or adjacent lines; ours only inserts lines there; both add the file; one deletes it; one
-moves it; both add a file with one sequence number; the texts conflict, but a merge driver decides; both change the
-file, and the lines cannot be compared."""
+"""How two sides conflict in one file.
+
+changed: both sides change the same or adjacent lines.
+inserted: as ``changed``, but our side only inserts lines there.
+added: both sides add the file.
+deleted: one side deletes the file.
+moved: one side moves the file.
+numbered: both sides add a file with the same sequence number.
+driver: the texts conflict, but a merge driver decides the result.
+unknown: both sides change the file, and their lines cannot be compared.
+"""
 
 Caveat = Literal["", "unfetched", "unclear_base"]
-"""Our work is pushed and the other side is on a newer base, which may have it; our base is one of several."""
+"""Why a predicted conflict may not be real.
+
+unfetched: our changes are pushed, and the other side is on a newer base, which may already contain them.
+unclear_base: the other side is only one of several branches that may be our base.
+"""
 
 Lines = tuple[tuple[int, int], ...]
-"""The first and last line of each place in a file as it is now, counted from 1."""
+"""Ranges of lines in the current version of a file. Each is its first and last line, counted from 1."""
 
 MAIN_ID = "main"
 
@@ -29,10 +46,15 @@ def lines_of(rows: Iterable[int]) -> Lines:
 
 
 class Party(msgspec.Struct, frozen=True):
-    """One side of a conflict. ``id`` stays the same while it exists. ``branch``: '' for a detached HEAD.
+    """One side of a conflict.
 
-    The kind ``main`` stands for any base. Only the main branch has the id `MAIN_ID`.
-    ``worktree``: the root, for a worktree of this machine. ``machine``, ``agents``: for another machine's outline.
+    Attributes:
+        kind: ``main`` stands for any base branch, not only for the main branch.
+        id: stays the same as long as the side exists. Only the main branch has the id `MAIN_ID`.
+        branch: '' for a detached HEAD.
+        worktree: the root directory, if the side is a worktree on this machine.
+        machine: the name of the other machine, if the side is an outline.
+        agents: the agents that work there, if the side is an outline.
     """
 
     kind: Literal["worktree", "branch", "main", "fetched", "outline"]
@@ -52,9 +74,13 @@ class Party(msgspec.Struct, frozen=True):
 
 
 class Clash(msgspec.Struct, frozen=True):
-    """A conflict in one file. ``lines``: in our file. ``their_lines``: in the other side's, if those are known.
+    """A predicted conflict in one file.
 
-    ``ours_first``: our lines were there before the other side's. ``other``: for ``numbered``, the other side's file.
+    Attributes:
+        lines: the conflicting lines in our version of the file.
+        ours_first: our lines were written before the other side's.
+        other: the other side's file, if ``kind`` is ``numbered``.
+        their_lines: the conflicting lines in the other side's version, if they are known.
     """
 
     path: WirePath
@@ -70,12 +96,20 @@ class Clash(msgspec.Struct, frozen=True):
 
 
 class Break(msgspec.Struct, frozen=True):
-    """Something that Git merges without a conflict, and that then fails.
+    """A pair of changes that Git merges without a conflict, although the merged code then fails.
 
-    ``gone``, ``module``, ``arguments``: ``path`` uses ``name`` at ``lines``, and the opposite side has removed it from
-    ``other``, has removed that file, or has given it new ``parameters``. ``is_ours``: that was our side.
-    ``new_name``, ``new_path``: what has become of it, if that is known.
-    ``twice``, ``number``: our ``path`` and their ``other`` add the same name or number. ``ours_first``: as in `Clash`.
+    For three kinds, one side's file ``path`` uses ``name`` at ``lines``, and the opposite side has changed the file
+    ``other``. It has removed the name (``gone``), removed the whole file (``module``), or given the name new
+    ``parameters`` (``arguments``).
+
+    For the other two kinds, our file ``path`` and their file ``other`` add the same name (``twice``) or the same number
+    (``number``).
+
+    Attributes:
+        new_name: what ``name`` was renamed to, if known.
+        new_path: the file to which it has moved, if known.
+        is_ours: for the first three kinds, our side has changed ``other``.
+        ours_first: for the last two kinds, our lines were written before the other side's.
     """
 
     kind: Literal["gone", "module", "arguments", "twice", "number"]
@@ -108,9 +142,11 @@ class Break(msgspec.Struct, frozen=True):
 
 
 class ChangeLocation(msgspec.Struct, frozen=True):
-    """Where this machine has the other side's change of ``paths``: between the commits ``base`` and ``tip``.
+    """Where to find the other side's changes to ``paths`` on this machine: between ``base`` and ``tip``.
 
-    ``worktree``: the root whose files count instead of ``tip``, if some are uncommitted. ``untracked``: the new ones.
+    Attributes:
+        worktree: if some changes are uncommitted, the root of the worktree whose files replace the commit ``tip``.
+        untracked: the new files in that worktree.
     """
 
     base: str
@@ -123,10 +159,12 @@ class ChangeLocation(msgspec.Struct, frozen=True):
 class Conflict(msgspec.Struct, frozen=True):
     """A conflict between two sides.
 
-    It has either ``files`` that Git cannot merge or ``breaks``, so a pair may have two.
-    So two sides may have two of these.
-    ``ours``: a worktree or branch of this machine. ``since``: when a hub first found it, in Unix seconds, or 0.
-    ``change``: None if the other side's lines are not on this machine, or were not looked for.
+    It has either ``files`` that Git cannot merge, or ``breaks``. So the same two sides may have two conflicts.
+
+    Attributes:
+        ours: a worktree or branch on this machine.
+        since: when a hub first found the conflict, in Unix seconds, or 0.
+        change: None if the other side's lines are not on this machine, or were not searched for.
     """
 
     ours: Party
@@ -149,14 +187,14 @@ class Conflict(msgspec.Struct, frozen=True):
 
 
 class Gap(msgspec.Struct, frozen=True):
-    """A side that was not compared, or not all of it. ``why`` also says what helps."""
+    """A side that was not compared, or only in part. ``why`` gives the reason and the remedy."""
 
     side: Party
     why: str
 
 
 class LeftOut(msgspec.Struct, frozen=True):
-    """Two sides whose search for breaks was not finished. ``paths``: their changed code."""
+    """Two sides for which the search for a `Break` was not finished. ``paths`` are their changed source files."""
 
     ours: Party
     theirs: Party

@@ -13,7 +13,10 @@ T = TypeVar("T")
 
 
 def decode(document: object, kind: type[T]) -> T:
-    """Check ``document`` against ``kind``. Keys that a later release adds are ignored. Raises: HubUnreachable."""
+    """Validate ``document`` and convert it to the type ``kind``.
+
+    Unknown keys, which a later release may add, are ignored. Raises: HubUnreachable.
+    """
     try:
         return msgspec.convert(document, kind)
     except msgspec.ValidationError as error:

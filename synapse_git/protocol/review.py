@@ -1,4 +1,8 @@
-"""The replies to the page's requests for a writer's turns and diffs. ``problem``: why they could not be read."""
+"""The hub's replies when the dashboard's web page asks for a writer's turns and diffs.
+
+A "writer" is an agent or the user. A "turn" is an agent's work on one prompt. In each reply, ``problem`` says why the
+data could not be read.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +17,9 @@ from synapse_git.base.repo_paths import WirePath
 class ListedTurn(Struct, frozen=True, kw_only=True):
     """A row in the list of a writer's turns.
 
-    ``undone``: '', ``partly undone`` or ``undone``. ``unshown_files``: those that its patch leaves out.
+    Attributes:
+        undone: '', ``partly undone`` or ``undone``.
+        unshown_files: the number of changed files that the turn's patch leaves out.
     """
 
     number: int
@@ -36,7 +42,7 @@ class Turns(Struct, frozen=True):
 
 
 class ShownLine(Struct, frozen=True, array_like=True):
-    """A line of a diff. As `patch_files.PatchLine`. ``row``: its index in the patch."""
+    """A line of a diff, with the fields of `patch_files.PatchLine`. ``row`` is its index in the patch."""
 
     sign: str
     number: int
@@ -45,9 +51,12 @@ class ShownLine(Struct, frozen=True, array_like=True):
 
 
 class ShownHunk(Struct, frozen=True):
-    """The lines ``start`` to ``end`` of a `ShownFile`, without ``end``. ``state``: what has become of them.
+    """One hunk of a `ShownFile`, which consists of ``lines[start:end]``.
 
-    ``first``, ``last``: the numbers of the lines that it touches in the file as it is now.
+    Attributes:
+        state: what has happened to the hunk's lines since they were written.
+        first: the number of the first line that the hunk touches in the current file.
+        last: the number of the last such line.
     """
 
     start: int
@@ -60,8 +69,12 @@ class ShownHunk(Struct, frozen=True):
 class ShownFile(Struct, kw_only=True):
     """One file of a diff.
 
-    ``root``: of its checkout. ``name``: its path, for display. ``paths``: its path, and the old one if renamed.
-    ``version``: changes with its patch, and with the file on disk. ``is_divisible``: its hunks can be undone singly.
+    Attributes:
+        root: the root of the file's checkout.
+        name: the file's path, for display.
+        paths: the file's path, and also its old path if it was renamed.
+        is_divisible: the hunks can be undone one by one.
+        version: a value that changes when the patch or the file on disk changes.
     """
 
     root: WirePath
@@ -84,12 +97,17 @@ class ListedUndo(Struct, frozen=True):
 
 
 class Diff(Struct, frozen=True):
-    """The changes that the page or the live view shows.
+    """The changes that the dashboard shows, on the web page or in the terminal.
 
-    ``cut``: the patch is only the beginning. ``note``: what else changed, and is not in it.
-    ``words``: the changed words, as `changed_words.find` gives them.
-    The rest is for the page. ``colours``: what `syntax_colours.find` gives. ``version``: covers all files, and is ''
-    for changes that the page cannot undo. ``undos``: of these changes, newest first.
+    Only the web page uses the fields from ``colours`` on.
+
+    Attributes:
+        cut: ``patch`` is truncated.
+        note: describes further changes that are not in ``patch``.
+        words: the changed words, from `changed_words.find`.
+        colours: the syntax highlighting, from `syntax_colours.find`.
+        version: like `ShownFile.version`, for all files together. It is '' if the page cannot undo these changes.
+        undos: the undos of these changes, newest first.
     """
 
     patch: str = ""

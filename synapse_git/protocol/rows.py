@@ -1,4 +1,7 @@
-"""What `status` and the overview both say of a worktree and its writers. Each adds fields in a subclass."""
+"""The fields that `status` and the dashboard both show for a worktree and its writers.
+
+A "writer" is an agent or the user. Each view adds its own fields in subclasses.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +14,7 @@ from synapse_git.base.repo_paths import WirePath
 
 
 class Need(StrEnum):
-    """What a worktree needs from the person, the most urgent first."""
+    """What a worktree needs from the user, the most urgent first."""
 
     ANSWER = "answer"
     LOSS = "loss"
@@ -31,7 +34,7 @@ class Counts(Struct, frozen=True):
 
 
 class Wait(Struct, frozen=True, kw_only=True):
-    """What a writer waits for: ``paths``, which ``holder`` has. ``since``: in Unix seconds."""
+    """A writer's wait for ``paths``, which the agent ``holder`` holds. ``since`` is in Unix seconds."""
 
     holder: str = field(name="for")
     paths: Sequence[str]
@@ -39,9 +42,12 @@ class Wait(Struct, frozen=True, kw_only=True):
 
 
 class Writer(Struct, frozen=True, kw_only=True):
-    """An agent, or the person. ``state``: working, idle or ended; '' without hooks.
+    """An agent, or the user.
 
-    ``unseen``: the number of its turns that the person has not seen. ``answer``: the start of its last one.
+    Attributes:
+        state: ``working``, ``idle`` or ``ended``. It is '' for a writer without our hooks.
+        unseen: how many of the agent's turns the user has not seen. A turn is the work on one prompt.
+        answer: the start of the agent's last answer.
     """
 
     name: str
@@ -57,17 +63,25 @@ class Writer(Struct, frozen=True, kw_only=True):
 
     @property
     def is_visitor(self) -> bool:
-        """Is nothing known of it but its name?"""
+        """True if nothing but the writer's name is known."""
         return not self.state and not self.work.files
 
     @property
     def claimed(self) -> str:
-        """Its claims in a few words, if they are known. Nothing else tells the task of an agent without hooks."""
+        """A short description of the files that the writer has claimed, if known.
+
+        For an agent without hooks, this is the only hint at its task.
+        """
         return ""
 
 
 class Landing(Struct, frozen=True, kw_only=True):
-    """A branch's last landing. ``current``: it has had no commit since. ``detail``: why it failed."""
+    """The last attempt to merge a branch with `synapse-git land`.
+
+    Attributes:
+        current: the branch has had no new commit since the attempt.
+        detail: why the attempt failed.
+    """
 
     landed: bool
     current: bool
@@ -78,10 +92,14 @@ class Landing(Struct, frozen=True, kw_only=True):
 
 
 class WorktreeRow(Struct, frozen=True, kw_only=True):
-    """A worktree with its branch and its writers. ``worktree``: its id. ``slow``: its changes have not been counted.
+    """A worktree with its branch and its writers.
 
-    `worktree_rows.with_branch` fills in the fields from ``branch`` on, which `BranchState` explains.
-    ``dormant``: the hub checks its files only now and then, so it may have edits that are not listed.
+    `worktree_rows.with_branch` fills in the fields from ``branch`` on. `BranchState` explains them.
+
+    Attributes:
+        worktree: the worktree's id.
+        slow: the worktree's changes have not been counted.
+        dormant: the hub checks the worktree's files only occasionally, so some edits may not be listed.
     """
 
     worktree: str
