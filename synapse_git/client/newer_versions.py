@@ -1,4 +1,8 @@
-"""Tell whoever claims a file that a colleague's branch has changed it, as the team's outlines show."""
+"""Warn somebody who claims a file that a colleague's branch has a newer version of it.
+
+The machines of a team exchange summaries ("outlines") of their unmerged changes. This module gets them from the hub,
+our background server, and compares them with the commits in this checkout.
+"""
 
 from __future__ import annotations
 
@@ -15,23 +19,24 @@ _SHOWN_BRANCHES = 3
 # How far back HEAD is searched for a colleague's commits.
 _RECENT_COMMITS = 1000
 
-# An item of ``GET /v2/outlines/changes``.
+# One branch in the reply to ``GET /v2/outlines/changes``. Its `commits` are the newest unmerged commits, and `paths`
+# are all changed files. For some commits, `since` lists the files that changed after that commit.
 _Branch = Mapping[str, Any]
 
 
 def notes(env: Mapping[str, str], here: Checkout, claimed: Sequence[str]) -> list[str]:
-    """One note for each branch of another machine with changes in ``claimed`` that this checkout lacks.
+    """Return a note for each branch of another machine that has changes in ``claimed`` which this checkout lacks.
 
-    No paths mean the whole worktree. This never raises, since the claim is granted already.
+    An empty ``claimed`` means the whole worktree. This never raises, because the claim has already been granted.
     """
     try:
         newer = _newer_branches(env, here.outer, claimed or [repo_paths.ROOT])
     except SynapseError as error:
         return [f"other machines were not checked for newer versions: {error}"]
-    found = [_note(branch, paths) for branch, paths in newer[:_SHOWN_BRANCHES]]
+    lines = [_note(branch, paths) for branch, paths in newer[:_SHOWN_BRANCHES]]
     if len(newer) > _SHOWN_BRANCHES:
-        found.append(f"in all, {len(newer)} branches have newer versions. See: synapse-git status --all-hosts")
-    return found
+        lines.append(f"in all, {len(newer)} branches have newer versions. See: synapse-git status --all-hosts")
+    return lines
 
 
 def _newer_branches(env: Mapping[str, str], here: Checkout, claimed: Sequence[str]) -> list[tuple[_Branch, list[str]]]:
@@ -45,7 +50,8 @@ def _newer_branches(env: Mapping[str, str], here: Checkout, claimed: Sequence[st
     branches = reply.document["branches"]
     if not branches:
         return []
-    from synapse_git.repo import commit_lists  # `claim` starts sooner without it
+    # Imported late, so that `synapse-git claim` starts faster.
+    from synapse_git.repo import commit_lists
 
     own_commits = set(commit_lists.ids(here.root, "HEAD", limit=_RECENT_COMMITS, missing="skip"))
     scope = set(claimed)
@@ -59,12 +65,13 @@ def _newer_branches(env: Mapping[str, str], here: Checkout, claimed: Sequence[st
 
 
 def _unmerged_paths(branch: _Branch, own_commits: Collection[str]) -> list[str]:
-    """The paths that a branch has changed after the last commit that it shares with this checkout."""
+    """Return the paths that a branch has changed after the last commit that it shares with this checkout."""
     shared = next((commit for commit in branch["commits"] if commit in own_commits), None)
     if shared in branch["since"]:
         changed = branch["since"][shared]
     elif shared and shared == branch["commits"][0]:
-        changed = []  # all its commits are here, and the outline does not say what is uncommitted
+        # This checkout has all of the branch's commits, and the outline does not say which changes are uncommitted.
+        changed = []
     else:
         changed = branch["paths"]
     return [repo_paths.from_wire(path) for path in changed]
@@ -82,8 +89,7 @@ def _note(branch: _Branch, paths: Sequence[str]) -> str:
 
 
 def _is_published(branch: _Branch, paths: Collection[str]) -> bool:
-    """Can a fetch bring all changes of ``paths``?
-
-    ``since`` lists what has changed after each commit that has left the colleague's machine.
-    """
+    """Return true if a fetch can bring all of the branch's changes to ``paths``."""
+    # Each commit in `since` has left the colleague's machine. If none of the paths has changed after one of those
+    # commits, that commit has all their changes.
     return any(set(paths).isdisjoint(map(repo_paths.from_wire, later)) for later in branch["since"].values())

@@ -1,4 +1,8 @@
-"""Let a command that waits follow its checkout into another project, as when the machine joins or leaves a team."""
+"""Notice that a checkout's project has changed while a command waits for a claim.
+
+Claims (reservations of files) are made within a project, which is identified by a "namespace". The project changes when
+the machine joins or leaves a team. A waiting command must then ask in the new project.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +17,8 @@ from synapse_git.repo import checkout
 if TYPE_CHECKING:
     from synapse_git.client.caller import Caller
 
-# `team leave` tells the owner before it changes this machine's settings.
+# `team leave` notifies the hub that grants the team's claims before it changes this machine's settings. In between,
+# that hub answers with these refusals, although the project here still looks unchanged.
 _LEAVING_REFUSALS = ("NOT_AUTHORISED", "UNGOVERNED")
 _LEAVING_S = 5.0
 _POLL_S = 0.2
@@ -22,11 +27,13 @@ _POLL_S = 0.2
 class CurrentProject:
     """The project of the caller's checkout, as of the last `refresh`.
 
-    ``shares``: its claims count in all worktrees. ``is_remote``: another machine grants them.
+    Attributes:
+        shares: the project's claims apply to all worktrees.
+        is_remote: another machine grants the project's claims.
     """
 
     def __init__(self, caller: Caller, say: Callable[[str], None], namespace: str = "") -> None:
-        """Read the checkout's project. ``namespace``: the one to start from, if the command has read it already."""
+        """Read the checkout's project. Pass ``namespace`` to start from a value that the command has already read."""
         self._caller = caller
         self._say = say
         self.namespace = namespace or caller.checkout.namespace()
@@ -34,15 +41,19 @@ class CurrentProject:
         self.is_remote = caller.checkout.owned_elsewhere()
 
     def has_changed(self) -> bool:
-        """Do the checkout's settings and this machine's teams now give another project?"""
+        """Return true if the checkout's settings and this machine's teams now select a different project."""
         try:
             here = self._reopen()
             return (here.namespace(), here.shares()) != (self.namespace, self.shares)
-        except CheckoutError:  # the checkout was moved or deleted, which changes no project
+        # The checkout was moved or deleted. That does not change its project.
+        except CheckoutError:
             return False
 
     def outdates(self, reason: str) -> bool:
-        """Was a refusal with this reason code about the previous project? This waits briefly for a `team leave`."""
+        """Return true if the project has changed, so that a refusal with this reason code no longer applies.
+
+        If the reason suggests that a `team leave` is in progress, wait briefly for the change.
+        """
         deadline = time.monotonic() + _LEAVING_S
         while not self.has_changed():
             if reason not in _LEAVING_REFUSALS or time.monotonic() > deadline:
@@ -54,9 +65,9 @@ class CurrentProject:
         return checkout.find(self._caller.checkout.root, self._caller.env)
 
     def refresh(self) -> bool:
-        """Take up a change of the project, and tell whether there was one.
+        """Switch to the checkout's new project if it has changed, and return true in that case.
 
-        The holders' claims have moved there before this returns. Raises: SynapseError.
+        Existing claims have moved to the new project by the time this returns. Raises: SynapseError.
         """
         if not self.has_changed():
             return False

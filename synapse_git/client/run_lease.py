@@ -1,4 +1,9 @@
-"""Keep the lease of a `run` or a `with` alive, notice when it is lost, and release it."""
+"""Keep a claim alive while `synapse-git run` or `synapse-git with` executes a command.
+
+`run` claims files, and `with` claims a name (a "lock"). The hub, our background server, grants the claim for a limited
+time: its "lease". In a team, the granting hub (the "owner") may be on another machine. `RunLease` extends the lease,
+notices when the claim is lost, and releases the claim at the end.
+"""
 
 from __future__ import annotations
 
@@ -16,25 +21,32 @@ from synapse_git.repo.checkout import read_projects
 
 _POLL_S = 2.0
 _EXTENSIONS_PER_LEASE = 6
-# The command must have stopped before the team's owner gives its paths to another.
+# Treat a lease as lost this long before it expires. The command must stop before the owner grants its paths to others.
 _MARGIN_S = 6.0
 _RELEASE_TIMEOUT_S = 10.0
 _RETRY_S = 0.5
-# A lock is extended by a plain renewal, which gets the last two if its task is free or another's.
+# The refusals of an extension that mean that the claim is lost. A lock is extended by an ordinary claim request, which
+# gets `INVALID_SCOPE` if nobody holds the task, and `LEASE_LIVE` if another agent does.
 _LOST = ("NOT_HELD", "INVALID_SCOPE", "LEASE_LIVE")
 
 
 class RunLease:
-    """The claim of one command. ``granted``: the hub's answer. ``is_remote``: another machine has granted it.
+    """The claim of one running command.
 
-    ``asked_at``: when the wait for it began. Times are by the wall clock, which goes on while the machine sleeps.
+    Times are on the wall clock, which keeps running while the machine sleeps.
+
+    Args:
+        granted: the hub's reply that granted the claim.
+        asked_at: when the wait for the claim began.
+        is_remote: another machine has granted the claim.
     """
 
     def __init__(self, caller: Caller, granted: ClaimReply, asked_at: float, *, is_remote: bool) -> None:
         self._caller = caller
         self._is_remote = is_remote
         self._task = {"agent": caller.agent, "namespace": granted["namespace"], "task_id": granted["task_id"]}
-        if "process" in granted:  # a lock has its process in the task's name
+        # A lock has no such field, because its process is part of the task's name.
+        if "process" in granted:
             self._task["process"] = granted["process"]
         self._expires_at = self._extend_at = math.inf
         self._is_taken = False
@@ -42,10 +54,11 @@ class RunLease:
         self._note_expiry(granted, granted["now"], asked_at)
 
     def keep_alive(self) -> None:
-        """Watch and extend the lease in a thread, until `release`. Call it before the command starts.
+        """Watch and extend the lease in a thread, until `release`. Call this before the command starts.
 
         Raises:
-            Refused: the grant may have expired before it was read, as when the waiter was suspended.
+            Refused: if the claim is already lost. It can expire before this process reads the grant, for example if the
+                process was suspended while it waited.
         """
         if time.time() > self._extend_at:
             with suppress(SynapseError):
@@ -56,15 +69,18 @@ class RunLease:
         threading.Thread(target=self._poll, daemon=True).start()
 
     def loss(self) -> str:
-        """Say why the task is lost, or '' while it is held. This never blocks."""
+        """Return why the claim is lost, or '' while it is held. This never blocks."""
         if time.time() > self._expires_at - _MARGIN_S:
             return "its lease could not be extended in time"
         return "it was taken away" if self._is_taken else ""
 
     def release(self, failure: str) -> bool:
-        """End the claim, and tell whether the hub has answered. If not, the hub ends it later, as a failed one.
+        """Release the claim, and return true if the hub has answered.
 
-        ``failure``: why the task is unfinished, which keeps its checkpoint; '' for success. Spec: INV-CR-3
+        Without an answer, the hub ends the claim later, and records its task as failed.
+
+        ``failure`` says why the task is unfinished, or is '' after success. An unfinished task keeps its checkpoint
+        (its saved progress). Spec: INV-CR-3
         """
         self._released.set()
         body = self._task | {"force": True, "reason_text": failure} if failure else dict(self._task)
@@ -77,13 +93,15 @@ class RunLease:
                     body["namespace"] = self._task["namespace"]
                     continue
                 if error.reason == "NOT_HELD" or self._has_left_team(error):
-                    if not is_retry:  # otherwise the request without an answer may have released it
+                    # On a retry, our own earlier request may have released the claim, although no answer came.
+                    if not is_retry:
                         self._is_taken = True
                     return True
             else:
                 self._expires_at = math.inf
                 return True
-            is_finished_run = "process" in self._task and not failure  # it would count as failed
+            # Retry only for a `run` that has succeeded, because the hub would otherwise record it as failed.
+            is_finished_run = "process" in self._task and not failure
             if not is_finished_run or time.monotonic() > give_up_at:
                 return False
             is_retry = True
@@ -91,17 +109,23 @@ class RunLease:
 
     def _poll(self) -> None:
         while not self._is_taken and not self._released.wait(_POLL_S):
-            with suppress(SynapseError):  # an outage is no loss while the lease lasts
+            # If the hub cannot be reached, the claim is still ours until its lease expires.
+            with suppress(SynapseError):
                 if not self._is_listed() or time.time() > self._extend_at:
                     self._extend()
 
     def _is_listed(self) -> bool:
-        """Ask this machine's hub, which writes nothing and asks no owner. Only `_extend` proves a loss."""
+        """Return true if this machine's hub lists the claim. If so, update the namespace and expiry from the list.
+
+        This query writes nothing, and does not contact the team's owner. So only `_extend` can prove that the claim is
+        lost.
+        """
         asked_at = time.time()
         agent, task = map(texts.percent_encoded, (self._task["agent"], self._task["task_id"]))
         answer = hub_client.ask_running(self._caller.hub, f"/v2/claims?agent={agent}&task_id={task}")
         if answer is None:
-            return not self._is_remote  # a stopped hub takes nothing away, so it may stay stopped
+            # A stopped hub cannot take a local claim away, so there is no need to start it.
+            return not self._is_remote
         listing = answer.document
         for claim in listing["claims"]:
             if claim.get("process") == self._task.get("process") and claim["status"] != "revoked":
@@ -111,13 +135,16 @@ class RunLease:
         return False
 
     def _has_moved(self, namespace: str) -> bool:
-        """Is the claim still held, but no longer in ``namespace``?"""
+        """Return true if the claim is still held, but has moved out of the project ``namespace``."""
         with suppress(SynapseError):
             return self._is_listed() and self._task["namespace"] != namespace
         return False
 
     def _has_left_team(self, error: SynapseError) -> bool:
-        """Has this machine left the claim's team, or was it removed? Broken settings give the same refusals."""
+        """Return true if ``error`` came because this machine has left the claim's team, or was removed from it.
+
+        Broken settings cause the same refusals, so the reason code alone is not enough.
+        """
         if error.reason == "NOT_AUTHORISED":
             with suppress(SynapseError):
                 return not self._is_listed()

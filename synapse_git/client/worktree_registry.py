@@ -1,4 +1,4 @@
-"""Register worktrees with the hub."""
+"""Register worktrees with the hub (our background server), so that agents can claim files in them."""
 
 from __future__ import annotations
 
@@ -17,7 +17,12 @@ if TYPE_CHECKING:
 
 
 class WorktreeRegistry:
-    """Registers a command's worktree. ``layers_of`` lists what protects a root. ``say`` shows the user a note."""
+    """A helper that registers the running command's worktree.
+
+    Args:
+        layers_of: returns the kinds of protection, such as our Git hooks, that are installed at a worktree's root.
+        say: shows a note to the user.
+    """
 
     def __init__(self, caller: Caller, layers_of: Callable[[str], list[str]], say: Callable[[str], None]) -> None:
         self._caller = caller
@@ -25,9 +30,12 @@ class WorktreeRegistry:
         self._say = say
 
     def ensure_listed(self, here: Checkout) -> None:
-        """Have the hub know the worktree and its current path before anything is claimed in it. Raises: SynapseError.
+        """Make sure that the hub knows the worktree and its current path. Call this before claiming anything in it.
 
-        A copy of a checkout that is still there gets ids of its own: claims in the two are not the same.
+        A copy of a checkout, as from ``cp -r``, starts with the original's ids. If the original still exists, the copy
+        gets new ids, so that the two do not share their claims.
+
+        Raises: SynapseError.
         """
         outer = here.outer
         if tree := outer.tree():
@@ -56,7 +64,7 @@ class WorktreeRegistry:
             self._say(f"note: {moved}")
 
     def _separate_copy(self, outer: Checkout, original: Checkout) -> None:
-        """Give ``outer`` ids of its own if it has those of ``original``, another checkout."""
+        """Give ``outer`` new ids if it has the same ids as ``original``, but is a different checkout."""
         if original.tree() != outer.tree() or os.path.samefile(original.git_dir, outer.git_dir):
             return
         checkout_ids.put(outer.git_dir, "worktree")

@@ -12,9 +12,9 @@ _BAD_REVISION = (128, 129)
 
 
 def contains(repository: git.Repository, tip: str, commit: str, *, if_missing: bool | None = None) -> bool:
-    """Is ``commit`` an ancestor of ``tip``, or ``tip`` itself?
+    """Return true if ``commit`` is ``tip`` or an ancestor of ``tip``.
 
-    ``if_missing``: the answer if Git cannot find or read a commit. Without it, that raises `git.GitFailed`.
+    If Git cannot find or read a commit, return ``if_missing``, or raise `git.GitFailed` if that is None.
     """
     status, _, errors = git.start(repository, "merge-base", "--is-ancestor", commit, tip).finish()
     if status in (0, _NO_ANSWER):
@@ -27,19 +27,19 @@ def contains(repository: git.Repository, tip: str, commit: str, *, if_missing: b
 def merge_base(
     repository: git.Repository, commit: str, *others: str, missing: Literal["raise", "empty"] = "raise"
 ) -> str:
-    """Find the best common ancestor of ``commit`` and a merge of ``others``. '' if their histories are unrelated."""
+    """Return the best common ancestor of ``commit`` and a merge of ``others``, or '' if they are unrelated."""
     return _find(repository, [commit, *others], missing)
 
 
 def fork_point(
     repository: git.Repository, upstream: str, commit: str, *, missing: Literal["raise", "empty"] = "raise"
 ) -> str:
-    """Find the newest ancestor of ``commit`` that the ref ``upstream`` has ever had, by its reflog. '' for none."""
+    """Return the newest ancestor of ``commit`` that was ever on the ref ``upstream``, by its reflog, or ''."""
     return _find(repository, ["--fork-point", upstream, commit], missing)
 
 
 def independent(repository: git.Repository, commits: Iterable[str]) -> list[str]:
-    """Select those of ``commits`` that none of the others contains."""
+    """Return the ``commits`` that are not ancestors of any of the other ``commits``."""
     return git.output(repository, "merge-base", "--independent", *commits).split()
 
 

@@ -1,4 +1,8 @@
-"""How far a checkout is behind its base, and whether a rebase on that can be advised. Nothing here fetches."""
+"""Measure how far a checkout is behind its base branch, and decide whether to advise a rebase.
+
+The "base" is the branch that the checkout's branch will be merged into. It is usually a "mainline": a long-lived branch
+such as main, which has a local and a remote-tracking ref. Nothing here fetches. Start reading at `measure`.
+"""
 
 from __future__ import annotations
 
@@ -12,11 +16,15 @@ from synapse_git.repo.mainlines import Mainline, Mainlines
 
 
 class BaseDistance(NamedTuple):
-    """``remote``: the one from which ``base`` is fetched, '' for a local base. ``behind``: in commits.
+    """How far a checkout is behind its base, and whether a rebase is safe.
 
-    ``may_rebase``: the base is certain, no commit of the branch is pushed or on another branch, and no old version
-    was chosen on purpose. ``may_update``: the same, but the commits are pushed, only to the branch's own remote branch.
-    ``is_base_unpushed``: ``base`` is a local branch such as main, and has commits that its remote branch lacks.
+    Attributes:
+        remote: the remote from which ``base`` is fetched, or '' if ``base`` is a local branch.
+        behind: the number of commits on ``base`` that the checkout lacks.
+        may_rebase: the base is certain, none of the branch's commits is pushed or on another branch, and the branch was
+            not started from an old version on purpose.
+        may_update: like ``may_rebase``, except that the commits are pushed, and only to the branch's own remote branch.
+        is_base_unpushed: ``base`` is a local branch such as main, and has commits that its remote branch lacks.
     """
 
     base: Ref
@@ -27,41 +35,47 @@ class BaseDistance(NamedTuple):
     is_base_unpushed: bool
 
     def describe(self) -> str:
-        """Such as ``3 commits behind origin/main``."""
+        """Return a text such as ``3 commits behind origin/main``."""
         text = f"{texts.count(self.behind, 'commit')} behind {texts.safe(self.base.short)}"
         return f"{text}, which has unpushed commits" if self.is_base_unpushed else text
 
     def rebase_arguments(self) -> str:
-        """Spell the arguments of `synapse-git` that update the branch."""
+        """Return the arguments for `synapse-git` that rebase the branch on its base."""
         return f"land --rebase {texts.shell(self.base.short)}"
 
 
 def measure(git_dir: str, *, parent: str = "", fetched: bool = False) -> BaseDistance | None:
-    """Compare HEAD with its base: the local branch if that is ahead of the fetched one. None if there is no base.
+    """Compare HEAD with its base. Return None if there is no base.
 
-    ``parent``: a local branch to compare with instead. ``fetched``: prefer the fetched branch in any case.
+    If the base's local branch is ahead of its remote-tracking branch, the local branch is used.
+
+    Args:
+        parent: a local branch to compare with instead of the base.
+        fetched: prefer the remote-tracking branch even if the local branch is ahead.
+
     Raises: CheckoutError.
     """
     common_dir, branch, tip = refs.common_dir(git_dir), refs.branch(git_dir), refs.head(git_dir)
-    known = bases.read(common_dir)
-    lines = known.mainlines
+    all_bases = bases.read(common_dir)
+    lines = all_bases.mainlines
     if not tip or not lines.main:
         return None
     ref = LOCAL + branch if branch else reflogs.head_ref(common_dir, git_dir)
-    found = known.of(ref, tip)
-    line = _with_tracked_remote(lines, found.line, ref)
-    parents = lines.refs.get(LOCAL + parent)
-    base = parents or lines.target(line, by_pr=fetched)
-    # Of two equal ones, the next fetch moves only the remote's.
-    if not parents and (base.name == ref or base.commit == line.published.commit):
+    detected_base = all_bases.of(ref, tip)
+    line = _with_tracked_remote(lines, detected_base.line, ref)
+    parent_ref = lines.refs.get(LOCAL + parent)
+    base = parent_ref or lines.target(line, by_pr=fetched)
+    # Use the remote-tracking ref if HEAD is on the local base branch itself. Also use it if both refs are at the same
+    # commit, since the next fetch moves only the remote-tracking ref.
+    if not parent_ref and (base.name == ref or base.commit == line.published.commit):
         base = line.published
     if base.name == ref:
         return None
     behind = commit_lists.count(common_dir, f"{tip}..{base.commit}")
-    is_certain = not lines.of_ref(ref) if parents else found.is_clear
-    is_pinned = behind > 0 and _is_pinned(known, line, ref, tip)
+    is_certain = not lines.of_ref(ref) if parent_ref else detected_base.is_clear
+    is_pinned = behind > 0 and _is_pinned(all_bases, line, ref, tip)
     is_movable = is_certain and not is_pinned and not _is_stacked(lines, line, base, branch, tip)
-    is_pushed = _is_pushed(known, base, branch, tip)
+    is_pushed = _is_pushed(all_bases, base, branch, tip)
     may_rebase = is_movable and not is_pushed
     may_update = is_movable and is_pushed and _is_own_push(lines, base, branch, tip)
     is_base_unpushed = base == line.local and not ancestry.contains(common_dir, line.published.commit, base.commit)
@@ -70,9 +84,12 @@ def measure(git_dir: str, *, parent: str = "", fetched: bool = False) -> BaseDis
 
 
 def without_unpushed(git_dir: str, distance: BaseDistance) -> BaseDistance:
-    """Choose the fetched base, if a rebase on the local one would bring in commits that are not pushed.
+    """Measure against the remote-tracking base instead, if the local base has unpushed commits to bring in.
 
-    Those are often the person's unfinished work, and the branch's next push would publish them. Raises: CheckoutError.
+    Those commits are often the user's unfinished work. After a rebase on them, the branch's next push would publish
+    them.
+
+    Raises: CheckoutError.
     """
     if distance.behind and distance.is_base_unpushed:
         return measure(git_dir, fetched=True) or distance
@@ -80,7 +97,7 @@ def without_unpushed(git_dir: str, distance: BaseDistance) -> BaseDistance:
 
 
 def _with_tracked_remote(lines: Mainlines, line: Mainline, ref: str) -> Mainline:
-    """Use the remote branch that ``ref`` tracks, if that is a newer copy of the same mainline.
+    """Return ``line``, with the remote branch that ``ref`` tracks if that is a newer copy of the same mainline.
 
     In a fork, a branch may track ``upstream/main`` while main tracks an older ``origin/main``.
     """
@@ -92,7 +109,10 @@ def _with_tracked_remote(lines: Mainlines, line: Mainline, ref: str) -> Mainline
 
 
 def _is_pinned(known: Bases, line: Mainline, ref: str, tip: str) -> bool:
-    """Did the work begin at a tag, or detached at an older commit, as it does to reproduce a bug?"""
+    """Return true if the work began at a tag, or on a detached HEAD at an older commit.
+
+    The old version was then probably chosen on purpose, for example to reproduce a bug.
+    """
     start = known.origins.below_own_commits(ref, tip)
     if not ref.startswith(LOCAL) and all(start != own.commit for own in line.refs):
         return True
@@ -101,7 +121,7 @@ def _is_pinned(known: Bases, line: Mainline, ref: str, tip: str) -> bool:
 
 
 def _is_pushed(known: Bases, base: Ref, branch: str, tip: str) -> bool:
-    """Does a remote have this branch, or one of the commits that a rebase on ``base`` would rewrite?"""
+    """Return true if a remote has this branch, or one of the commits that a rebase on ``base`` would rewrite."""
     lines = known.mainlines
     namesakes = {f"{FETCHED}{remote}/{branch}" for remote in lines.remotes} - {base.name}
     if namesakes & lines.refs.keys():
@@ -111,7 +131,7 @@ def _is_pushed(known: Bases, base: Ref, branch: str, tip: str) -> bool:
 
 
 def _is_own_push(lines: Mainlines, base: Ref, branch: str, tip: str) -> bool:
-    """Did this clone make the last push to the remote branch of the same name, and has no other the commits?"""
+    """Return true if the branch was pushed only to a remote branch of the same name, and last by this clone."""
     if lines.is_long_lived(branch):
         return False
     pushes = reflogs.pushes(lines.common_dir)
@@ -119,13 +139,18 @@ def _is_own_push(lines: Mainlines, base: Ref, branch: str, tip: str) -> bool:
     for remote in lines.remotes:
         pushed = lines.refs.get(f"{FETCHED}{remote}/{branch}")
         if pushed and (pushed.name, pushed.commit) in pushes:
-            only_here = commit_lists.count(lines.common_dir, own, "--not", f"--exclude={remote}/{branch}", "--remotes")
-            return only_here == commit_lists.count(lines.common_dir, own)
+            on_no_other_remote_branch = commit_lists.count(
+                lines.common_dir, own, "--not", f"--exclude={remote}/{branch}", "--remotes"
+            )
+            return on_no_other_remote_branch == commit_lists.count(lines.common_dir, own)
     return False
 
 
 def _is_stacked(lines: Mainlines, line: Mainline, base: Ref, branch: str, tip: str) -> bool:
-    """Would a rebase on ``base`` copy commits of another local branch, such as the feature from which this began?"""
+    """Return true if a rebase on ``base`` would copy commits of another local branch.
+
+    That happens if this branch was started from another feature branch.
+    """
     own = [tip, "--not", base.commit, *(ref.commit for ref in line.refs)]
     other_branches = [f"--exclude={branch}", "--branches"]
     return commit_lists.count(lines.common_dir, *own) > commit_lists.count(lines.common_dir, *own, *other_branches)

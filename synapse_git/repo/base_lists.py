@@ -1,4 +1,7 @@
-"""Read ``land.bases`` from the versions of the tracked settings file."""
+"""Read the setting ``land.bases``, which lists the long-lived branches that others are merged into.
+
+The setting is in a tracked file, so it can be read from a checkout or from a branch's last commit.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +20,7 @@ _CACHED_COMMITS = 32
 
 
 class BaseList(NamedTuple):
-    """``problem``: why the list is not known, with the fix; '' if it is."""
+    """The value of ``land.bases``. If it is unknown, ``problem`` says why, and how to fix that."""
 
     patterns: str = ""
     problem: str = ""
@@ -28,7 +31,7 @@ def in_checkout(root: str) -> BaseList:
 
 
 def on_branch(common_dir: str, branch: Ref) -> BaseList:
-    """The list that is committed on ``branch``. Raises: CheckoutError."""
+    """Return the list that is committed on ``branch``. Raises: CheckoutError."""
     name = repo_paths.show(f"{branch.short}:{guard_settings.FILE}")
     try:
         content = _committed(common_dir, branch.commit)
@@ -40,15 +43,18 @@ def on_branch(common_dir: str, branch: Ref) -> BaseList:
 
 
 def _base_list(file: guard_settings.TrackedFile) -> BaseList:
-    """In a file without a valid list, any error may be the mistyped list."""
     if settings.LAND_BASES in file.values:
         return BaseList(file.values[settings.LAND_BASES])
+    # The file has no valid list. Any error in the file may come from a mistyped list, so report the first.
     return BaseList(problem="".join(file.errors[:1]))
 
 
 @lru_cache(_CACHED_COMMITS)
 def _committed(common_dir: str, commit: str) -> bytes:
-    """The file's content, empty if there is none. Raises: GitFailed, if it is too large or not fetched."""
+    """Return the content of the settings file in ``commit``, or b'' if there is no such file.
+
+    Raises: GitFailed, if the file is too large or has not been fetched.
+    """
     with closing(GitObjects(common_dir)) as objects:
         entry = objects.entry(commit, guard_settings.FILE)
         if entry and stat.S_ISLNK(entry.mode):

@@ -1,4 +1,8 @@
-"""What the reflogs tell of a branch: where it began, which of its commits were made here, and whether it is a copy."""
+"""Read a branch's reflog to learn where the branch began, and which of its commits were made in this clone.
+
+This also detects a branch that is only a local copy of a remote branch. A "mainline" is a long-lived branch such as
+main.
+"""
 
 from __future__ import annotations
 
@@ -14,15 +18,18 @@ from synapse_git.repo.mainlines import Mainline, Mainlines
 from synapse_git.repo.reflogs import RefMove
 
 _SWITCH = re.compile(r"checkout: moving from (\S+) to (\S+)")
+# Reflog messages of a move to an existing commit, such as `reset: moving to origin/main`.
 _JUMP = re.compile(r"(?:branch: Created from|branch: Reset to|reset: moving to) (\S+)|merge (\S+): Fast-forward")
+# Reflog messages of a fetch or pull, such as `pull origin main: Fast-forward`. The second group has the arguments.
 _DOWNLOAD = re.compile(r"(fetch|pull)((?: [^ ]+)*?)(?: \(finish\))?: ")
 _UPSTREAM = re.compile(r"FETCH_HEAD|.*@\{(u|upstream)\}", re.IGNORECASE)
 
 
 class BranchOrigins:
-    """Each reflog is read once. A ``ref`` is a full name, or `reflogs.head_ref` for a detached worktree.
+    """A reader of branches' reflogs, which reads each reflog only once.
 
-    Methods may raise `CheckoutError`.
+    A ``ref`` argument is a full ref name, or `reflogs.head_ref` for a detached worktree. Methods may raise
+    `CheckoutError`.
     """
 
     def __init__(self, mainlines: Mainlines) -> None:
@@ -32,12 +39,12 @@ class BranchOrigins:
 
     def preload(self, names: Collection[str]) -> None:
         """Read many reflogs with one process."""
-        unknown = {ref for ref in names if ref not in self._logs and _is_ours(ref)}
+        unknown = {ref for ref in names if ref not in self._logs and _is_local_ref(ref)}
         read = reflogs.read(self._common_dir, unknown)
         self._logs |= {ref: read[ref] for ref in unknown}
 
     def log(self, ref: str) -> list[RefMove]:
-        """Newest first. For a detached HEAD, only what has happened since it was put where it is."""
+        """Return the reflog of ``ref``, newest first. For a detached HEAD, stop at its latest checkout."""
         self.preload([ref])
         log = self._logs.get(ref, [])
         if ref.startswith(LOCAL):
@@ -45,7 +52,7 @@ class BranchOrigins:
         return [*takewhile(lambda move: not _SWITCH.match(move.message), log)]
 
     def below_own_commits(self, ref: str, tip: str) -> str:
-        """Follow the first parents of ``tip`` past the commits that were made on the branch here."""
+        """Follow the first parents of ``tip``, and return the first commit that was not made on this local branch."""
         below = {}
         for move in self.log(ref):
             if move.is_new_commit and move.parent:
@@ -55,34 +62,38 @@ class BranchOrigins:
         return tip
 
     def start(self, ref: str) -> tuple[Mainline, str] | None:
-        """The long-lived branch from which the branch was created, and the commit at which that happened."""
+        """Return the mainline from which the branch was created, and the commit at which it was; None if unknown."""
         log = self.log(ref)
-        typed = reflogs.created_from(log)
-        if typed in ("HEAD", "@"):
+        revision = reflogs.created_from(log)
+        if revision in ("HEAD", "@"):
             names = self.checked_out_at(log[-1], ref.removeprefix(LOCAL))
             lines = {self._mainlines.of_revision(name) for name in names} - {None}
             line = lines.pop() if len(lines) == 1 else None
         else:
-            line = self._mainlines.of_revision(typed) if typed else None
+            line = self._mainlines.of_revision(revision) if revision else None
         return (line, log[-1].commit) if line else None
 
     def was_made_as_tip(self, ref: str, head: str, commit: str) -> bool:
-        """Was ``commit`` once the branch's tip, and made in this clone? ``head``: that of its worktree, or ''."""
+        """Return true if ``commit`` was once the branch's tip, and was made in this clone.
+
+        ``head`` is the `reflogs.head_ref` of the branch's worktree, or ''.
+        """
         if all(move.commit != commit for move in self.log(ref)):
             return False
         self.preload([head])
-        # A branch that was created after its first commits has them only in the reflog of its worktree.
+        # If the branch was created after its first commits, only the worktree's reflog shows that they were made here.
         moves = (*self.log(ref), *self._logs.get(head, ()))
         return any(move.commit == commit and (move.is_new_commit or _is_rebase_step(move)) for move in moves)
 
     def is_copy(self, ref: str) -> bool:
-        """Was the branch created from a remote's branch or a pull request, and has it only followed that since?"""
+        """Return true if the branch was created from a remote branch or pull request, and only follows that."""
         log = self.log(ref) if ref.startswith(LOCAL) else []
         if not log or not (reflogs.created_from(log) or ": storing " in log[-1].message):
             return False
         return all(map(self._follows_remote, log))
 
     def _follows_remote(self, move: RefMove) -> bool:
+        """Return true if this reflog entry only moved the branch to a remote's commit, or renamed the branch."""
         if move.is_new_commit:
             return False
         if jump := _JUMP.match(move.message):
@@ -92,39 +103,42 @@ class BranchOrigins:
             return not sources or sources[0] in self._mainlines.remotes or "://" in sources[0]
         return move.message.startswith("Branch: renamed ")
 
-    def _is_remote(self, typed: str) -> bool:
-        if LOCAL + typed in self._mainlines.refs:
+    def _is_remote(self, revision: str) -> bool:
+        if LOCAL + revision in self._mainlines.refs:
             return False
-        is_fetched = self._mainlines.remote_branch(FETCHED + typed.removeprefix(FETCHED)) is not None
-        return is_fetched or bool(_UPSTREAM.fullmatch(typed))
+        is_fetched = self._mainlines.remote_branch(FETCHED + revision.removeprefix(FETCHED)) is not None
+        return is_fetched or bool(_UPSTREAM.fullmatch(revision))
 
     def checked_out_at(self, creation: RefMove, branch: str) -> set[str]:
-        """The branches that HEAD may have been on when ``branch`` was created from it.
+        """Return the branches that HEAD may have been on when ``branch`` was created from HEAD.
 
-        ``git switch -c`` logs that. ``git worktree add -b`` does not say whose HEAD it took, so all are asked.
+        ``git switch -c`` logs the previous branch. ``git worktree add -b`` does not log which worktree's HEAD it used,
+        so the reflogs of all worktrees are searched.
         """
         heads = {
             reflogs.head_ref(self._common_dir, git_dir): git_dir for git_dir in checkout.all_git_dirs(self._common_dir)
         }
         self.preload(heads)
-        # A reflog has whole seconds, and one command may both switch and add the worktree.
-        own = [git_dir for git_dir in heads.values() if refs.branch(git_dir) == branch]
-        added_at = max((files.written_at(f"{git_dir}/commondir") for git_dir in own), default=0.0)
+        # A reflog has only whole seconds, and one shell command may both switch branches and add the new worktree. The
+        # times of files are more exact. So note when the branch's worktree was added.
+        branch_git_dirs = [git_dir for git_dir in heads.values() if refs.branch(git_dir) == branch]
+        added_at = max((files.written_at(f"{git_dir}/commondir") for git_dir in branch_git_dirs), default=0.0)
         names = set[str]()
         for head, git_dir in heads.items():
             for move in reversed(self._logs[head]):
                 switch = _SWITCH.match(move.message)
-                is_then = move.commit == creation.commit and abs(move.at - creation.at) <= 1
-                if switch and is_then and switch[2] == branch:
+                is_at_creation = move.commit == creation.commit and abs(move.at - creation.at) <= 1
+                if switch and is_at_creation and switch[2] == branch:
                     return {switch[1]}
             candidates = [*_branches_at(self._logs[head], refs.branch(git_dir), creation)]
+            # If this worktree's HEAD has not been written since then, only its newest candidate counts.
             is_unswitched = files.written_at(f"{git_dir}/HEAD") <= added_at < creation.at + 2
             names.update(candidates[:1] if is_unswitched and not refs.uses_reftable(git_dir) else candidates)
         return names
 
 
-def _is_ours(ref: str) -> bool:
-    """The reflog of a fetched branch says nothing of where it began."""
+def _is_local_ref(ref: str) -> bool:
+    """Return true unless ``ref`` is empty or remote-tracking. Such a reflog does not show where a branch began."""
     return bool(ref) and not ref.startswith(FETCHED)
 
 
@@ -133,7 +147,7 @@ def _is_rebase_step(move: RefMove) -> bool:
 
 
 def _branches_at(head_log: Sequence[RefMove], current: str, moment: RefMove) -> Iterator[str]:
-    """What a worktree had checked out while it was at the commit of ``moment``, in that second. Newest first."""
+    """Yield the branches that a worktree had checked out at the commit and second of ``moment``, newest first."""
     branch, until = current, math.inf
     for move in head_log:
         if move.commit == moment.commit and move.at <= moment.at <= until:

@@ -15,7 +15,7 @@ LOCAL, FETCHED = "refs/heads/", "refs/remotes/"
 
 
 class Ref(NamedTuple):
-    """All names are full ones. ``leads_to``: the target of a symbolic ref."""
+    """One Git ref. ``leads_to`` is the target of a symbolic ref. All names are full, as in ``refs/heads/main``."""
 
     name: str
     commit: str
@@ -36,9 +36,9 @@ class Ref(NamedTuple):
 
 
 def read(directory: str, *patterns: str, dated: bool = True) -> dict[str, Ref]:
-    """The refs that match patterns of ``git for-each-ref``, by name. Raises: CheckoutError.
+    """Return the refs that match the ``git for-each-ref`` patterns, by name.
 
-    Without ``dated``, ``committed_at`` is 0, and Git need not open each commit.
+    If ``dated`` is false, ``committed_at`` is 0, which saves Git from opening each commit. Raises: CheckoutError.
     """
     date = "%(committerdate:unix)" if dated else ""
     form = f"%(refname)%00%(objectname)%00{date}%00%(symref)%00%(upstream)"
@@ -51,7 +51,10 @@ def read(directory: str, *patterns: str, dated: bool = True) -> dict[str, Ref]:
 
 
 def is_free(directory: str, name: str, reserved: Iterable[str] = ()) -> bool:
-    """Can Git create this branch? ``a`` and ``a/b`` exclude each other. Raises: CheckoutError."""
+    """Return true if a branch ``name`` can be created, given the existing branches and the ``reserved`` names.
+
+    Git does not allow both a branch ``a`` and a branch ``a/b``. Raises: CheckoutError.
+    """
     related = read(directory, LOCAL + name.partition("/")[0], dated=False)
     taken = [*reserved, *(ref.short for ref in related.values())]
     return not any(f"{name}/".startswith(f"{other}/") or other.startswith(f"{name}/") for other in taken)

@@ -1,4 +1,8 @@
-"""Find the branches that a branch was created from or rebased onto, by the reflogs."""
+"""Use the reflogs to find the branches that a branch was created from or rebased onto.
+
+`BranchStarts.starts` lists the moments at which the branch was put on a commit. `BranchStarts.parents` then finds the
+branches that this commit came from.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +23,8 @@ _RECREATED = re.compile(r"branch: Reset to (.+)")
 _RESET = re.compile(r"reset: moving to (.+)")
 _SWITCH = re.compile(r"checkout: moving from \S+ to (.+)")
 _COPIED = re.compile(r"Branch: copied (\S+) to \S+")
-# A revision that names no branch. A branch may still have such a name.
+# Revisions that normally are not branch names: '', `@`, `HEAD`, `FETCH_HEAD` or a commit id. A branch could still have
+# such a name.
 _NAMELESS = re.compile(r"|@|[A-Z_]*HEAD|[0-9a-f]{4,}")
 _OWN_HISTORY = ("HEAD", "@~", "@^")
 _PUSHED = "update by push"
@@ -28,7 +33,12 @@ _MAX_READ_REFLOGS = 200
 
 
 class Start(NamedTuple):
-    """The branch was put on ``commit``. ``at``: Unix seconds. ``typed``: the revision, if logged."""
+    """A moment at which the branch was put on ``commit``, as by its creation, a rebase or a reset.
+
+    Attributes:
+        at: the time, in Unix seconds.
+        typed: the revision as it was given to Git, such as ``origin/main``, or '' if Git did not log it.
+    """
 
     commit: str
     at: int
@@ -36,14 +46,22 @@ class Start(NamedTuple):
 
 
 class Parent(NamedTuple):
-    """Another branch as it is now, without a commit if it was deleted. ``had``: one that it had at the `Start`."""
+    """A branch from which a `Start` took its commit.
+
+    Attributes:
+        ref: that branch as it is now. Its commit is '' if the branch was deleted.
+        had: a commit that the branch had at the time of the `Start`.
+    """
 
     ref: Ref
     had: str
 
 
 class BranchStarts:
-    """``ref``: a full name, or `reflogs.head_ref` if detached. Methods may raise `CheckoutError`."""
+    """The starting points of one branch. Methods may raise `CheckoutError`.
+
+    ``ref`` is the branch's full name, or `reflogs.head_ref` for a detached HEAD.
+    """
 
     def __init__(self, known: Bases, ref: str) -> None:
         self._lines = known.mainlines
@@ -54,7 +72,7 @@ class BranchStarts:
 
     @cached_property
     def log(self) -> list[RefMove]:
-        """The branch's reflog, newest first, since it became a branch of its own."""
+        """The reflog, newest first, back to when the branch was copied from another or HEAD was last switched."""
         moves = []
         for move in reflogs.of(self._common_dir, self._ref):
             moves.append(move)
@@ -64,11 +82,11 @@ class BranchStarts:
 
     @cached_property
     def made(self) -> set[str]:
-        """The commits that were made on the branch. A rebase only copies commits."""
+        """The commits that were made on the branch. The copies that a rebase makes do not count."""
         return {move.commit for move in self.log if move.is_new_commit and not move.rebased_onto}
 
     def starts(self) -> Iterator[Start]:
-        """Oldest first."""
+        """Yield each moment at which the branch was put on a commit, oldest first."""
         if not self.log:
             return
         first = self.log[-1]
@@ -81,9 +99,10 @@ class BranchStarts:
                 yield start
 
     def parents(self, start: Start, oldest: Sequence[str]) -> list[Parent]:
-        """The branches on which ``start`` has put this one, the likeliest first.
+        """Return the branches from which ``start`` took its commit, the most likely first.
 
-        If Git logged no name, these are the branches that then had one of the commits ``oldest``.
+        If Git logged no branch name, search for branches that had one of the commits ``oldest`` at that time. The
+        caller passes the oldest unmerged commits in the history of ``start``.
         """
         names = self._names(start)
         if not names:
@@ -94,8 +113,10 @@ class BranchStarts:
         return [Parent(ref, start.commit) for ref in found if not self._is_itself(ref)]
 
     def _start_by(self, move: RefMove) -> Start | None:
+        """Return the `Start` that this reflog entry records, or None if it records none."""
         if rebase := _REBASE_END.match(move.message):
             typed = self._typed_for_rebase(rebase[1], move.at)
+            # A rebase such as `git rebase -i HEAD~3` stays within the branch's own history.
             return None if typed.startswith(_OWN_HISTORY) else Start(rebase[1], move.at, typed)
         if _PULLED_ONTO.match(move.message):  # a rebase with no commit to replay
             return Start(move.commit, move.at)
@@ -103,29 +124,30 @@ class BranchStarts:
             if jump := pattern.match(move.message):
                 return Start(move.commit, move.at, jump[1])
         reset = _RESET.match(move.message)
-        if reset and self._resolve(reset[1]):  # the same as `git switch -C`
+        # A reset to another branch has the same effect as `git switch -C`.
+        if reset and self._resolve(reset[1]):
             return Start(move.commit, move.at, reset[1])
         return None
 
     def _names(self, start: Start) -> list[str]:
-        """The names of the branches that ``start`` was taken from; empty if none was logged."""
-        typed = [start.typed]
+        """Return the names of the branches that ``start`` was taken from, or [] if none was logged."""
+        revisions = [start.typed]
         if start.typed in ("HEAD", "@") and self._name:
             moment = self.log[-1]._replace(commit=start.commit, at=start.at)
-            typed = sorted(self._origins.checked_out_at(moment, self._name) - {self._name})
+            revisions = sorted(self._origins.checked_out_at(moment, self._name) - {self._name})
         names = []
-        for revision in typed:
+        for revision in revisions:
             name = re.split(r"[~^]|@\{", revision)[0]
             if self._resolve(name) or not self._is_nameless(name):
                 names.append(name)
         return names
 
     def _is_nameless(self, revision: str) -> bool:
-        """Is this an id, a tag or the like, and not the name of a deleted branch?"""
+        """Return true if ``revision`` is a commit id, a tag or similar, rather than the name of a deleted branch."""
         return bool(_NAMELESS.fullmatch(revision) or git.commit_id(self._common_dir, revision))
 
     def _typed_for_rebase(self, onto: str, ended_at: int) -> str:
-        """Only the reflog of HEAD has the revision that was given to `git rebase`."""
+        """Return the revision that was given to `git rebase`, or ''. Only the reflog of a HEAD records it."""
         for move in self._moves_of_heads:
             rebase = _REBASE_START.match(move.message)
             if rebase and move.commit == onto and move.at <= ended_at:
@@ -134,7 +156,7 @@ class BranchStarts:
 
     @cached_property
     def _moves_of_heads(self) -> list[RefMove]:
-        """Of all worktrees, newest first."""
+        """The entries in the HEAD reflogs of all worktrees, newest first."""
         git_dirs = checkout.all_git_dirs(self._common_dir)
         heads = [reflogs.head_ref(self._common_dir, git_dir) for git_dir in git_dirs]
         moves = []
@@ -149,7 +171,10 @@ class BranchStarts:
         return None
 
     def _existing(self, name: str) -> list[Ref]:
-        """The branch that was called ``name``: itself, else under its new name, else on a remote."""
+        """Return the refs of the branch that was called ``name``.
+
+        Look for it under that name first, then among renamed local branches, and then on the remotes.
+        """
         if ref := self._resolve(name):
             return [ref]
         local = [ref for ref in self._lines.refs if ref.startswith(LOCAL)]
@@ -161,14 +186,14 @@ class BranchStarts:
         return [ref for ref in self._lines.refs.values() if self._lines.name_of(ref.name) == name]
 
     def _deleted(self, name: str) -> list[Ref]:
-        """A stand-in for the branch ``name``, unless that was this branch's pushed copy."""
+        """Return a placeholder for the deleted branch ``name``, or [] if that was this branch's pushed copy."""
         if name.endswith(f"/{self._name}"):
             return []
         full = name if name.startswith("refs/") else LOCAL + name
         return [Ref(full, commit="", committed_at=0.0, leads_to="", upstream="")]
 
     def _is_itself(self, ref: Ref) -> bool:
-        """Is ``ref`` this branch or its pushed copy, which may have another name?"""
+        """Return true if ``ref`` is this branch or its pushed copy. The pushed copy may have another name."""
         name = self._lines.name_of(ref.name)
         if name == self._name:
             return True
@@ -178,9 +203,11 @@ class BranchStarts:
         return any(move.message == _PUSHED and move.commit in self.made for move in log)
 
     def _search(self, start: Start, oldest: Sequence[str]) -> list[Parent]:
+        """Return the branches that ``start`` may have been taken from, judging by their commits and reflogs."""
         holders = set(ref_lists.tips(self._common_dir, LOCAL, FETCHED, containing=oldest))
         holders.intersection_update(self._lines.refs)
-        # Only its reflog shows that a branch has dropped them since.
+        # A branch may have dropped those commits since, which only its reflog shows. So also read the reflogs of the
+        # most recent branches.
         newest = sorted(self._lines.refs, key=lambda name: -self._lines.refs[name].committed_at)
         others = sorted({*holders, *newest[:_MAX_READ_REFLOGS]} - {self._ref})
         logs = reflogs.read(self._common_dir, others)
@@ -193,27 +220,31 @@ class BranchStarts:
                 candidates.append(Parent(ref, had))
 
         def rank(parent: Parent) -> tuple[bool, bool]:
+            """Sort branches that were exactly at the start's commit first. In each group, long-lived branches lead."""
             return parent.had != start.commit, self._lines.of_ref(parent.ref.name) is None
 
-        found = []
+        parents = []
         for parent in sorted(candidates, key=rank)[:_MAX_SEARCHED_BRANCHES]:
             if not self._is_itself(parent.ref):
-                found.append(parent)
-            elif parent.had == start.commit:  # as after `git pull --rebase`
+                parents.append(parent)
+            # The branch was put on its own pushed copy, as by `git pull --rebase`. So no other branch is a parent.
+            elif parent.had == start.commit:
                 return []
-        return found
+        return parents
 
     def _tip_at(self, ref: Ref, log: Sequence[RefMove], start: Start) -> str:
-        """Where ``ref`` was at the time of ``start``; '' if it is not known to have existed."""
+        """Return the commit of ``ref`` at the time of ``start``, or '' if the ref is not known to have existed then."""
         tips = []
         for move in log:
-            # A reflog has whole seconds. A backup or a push in that second may have come after.
+            # A reflog has only whole seconds. A branch that was created (say, as a backup) or pushed in the same second
+            # as ``start`` may have come after it.
             may_be_later = move.message.startswith((reflogs.CREATED, reflogs.SPLIT, _PUSHED))
             if move.at < start.at or (move.at == start.at and not may_be_later):
                 tips.append(move.commit)
             if move.at < start.at:
                 break
-        if tips:  # several, if it moved in that second
+        # There are several tips if the ref moved within that second.
+        if tips:
             return start.commit if start.commit in tips else tips[0]
         if not ref.name.startswith(FETCHED):
             return ""
@@ -221,9 +252,11 @@ class BranchStarts:
 
 
 def before_reflog(common_dir: str, ref: str, log: Sequence[RefMove]) -> str:
-    """Where ``ref`` was before the first entry of its reflog ``log``; '' if that entry created it.
+    """Return the commit of ``ref`` before the first entry of its reflog ``log``; '' if that entry created the ref.
 
-    `git clone` writes no entry for the remote's branches. Raises: CheckoutError.
+    A ref can be older than its reflog, because `git clone` writes no entries for remote-tracking branches.
+
+    Raises: CheckoutError.
     """
     if not log:
         return git.commit_id(common_dir, ref)

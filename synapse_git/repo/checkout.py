@@ -1,4 +1,9 @@
-"""A real checkout: where Git keeps what belongs to it, what its paths are called, and which project it is of."""
+"""Find a Git checkout, its git dirs, its settings and its project. Start reading at `Checkout` and `find`.
+
+Agents reserve files with "claims", which the hub (our background server) grants. A claim belongs to a project, which is
+identified by a "namespace". It names its worktree by a "tree" id, and its files by paths in a normalised form. This
+module provides all three. The "guard" is our set of Git hooks.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +20,7 @@ from synapse_git.base.layout import root_around as root_around
 from synapse_git.repo import checkout_ids, git, git_config, refs
 from synapse_git.repo.settings import NAMESPACE, boolean
 
-_LONGEST = 8192
+_MAX_RECORD_BYTES = 8192
 _MAX_CONFIG_BYTES = 65_536
 _LANDING = "synapse.land."
 _BARE = re.compile(rb"(?im)^\s*bare\s*=\s*true\s*$")
@@ -24,9 +29,12 @@ _FindId = Callable[[str, str], str]
 
 
 class Project(NamedTuple):
-    """A namespace that hubs share. ``owner``: the hub that grants in it, '' for the user's own.
+    """A project that the hubs of a team share.
 
-    ``exclusion``: ``repository`` or ``worktree``; ``remotes``: the URLs by which its repositories are known.
+    Attributes:
+        owner: the hub that grants the project's claims, or '' if that is the user's own hub.
+        exclusion: where a claim applies: in the whole ``repository``, or only in its ``worktree``.
+        remotes: the remote URLs by which the project's repositories are recognised.
     """
 
     namespace: str
@@ -36,7 +44,10 @@ class Project(NamedTuple):
 
 
 def read_projects(state: str) -> list[Project]:
-    """What the user's hub wrote down in its state directory. The hub, which remembers better, has the last word."""
+    """Return the projects that the user's hub has listed in its state directory.
+
+    The file is only a copy. If it differs from the hub's own state, the hub is right.
+    """
     try:
         lines = files.read(hub_process.namespaces_file(state), 1 << 20).decode().split("\n")
     except (OSError, UnicodeDecodeError):
@@ -46,49 +57,53 @@ def read_projects(state: str) -> list[Project]:
 
 
 def write_projects(state: str, projects: Iterable[Project]) -> None:
-    """Raises: OSError."""
+    """Write the list that `read_projects` reads. Raises: OSError."""
     lines = ["\t".join((*one[:3], *one.remotes)) + "\n" for one in projects]
     files.write(hub_process.namespaces_file(state), "".join(lines).encode(), 0o600)
 
 
 def canonical(url: str) -> str:
-    """One spelling for the ways to one repository: ``git@host:a/b.git`` and ``https://host/a/b`` are ``host/a/b``."""
+    """Normalise a remote's URL, so that different URLs of the same repository compare equal.
+
+    >>> canonical("git@host:a/b.git"), canonical("https://host/a/b")
+    ('host/a/b', 'host/a/b')
+    """
     text = url.strip().rstrip("/").removesuffix(".git").removeprefix("file://")
     by_url = re.fullmatch(r"\w+://(?:[^/@]*@)?(\[.*?\]|[^:/]*)(?::\d*)?/+(.*)", text)
-    # Without a scheme, ``host:path`` is by ssh and anything else is a directory.
+    # Without a scheme, ``host:path`` is an ssh address, and anything else is a directory.
     found = by_url or re.fullmatch(r"(?:[^/@]*@)?(\[.*?\]|[^:/]+):/*(.*)", text)
     return f"{found[1].strip('[]').lower()}/{found[2]}" if found else text
 
 
 def at(root: str, env: Mapping[str, str] | None = None) -> str:
-    """The git dir of the checkout at ``root``, absolute. ``env``: what Git hands to the hook that it started there."""
+    """Return the absolute git dir of the checkout at ``root``. In a Git hook, pass its environment as ``env``."""
     given = (env or {}).get("GIT_DIR")
     return os.path.normpath(os.path.join(root, given)) if given else layout.git_dir_of(root)
 
 
 def shared(git_dir: str, env: Mapping[str, str] | None = None) -> str:
-    """What the worktrees of its repository share."""
+    """Return the common dir: the git dir that all worktrees of the repository share."""
     given = (env or {}).get("GIT_COMMON_DIR")
     return os.path.normpath(os.path.join(git_dir, given)) if given else refs.common_dir(git_dir)
 
 
 def all_git_dirs(common_dir: str) -> list[str]:
-    """The git dirs of a repository: of its main checkout, and of all linked ones."""
+    """Return the git dirs of the repository's main checkout and of all its linked worktrees."""
     linked = common_dir + "/worktrees"
     names = sorted(os.listdir(linked)) if os.path.isdir(linked) else []
     return [common_dir, *(f"{linked}/{name}" for name in names)]
 
 
 def linked(git_dir: str) -> str:
-    """The top directory of the linked worktree that ``git_dir`` is of. Raises: OSError, where it is of none."""
-    dot_git = os.fsdecode(files.read(git_dir + "/gitdir", _LONGEST).rstrip(b"\r\n"))
+    """Return the root of the linked worktree that ``git_dir`` belongs to. Raises: OSError, if there is none."""
+    dot_git = os.fsdecode(files.read(git_dir + "/gitdir", _MAX_RECORD_BYTES).rstrip(b"\r\n"))
     if not os.path.isabs(dot_git):  # worktree.useRelativePaths
         dot_git = os.path.normpath(os.path.join(os.path.realpath(git_dir), dot_git))
     return os.path.dirname(dot_git)
 
 
 def is_linked_worktree(root: str) -> bool:
-    """Is ``root`` the top directory of a worktree that `git worktree add` has made? False for ''."""
+    """Return true if ``root`` is the root of a worktree that `git worktree add` has made. False for ''."""
     if not root or root_around(root) != root:
         return False
     git_dir = at(root)
@@ -98,13 +113,16 @@ def is_linked_worktree(root: str) -> bool:
 def lock_reason(git_dir: str) -> str:
     """Return the reason with which a linked worktree is locked; '' if it has no lock, or no reason was given."""
     try:
-        return os.fsdecode(files.read(git_dir + "/locked", _LONGEST)).strip()
+        return os.fsdecode(files.read(git_dir + "/locked", _MAX_RECORD_BYTES)).strip()
     except OSError:
         return ""
 
 
 def branch(git_dir: str) -> str:
-    """The branch as valid text, for display; '' for a detached HEAD, or if Git fails. To decide, use `refs.branch`."""
+    """Return the branch's name as valid UTF-8, for display, or '' for a detached HEAD or if Git fails.
+
+    Code that makes decisions should use `refs.branch` instead.
+    """
     try:
         return os.fsencode(refs.branch(git_dir)).decode("utf-8", "replace")
     except CheckoutError:
@@ -112,12 +130,17 @@ def branch(git_dir: str) -> str:
 
 
 class Checkout:
-    """One real checkout.
+    """A Git checkout on disk: a main worktree, a linked worktree or a submodule.
 
-    ``root``: its top directory; ``git_dir``, ``common_dir``: absolute; ``prefix``: where ``root`` lies in the tree
-    that its paths belong to ('' or ``lib``); ``outer``: the checkout that tree is of (itself unless a submodule);
-    ``settings``: Git's configuration of ``outer``, lower-case keys, as far as it concerns us. A submodule
-    has its own for landing.
+    Attributes:
+        root: the top directory.
+        git_dir: the absolute path of the checkout's own git dir.
+        common_dir: the absolute path of the git dir that all worktrees share.
+        outer: for a submodule, the outermost superproject. Otherwise the checkout itself. Paths in claims are relative
+            to the root of ``outer``.
+        prefix: the path of ``root`` within ``outer``, such as ``lib`` for a submodule. Otherwise ''.
+        settings: the part of Git's configuration of ``outer`` that concerns us, with lower-case keys. A submodule keeps
+            its own ``synapse.land.*`` settings.
     """
 
     __slots__ = ("_known_ids", "common_dir", "git_dir", "outer", "prefix", "root", "settings")
@@ -132,7 +155,10 @@ class Checkout:
         self._known_ids: dict[str, str] | None = None
 
     def cache_ids(self) -> None:
-        """Read `tree` and `namespace` only until they exist. For an object that lives no longer than one request."""
+        """Cache the results of `tree` and `namespace` once they exist.
+
+        Use this only on an object that lives no longer than one request.
+        """
         self._known_ids = {}
 
     def inside(self, superproject: Checkout) -> None:
@@ -143,20 +169,26 @@ class Checkout:
         self.take_outer_settings(self.settings)
 
     def take_outer_settings(self, own: Mapping[str, str]) -> None:
-        """Give a submodule the settings of ``outer``, except those for landing, which come from ``own``."""
+        """Give a submodule the settings of ``outer``, except ``synapse.land.*``, which comes from ``own``."""
         self.settings = {key: value for key, value in own.items() if key.startswith(_LANDING)}
         for key, value in self.outer.settings.items():
             if not key.startswith(_LANDING):
                 self.settings[key] = value
 
     def tree(self, *, create: bool = False) -> str:
-        """``wt:<id>``, or '' where no claim was ever made. ``create``: make the id (never in a query)."""
+        """Return the worktree's id as ``wt:<id>``, or '' if it has none because nothing was ever claimed there.
+
+        With ``create``, make the id if it is missing. A mere query must never do that.
+        """
         return self._id("tree", self._read_tree, create=create)
 
     def namespace(self, *, create: bool = False) -> str:
-        """The project that tasks belong to: configured, or told by a remote, else ``local:<repository id>``, else ''.
+        """Return the name of the project that claims in this checkout belong to.
 
-        Raises: CheckoutError, where the remotes belong to several.
+        The first of these applies: the configured name, the team project that matches a remote, ``local:<repository
+        id>``, or '' if the repository has no id yet.
+
+        Raises: CheckoutError, if the remotes belong to several projects.
         """
         return self.settings.get(NAMESPACE.key) or self._id("namespace", self._read_namespace, create=create)
 
@@ -177,53 +209,57 @@ class Checkout:
         return "local:" + identity if identity else ""
 
     def project(self) -> Project | None:
-        """The shared namespace that this repository belongs to, None if there is none. Raises as `namespace`."""
-        bound = checkout_ids.read(self.outer.common_dir)
-        known = read_projects((bound and bound.state) or hub_process.state_dir(os.environ))
+        """Return the team project that this repository belongs to, or None. Raises as `namespace` does."""
+        binding = checkout_ids.read(self.outer.common_dir)
+        projects = read_projects((binding and binding.state) or hub_process.state_dir(os.environ))
         if configured := self.settings.get(NAMESPACE.key):
-            return next((one for one in known if one.namespace == configured), None)
-        urls = set(map(canonical, self.remotes())) if known else set()
-        found = [one for one in known if not urls.isdisjoint(map(canonical, one.remotes))]
-        if len(found) > 1:
-            names = " and ".join(one.namespace for one in found)
-            choices = [f"git config synapse.namespace {texts.shell(one.namespace)}" for one in found]
+            return next((project for project in projects if project.namespace == configured), None)
+        urls = set(map(canonical, self.remotes())) if projects else set()
+        matching = [project for project in projects if not urls.isdisjoint(map(canonical, project.remotes))]
+        if len(matching) > 1:
+            names = " and ".join(project.namespace for project in matching)
+            choices = [f"git config synapse.namespace {texts.shell(project.namespace)}" for project in matching]
             raise CheckoutError(f"the remotes of {self.root} belong to {names}. Choose one: {' or '.join(choices)}")
-        return found[0] if found else None
+        return matching[0] if matching else None
 
     def remotes(self) -> list[str]:
-        """The URLs of the repository's remotes."""
+        """Return the URLs of the repository's remotes."""
         return [url for key, url in self.settings.items() if key.startswith("remote.")]
 
     def shares(self) -> bool:
-        """Do claims exclude each other across all worktrees and hosts of the repository? Raises as `namespace`."""
+        """Return true if a claim applies to all worktrees and machines of the project. Raises as `namespace` does."""
         found = self.project()
         return found is not None and found.exclusion == "repository"
 
     def owned_elsewhere(self) -> bool:
-        """Does a hub on another machine grant in the namespace? Raises as `namespace`."""
+        """Return true if a hub on another machine grants the project's claims. Raises as `namespace` does."""
         found = self.project()
         return found is not None and found.owner != ""
 
     def spell(self, path: str) -> str:
-        """A path relative to ``root``, as Git names it, in the form that this tree's claims are compared in."""
+        """Convert a path that Git prints, relative to ``root``, to the form in which claims are compared."""
         return self.fold(_join(self.prefix, path))
 
     def fold(self, path: str) -> str:
+        """Normalise the case and accents of ``path``, as far as Git is configured to ignore them here."""
         return repo_paths.fold(path, case=self._is("core.ignorecase"), compose=self.composes())
 
     def guarded(self, hook: str = "prepare-commit-msg") -> bool:
-        """Does Git find our hook here, by default the one that every commit passes? `doctor` proves it."""
+        """Return true if the ``hook`` that Git would run here is ours. The default hook runs for every commit.
+
+        This only reads the hook's file. `synapse-git doctor` tests that the hook really runs.
+        """
         hooks = self.settings.get("core.hookspath") or self.common_dir + "/hooks"
         return is_ours(os.path.join(self.root, os.path.expanduser(hooks), hook))
 
     def installed(self) -> bool:
-        """Was the guard put in here, wherever Git is led by now, and whoever has displaced some of it?"""
+        """Return true if the guard was installed here, even if Git now bypasses it or some hooks were replaced."""
         if is_ours(self.common_dir + "/hooks/pre-applypatch") or self.guarded() or self.guarded("pre-applypatch"):
             return True
         return layout.includes_stand_ins(self.common_dir)
 
     def displaced(self) -> str:
-        """What keeps Git from a guard that was put in here, in words; '' if nothing does, or there is none."""
+        """Explain why Git does not use the installed guard. Return '' if Git does, or if none was installed."""
         hooks = self.settings.get("core.hookspath", "")
         if self.guarded() and self.guarded("pre-push"):
             is_elsewhere = bool(hooks) and layout.stand_ins_owner(hooks) not in ("", os.path.realpath(self.common_dir))
@@ -235,33 +271,33 @@ class Checkout:
         return "hooks of the guard were displaced here"
 
     def folds(self) -> bool:
-        """Does `fold` change anything in this tree?"""
+        """Return true if `fold` can change a path in this checkout."""
         return self._is("core.ignorecase") or self.composes()
 
     def composes(self) -> bool:
-        """Does Git compose the accents in names that the file system lists decomposed?"""
+        """Return true if Git composes the accents in names that the file system lists in decomposed form."""
         return self._is("core.precomposeunicode")
 
     def _is(self, key: str) -> bool:
         return bool(boolean(self.settings.get(key, "")))
 
     def locate(self, given: str, cwd: str) -> str:
-        """The path that a person typed in ``cwd``, as this tree calls it.
+        """Convert a path that the user entered in the directory ``cwd`` to the form that claims use.
 
-        A symlink is its own path; a path through a symlinked directory is the place it leads to.
+        If the path itself is a symbolic link, it is not followed. Links among its parent directories are resolved.
 
-        Raises: CheckoutError, where it lies outside the worktree.
+        Raises: CheckoutError, if the path is outside the worktree.
         """
         return self.claimable(self.relative(given, cwd))
 
     def claimable(self, inner: str) -> str:
-        """What claims call a path that is relative to ``root``. Raises: CheckoutError, for one in a git dir."""
+        """Convert a path relative to ``root`` to the form that claims use. Raises: CheckoutError, if in a git dir."""
         if ".git" in inner.lower().split("/"):
             raise CheckoutError(f"{inner} is internal to Git and cannot be committed: nothing to claim there")
         return self.fold(repo_paths.normalise(_join(self.prefix, inner)))
 
     def relative(self, given: str, cwd: str) -> str:
-        """The same relative to ``root``, as Git names it. Raises as `locate` does."""
+        """Convert a path entered in ``cwd`` to Git's form, relative to ``root``. Raises as `locate` does."""
         root, full = os.path.realpath(self.root), os.path.join(cwd, given)
         parent, last = os.path.split(full)
         follow = last in ("", ".", "..") or os.path.realpath(full) == root
@@ -272,7 +308,7 @@ class Checkout:
 
 
 def _as_git(path: str) -> str:
-    """A path of the operating system as `scope` has Git's: the same bytes, whatever the locale's encoding is."""
+    """Convert a path from the locale's encoding to the form in which `repo_paths` represents the same bytes."""
     return repo_paths.from_bytes(os.fsencode(path))
 
 
@@ -281,7 +317,7 @@ def _join(prefix: str, path: str) -> str:
 
 
 class Directories(NamedTuple):
-    """Those of a `Checkout`."""
+    """The directories of a `Checkout`."""
 
     root: str
     git_dir: str
@@ -289,21 +325,26 @@ class Directories(NamedTuple):
 
 
 def find(cwd: str, env: Mapping[str, str]) -> Checkout:
-    """The checkout around ``cwd``. Inherited ``GIT_*`` are ignored.
+    """Return the checkout that contains ``cwd``. Inherited ``GIT_*`` variables are ignored.
 
-    Raises: CheckoutError, where there is none that has files, or Git will not open it (its own words are given).
+    Raises:
+        CheckoutError: if there is no checkout with files, or if Git refuses to open it. In the second case, the error
+            has Git's own message.
     """
-    asked = git_config.start(cwd, env)
+    config_query = git_config.start(cwd, env)
     try:
         directories = locate(cwd, env)
     except CheckoutError:
-        asked.finish()
+        config_query.finish()
         raise
-    return _placed(Checkout(*directories, git_config.parse(asked.result()).settings), env)
+    return _attach_superproject(Checkout(*directories, git_config.parse(config_query.result()).settings), env)
 
 
 def locate(cwd: str, env: Mapping[str, str]) -> Directories:
-    """As `find`, with one Git process: it reads no settings and looks for no superproject. Raises: CheckoutError."""
+    """Return the directories of the checkout that contains ``cwd``, with one Git process.
+
+    Unlike `find`, this reads no settings and does not look for a superproject. Raises: CheckoutError.
+    """
     clean = git.scrubbed(env)
     ask = ("--show-toplevel", "--git-dir", "--git-common-dir")
     question = git.GitProcess(["-C", cwd, "rev-parse", "--path-format=absolute", *ask], clean, discovers=True)
@@ -311,23 +352,29 @@ def locate(cwd: str, env: Mapping[str, str]) -> Directories:
     if status:
         raise CheckoutError(_unusable(cwd, complaint, clean))
     lines = output.removesuffix(b"\n").split(b"\n")
-    if len(lines) != len(ask):  # a newline in a directory's name: one question each
+    # A directory's name contains a newline, so the lines are ambiguous. Ask for each directory separately.
+    if len(lines) != len(ask):
         lines = [git.run(["-C", cwd, "rev-parse", "--path-format=absolute", flag], clean)[:-1] for flag in ask]
     return Directories(*map(os.fsdecode, lines))
 
 
 def _unusable(cwd: str, complaint: str, env: Mapping[str, str]) -> str:
+    """Turn Git's error about ``cwd`` into a message that tells the user what to do."""
     if "not a git repository" in complaint:
         return f"{os.path.normpath(cwd)} is not in a Git repository. Run this in one, or name it: synapse-git -C DIR …"
     if "must be run in a work tree" in complaint or "safe.bareRepository" in complaint:
-        where, known = os.path.normpath(cwd), [*map(texts.shell, all_of(cwd, env))]
-        go = f"Go into a worktree: cd {' or '.join(known[:3])}" if known else "Make a worktree: git worktree add DIR"
-        return f"{where} is in a bare repository or a git dir, which has no files to claim. {go}"
+        where, worktrees = os.path.normpath(cwd), [*map(texts.shell, all_of(cwd, env))]
+        advice = (
+            f"Go into a worktree: cd {' or '.join(worktrees[:3])}"
+            if worktrees
+            else "Make a worktree: git worktree add DIR"
+        )
+        return f"{where} is in a bare repository or a git dir, which has no files to claim. {advice}"
     return complaint.removeprefix("fatal: ")
 
 
 def all_of(cwd: str, env: Mapping[str, str]) -> list[str]:
-    """The top directories of all checkouts of the repository around ``cwd`` that are there and have files."""
+    """Return the roots of all existing checkouts of the repository that contains ``cwd``, except a bare one."""
     listed = git.run(["-C", cwd, "worktree", "list", "--porcelain"], git.scrubbed(env))
     blocks = [block.split(b"\n") for block in listed.split(b"\n\n")]
     found = [os.fsdecode(lines[0].removeprefix(b"worktree ")) for lines in blocks if b"bare" not in lines]
@@ -335,21 +382,24 @@ def all_of(cwd: str, env: Mapping[str, str]) -> list[str]:
 
 
 def around_hook(cwd: str, env: Mapping[str, str]) -> Checkout:
-    """The checkout whose hook Git started in ``cwd``, read from what Git hands to hooks, without asking again.
+    """Return the checkout for which Git started a hook in ``cwd``, using the hook's environment ``env``.
 
-    `Checkout.settings` are left empty, for the caller to ask about, unless this is a submodule.
+    This avoids asking Git for the directories again. `Checkout.settings` is left empty for the caller to fill, unless
+    the checkout is a submodule.
     """
     git_dir = at(cwd, env)
     root = cwd if _is_top(cwd, git_dir, env) else work_tree(git_dir, env)
     if root == git_dir and env.get("GIT_WORK_TREE"):
-        root = cwd  # files that no setting of the repository's names
-    return _placed(Checkout(root, git_dir, shared(git_dir, env), {}), env)
+        # GIT_WORK_TREE selects a worktree that the repository's own settings do not mention.
+        root = cwd
+    return _attach_superproject(Checkout(root, git_dir, shared(git_dir, env), {}), env)
 
 
 def _is_top(cwd: str, git_dir: str, env: Mapping[str, str]) -> bool:
-    """Is ``cwd`` the top of the checkout of ``git_dir``?
+    """Return true if ``cwd``, where a hook runs, is the root of the checkout that ``git_dir`` belongs to.
 
-    A commit has its hooks run there, what takes a push in has them in the git dir, and plumbing wherever it is typed.
+    Git runs a commit's hooks in the root, the hooks that receive a push in the git dir, and the hooks of a plumbing
+    command wherever that command was entered.
     """
     if git_dir == os.path.normpath(cwd):
         return False
@@ -362,40 +412,45 @@ def _is_top(cwd: str, git_dir: str, env: Mapping[str, str]) -> bool:
 
 
 def beside(here: Checkout, git_dir: str, env: Mapping[str, str]) -> Checkout:
-    """The checkout of ``git_dir``, another one of the repository of ``here``, whose settings have been read."""
+    """Return the checkout of ``git_dir``, which is another worktree of the same repository as ``here``.
+
+    The settings of ``here`` must have been read already.
+    """
     there = Checkout(work_tree(git_dir, env), git_dir, here.common_dir, here.settings)
-    if here.outer is not here:  # those are its superproject's
+    # ``here`` is a submodule, so its settings are those of its superproject, and cannot be reused.
+    if here.outer is not here:
         there.settings = git_config.of_git_dir(git_dir, env).settings
-    return _placed(there, env)
+    return _attach_superproject(there, env)
 
 
-def _placed(checkout: Checkout, env: Mapping[str, str]) -> Checkout:
-    """``checkout``, in the superproject that it is a submodule of, if it is one."""
+def _attach_superproject(checkout: Checkout, env: Mapping[str, str]) -> Checkout:
+    """Return ``checkout``, after linking it to its superproject if it is a submodule."""
     if root_around(os.path.dirname(checkout.root)):
         asked = ["-C", checkout.root, "rev-parse", "--show-superproject-working-tree"]
-        # Git dies if the directory above is no usable repository. Then this is no submodule.
+        # Git exits with 128 if the directory above is not a usable repository. The checkout is then not a submodule.
         if superproject := os.fsdecode(git.run(asked, git.scrubbed(env), ok=(0, 128)).removesuffix(b"\n")):
             checkout.inside(find(superproject, env))
     return checkout
 
 
 def work_tree(git_dir: str, env: Mapping[str, str]) -> str:
-    """The top directory of the checkout that ``git_dir`` belongs to; ``git_dir`` itself where it has no files."""
+    """Return the root of the checkout that ``git_dir`` belongs to, or ``git_dir`` itself if it has no worktree."""
     try:
-        found = linked(git_dir)
+        root = linked(git_dir)
     except OSError:
         configured = _configured_work_tree(git_dir, env)
         if configured:
-            found = os.path.normpath(os.path.join(git_dir, configured))
+            root = os.path.normpath(os.path.join(git_dir, configured))
         elif os.path.basename(git_dir) == ".git" and not _is_bare(git_dir):
-            found = os.path.dirname(git_dir)
+            root = os.path.dirname(git_dir)
         else:
-            found = git_dir
-    return found if os.path.isdir(found) else git_dir
+            root = git_dir
+    return root if os.path.isdir(root) else git_dir
 
 
 def _is_bare(git_dir: str) -> bool:
-    """Is ``core.bare`` set, as `git clone --bare` writes it? With sparse worktrees, Git moves it to the second file."""
+    """Return true if ``core.bare`` is set in the way that `git clone --bare` writes it."""
+    # With sparse worktrees, Git moves the setting to `config.worktree`.
     for name in ("config", "config.worktree"):
         with suppress(OSError):
             if _BARE.search(files.read(f"{git_dir}/{name}", _MAX_CONFIG_BYTES)):
@@ -404,8 +459,9 @@ def _is_bare(git_dir: str) -> bool:
 
 
 def _configured_work_tree(git_dir: str, env: Mapping[str, str]) -> str:
-    """The value of ``core.worktree``, '' if it is not set."""
-    # Git takes it only from the repository's own files, without includes. Most have no such key.
+    """Return the value of ``core.worktree``, or '' if it is not set."""
+    # Most repositories lack this key, so avoid starting Git. Git reads the key only from the repository's own files,
+    # and ignores includes, so a look at those files is enough.
     with suppress(OSError):
         config = files.read(f"{git_dir}/config", _MAX_CONFIG_BYTES)
         may_set_it = re.search(rb"(?i)worktree\s*=", config) or os.path.lexists(f"{git_dir}/config.worktree")

@@ -1,11 +1,15 @@
-"""What is remembered of a checkout in its own git dir: its id, and which hub grants there.
+"""Store a checkout's id in its git dir, and record which hub grants the repository's claims.
 
-Beside the id stand device, inode and path of the git dir it was made for. The same inode means the same checkout,
-however it is reached (``git worktree move``, a renamed parent, a bind mount, a symlink). Another inode while the
-recorded git dir still stands where it was means that this one is a copy: it gets an id of its own.
+A claim is an agent's reservation of files, and the hub is our background server. Claims refer to a checkout only by its
+id. If the id were lost, all files would silently look unclaimed. So each record is stored twice, in ``synapse/NAME``
+and in ``synapse.NAME``. An unreadable record is an error, and is not treated as a missing one.
 
-The id is all that claims hang on: without it everything in the checkout would be free, and nobody would say so. So each
-record is kept twice, in our folder and beside it, and one that nobody can read is no fresh start.
+An id is stored with the device, inode and path of the git dir that it was made for. The same inode means the same
+checkout, however it is reached: after ``git worktree move``, below a renamed parent, or through a bind mount or a
+symbolic link. If the inode differs and the recorded git dir still exists, this checkout is a copy, and gets a new id.
+
+A repository may be mounted both on a host and in containers, each with its own hub. Each of these environments is
+called a "side".
 """
 
 from __future__ import annotations
@@ -22,9 +26,9 @@ T = TypeVar("T")
 
 FOLDER = "synapse"
 HUB = "hub"
-"""Under which name it is kept which hub grants."""
+"""The name of the record that says which hub grants the repository's claims."""
 LATER_HUBS = "later-hubs"
-"""The hubs that were bound while the first was out of sight, as in a container. Releases before 0.6.0 ignore them."""
+"""The record of further hubs, added where the first is not visible, as in a container. Ignored before release 0.6.0."""
 
 _LATER_FORMAT = "1"
 _MOST_SIDES = 8
@@ -37,36 +41,39 @@ _LOST_HUB = "the address of this repository's hub cannot be read from {}. To use
 
 
 def copies(git_dir: str, name: str) -> tuple[str, str]:
-    """Where what is kept under ``name`` stands."""
+    """Return the paths of the two copies of the record ``name``."""
     return f"{git_dir}/{FOLDER}/{name}", f"{git_dir}/{FOLDER}.{name}"
 
 
 def keep(git_dir: str, name: str, text: bytes) -> None:
-    """Have ``text`` kept under ``name``. Raises: CheckoutError, where the git dir cannot be written."""
+    """Store ``text`` as the record ``name``. Raises: CheckoutError, if the git dir cannot be written."""
     for path in copies(git_dir, name):
         _write(path, text)
 
 
 def recall(git_dir: str, name: str, parsed: Callable[[bytes], T | None], lost: str) -> T | None:
-    """What is kept under ``name``, as ``parsed`` reads it; None where nothing is.
+    """Read the record ``name``, and return it as ``parsed`` parses it. Return None if there is no such record.
 
-    A lost copy is not put back here, as `repair` does: the git dir may be that of a worktree that Git is removing.
+    Unlike `repair`, this does not restore a lost copy, because Git may be in the middle of removing the worktree.
+
+    Args:
+        lost: the error message for an unreadable record. ``{}`` stands for the file's path.
 
     Raises:
-        CheckoutError: as ``lost`` says of the file that is its ``{}``, neither copy can be read.
+        CheckoutError: if the record exists, but neither copy can be read.
     """
-    places, there = copies(git_dir, name), False
-    for path in places:
-        if (raw := _read(path)) and (found := parsed(raw)):
-            return found
-        there = there or raw is not None
-    if there:
-        raise CheckoutError(lost.format(places[0]))
+    paths, exists = copies(git_dir, name), False
+    for path in paths:
+        if (raw := _read(path)) and (record := parsed(raw)):
+            return record
+        exists = exists or raw is not None
+    if exists:
+        raise CheckoutError(lost.format(paths[0]))
     return None
 
 
 def drop(git_dir: str, name: str) -> None:
-    """Keep nothing under ``name``. Raises: CheckoutError, where the git dir cannot be written."""
+    """Delete the record ``name``. Raises: CheckoutError, if the git dir cannot be written."""
     for path in copies(git_dir, name):
         try:
             os.unlink(path)
@@ -77,6 +84,7 @@ def drop(git_dir: str, name: str) -> None:
 
 
 def _read(path: str) -> bytes | None:
+    """Return the file's content, None if it is missing, or b'' if it exists but cannot be read."""
     try:
         return files.read(path, _MOST_BYTES)
     except (FileNotFoundError, NotADirectoryError):
@@ -86,7 +94,7 @@ def _read(path: str) -> bytes | None:
 
 
 def _write(path: str, text: bytes, *, exclusive: bool = False) -> None:
-    """Put a copy in place whole. ``exclusive``: another's, made meanwhile, is left alone."""
+    """Write one copy atomically. With ``exclusive``, keep a file that another process has created meanwhile."""
     draft = f"{path}.{os.getpid()}.{os.urandom(4).hex()}"
     try:
         files.make_folder(os.path.dirname(path))
@@ -114,47 +122,49 @@ class _Identity(NamedTuple):
 
 
 def lookup(git_dir: str, name: str) -> str:
-    """The id kept under ``name``, or '' where none was made or the one found belongs to another git dir.
+    """Return the id in the record ``name``, or '' if there is none or it belongs to another git dir.
 
-    Raises: CheckoutError, where one was made and cannot be read any more.
+    Raises: CheckoutError, if an id was stored but can no longer be read.
     """
     lost = (
         f"the id of this {name} cannot be read from {{}}, "
         "so its claims cannot be looked up. To repair it: synapse-git doctor --fix"
     )
-    found = recall(git_dir, name, _parsed, lost)
-    if found is None:
+    stored = recall(git_dir, name, _parsed_identity, lost)
+    if stored is None:
         return ""
-    same = _stands(git_dir, found)
-    if not same and _stands(found.path, found):
+    has_same_inode = _has_inode_of(git_dir, stored)
+    # The original git dir still exists, so this one is a copy.
+    if not has_same_inode and _has_inode_of(stored.path, stored):
         return ""
-    if not (same and found.path == git_dir) and os.access(f"{git_dir}/{FOLDER}", os.W_OK):
-        put(git_dir, name, found.id)  # moved: a copy made later must find this place taken
-    return found.id
+    if not (has_same_inode and stored.path == git_dir) and os.access(f"{git_dir}/{FOLDER}", os.W_OK):
+        # The git dir has moved. Record its new location, so that a later copy of it is recognised as a copy.
+        put(git_dir, name, stored.id)
+    return stored.id
 
 
 def ensure(git_dir: str, name: str) -> str:
-    """The id kept under ``name``, made if need be. Safe against others who do the same now.
+    """Return the id in the record ``name``, and create it if needed. Concurrent calls are safe.
 
-    Raises: CheckoutError, where the git dir cannot be written, or what is kept there cannot be read.
+    Raises: CheckoutError, if the git dir cannot be written, or if the record cannot be read.
     """
     identity = lookup(git_dir, name)
     if not identity:
-        copied = recall(git_dir, name, _parsed, "") is not None
-        _write(copies(git_dir, name)[0], _text(git_dir, os.urandom(_ID_BYTES).hex()), exclusive=not copied)
+        copied = recall(git_dir, name, _parsed_identity, "") is not None
+        _write(copies(git_dir, name)[0], _encode_identity(git_dir, os.urandom(_ID_BYTES).hex()), exclusive=not copied)
         identity = lookup(git_dir, name)
-    text = _text(git_dir, identity)
+    text = _encode_identity(git_dir, identity)
     if any(_read(path) != text for path in copies(git_dir, name)):
         put(git_dir, name, identity)
     return identity
 
 
 def put(git_dir: str, name: str, identity: str = "") -> None:
-    """Have ``identity`` kept under ``name``, a fresh one if it is '', whatever was there. Raises as `ensure`."""
-    keep(git_dir, name, _text(git_dir, identity or os.urandom(_ID_BYTES).hex()))
+    """Overwrite the record ``name`` with ``identity``, or with a new id if that is ''. Raises as `ensure` does."""
+    keep(git_dir, name, _encode_identity(git_dir, identity or os.urandom(_ID_BYTES).hex()))
 
 
-def _stands(path: str, identity: _Identity) -> bool:
+def _has_inode_of(path: str, identity: _Identity) -> bool:
     try:
         there = os.stat(path)
     except OSError:
@@ -162,7 +172,7 @@ def _stands(path: str, identity: _Identity) -> bool:
     return (there.st_dev, there.st_ino) == (identity.device, identity.inode)
 
 
-def _parsed(raw: bytes) -> _Identity | None:
+def _parsed_identity(raw: bytes) -> _Identity | None:
     try:
         identity, numbers, path = raw.split(b"\n", 2)
         device, inode = numbers.split()
@@ -173,38 +183,50 @@ def _parsed(raw: bytes) -> _Identity | None:
         return None
 
 
-def _text(git_dir: str, identity: str) -> bytes:
+def _encode_identity(git_dir: str, identity: str) -> bytes:
     here = os.stat(git_dir)
     return f"{identity}\n{here.st_dev} {here.st_ino}\n".encode() + os.fsencode(git_dir)
 
 
-# ---- the hub that grants in a repository ----
+# ---- the hub that grants a repository's claims ----
 
 
 class Binding(NamedTuple):
-    """``state``: the hub's state directory, '' for one that SYNAPSE_HUB named; ``hub_id``; ``socket``: where it was."""
+    """A repository's record of the hub that grants its claims.
+
+    Attributes:
+        state: the hub's state directory, or '' if SYNAPSE_HUB named the hub.
+        socket: the path of the hub's socket when the record was written.
+    """
 
     state: str
     hub_id: str
     socket: str
 
     def is_elsewhere(self) -> bool:
-        """Is its place missing, or another hub's? So a host's hub looks from a container, and so does a lost one."""
+        """Return true if the hub's state directory or socket is missing here, or the directory is another hub's.
+
+        That is how the host's hub looks from inside a container. A hub whose state was lost looks the same.
+        """
         if not os.path.exists(self.state or self.socket):
             return True
         return bool(self.state) and hub_process.recorded_id(self.state) not in ("", self.hub_id)
 
 
 def read(common_dir: str) -> Binding | None:
-    """That of the repository on this side of a mount, None where nobody granted anything yet. Raises as `bindings`."""
+    """Return the binding for this side (host or container), or None if no hub has granted a claim yet.
+
+    Raises as `bindings` does.
+    """
     known = bindings(common_dir)
     if len(known) < 2:
         return known[0] if known else None
+    # Prefer a hub that is visible here, then one whose state directory exists, and then the newest.
     return max(reversed(known), key=lambda one: (not one.is_elsewhere(), os.path.exists(one.state)))
 
 
 def bindings(common_dir: str) -> list[Binding]:
-    """Those of all sides, oldest first. Raises: CheckoutError, where they were written down, and cannot be read."""
+    """Return the bindings of all sides, oldest first. Raises: CheckoutError, if they are stored but unreadable."""
     first = recall(common_dir, HUB, _parsed_binding, _LOST_HUB)
     if first is None:
         return []
@@ -224,21 +246,21 @@ def _parsed_binding(raw: bytes) -> Binding | None:
 
 
 def confirm(env: Mapping[str, str], common_dir: str, hub_id: str) -> None:
-    """The hub ``hub_id``, to which ``env`` leads, has granted in the repository. Raises as `keep` does."""
+    """Record that the hub ``hub_id``, which ``env`` selects, has granted a claim here. Raises as `keep` does."""
     bound = read(common_dir)
     if bound is None or bound.hub_id != hub_id:
         bind(env, common_dir, hub_id)
 
 
 def bind(env: Mapping[str, str], common_dir: str, hub_id: str) -> None:
-    """Have hooks and claims of the repository ask the hub that ``env`` leads to from now on. Raises as `keep` does."""
+    """Make the repository's hooks and claims use the hub that ``env`` selects. Raises as `keep` does."""
     state = hub_process.state_dir(env)
-    usual, chosen = hub_process.recorded(state), hub_process.configured(env)
-    # A URL is that of the hub whose token lies in the state directory.
-    other = chosen and chosen != usual and "://" not in chosen
-    bound = Binding("", hub_id, chosen) if other else Binding(state, hub_id, usual)
-    others = [one for one in bindings(common_dir) if one.hub_id != hub_id and one.is_elsewhere()]
-    first, *later = thinned([*others, bound], lambda one: one.state)
+    recorded_socket, configured = hub_process.recorded(state), hub_process.configured(env)
+    # If SYNAPSE_HUB is a URL, it names the hub of the state directory, because the token for the URL is stored there.
+    is_other_hub = configured and configured != recorded_socket and "://" not in configured
+    bound = Binding("", hub_id, configured) if is_other_hub else Binding(state, hub_id, recorded_socket)
+    others = [binding for binding in bindings(common_dir) if binding.hub_id != hub_id and binding.is_elsewhere()]
+    first, *later = thinned([*others, bound], lambda binding: binding.state)
     keep(common_dir, HUB, os.fsencode("\0".join(first)))
     if later:
         keep(common_dir, LATER_HUBS, os.fsencode("\0".join([_LATER_FORMAT, *map("\0".join, later)])))
@@ -247,9 +269,10 @@ def bind(env: Mapping[str, str], common_dir: str, hub_id: str) -> None:
 
 
 def thinned(sides: list[T], state_of: Callable[[T], str]) -> list[T]:
-    """Bound a list that grows whenever a container is rebuilt, and keep the host's entry.
+    """Drop one entry from ``sides`` if the list is too long. It grows whenever a container is rebuilt.
 
-    The oldest entry of the most frequent state directory goes, but never the first or the last of all.
+    The oldest entry of the most frequent state directory is dropped, so that the host's entry stays. The first and the
+    last entry are never dropped.
     """
     if len(sides) <= _MOST_SIDES:
         return sides
@@ -259,34 +282,35 @@ def thinned(sides: list[T], state_of: Callable[[T], str]) -> list[T]:
 
 
 def repair(common_dir: str, git_dir: str) -> None:
-    """Put back what was lost of one copy of a record where the other can be read."""
+    """Restore each missing or damaged copy of a record from the other copy, if that one is readable."""
     for folder, name, parsed in (
-        (git_dir, "worktree", _parsed),
-        (common_dir, "repository", _parsed),
+        (git_dir, "worktree", _parsed_identity),
+        (common_dir, "repository", _parsed_identity),
         (common_dir, HUB, _parsed_binding),
         (common_dir, LATER_HUBS, _parsed_later),
     ):
         read = [_read(path) for path in copies(folder, name)]
         good = next((raw for raw in read if raw and parsed(raw)), None)
         if good and not all(raw and parsed(raw) for raw in read):
-            with suppress(CheckoutError):  # it is read-only
+            # The git dir may be read-only.
+            with suppress(CheckoutError):
                 keep(folder, name, good)
 
 
 def env_for_hub(env: Mapping[str, str], common_dir: str) -> Mapping[str, str]:
-    """``env``, changed so that it leads to the hub that grants in the repository, and that no other one answers.
+    """Return ``env``, changed so that it selects the repository's hub, and so that no other hub answers.
 
     Raises:
-        AnotherHub: that hub cannot be asked from here; who else could be knows nothing.
-        CheckoutError: which one it is cannot be read.
+        AnotherHub: if that hub cannot be reached from here. Any other hub knows nothing of the repository's claims.
+        CheckoutError: if the record of the hub cannot be read.
     """
     bound = read(common_dir)
     if bound is None:
         return env
-    led = {**env, "SYNAPSE_HUB_ID": bound.hub_id}
-    # One hub may be reached in several ways, out of a container for example.
+    with_hub_id = {**env, "SYNAPSE_HUB_ID": bound.hub_id}
+    # Keep the user's SYNAPSE_HUB. The same hub may be reachable in several ways, for example from a container.
     if hub_process.configured(env):
-        return led
+        return with_hub_id
     place = bound.state or bound.socket
     try:
         owner = os.stat(place).st_uid
@@ -300,4 +324,6 @@ def env_for_hub(env: Mapping[str, str], common_dir: str) -> Mapping[str, str]:
             "Use the HOME and XDG_STATE_HOME that belong to it, or name its socket: SYNAPSE_HUB=PATH. "
             "If it is gone for good, or one of the two is in a container, use this one here: synapse-git install"
         )
-    return led | ({"XDG_STATE_HOME": os.path.dirname(bound.state)} if bound.state else {"SYNAPSE_HUB": bound.socket})
+    return with_hub_id | (
+        {"XDG_STATE_HOME": os.path.dirname(bound.state)} if bound.state else {"SYNAPSE_HUB": bound.socket}
+    )

@@ -24,13 +24,16 @@ def by_filter(root: str, names: Sequence[str]) -> dict[str, list[str]]:
 
 
 def configured(root: str) -> set[str]:
-    """Name the filters that have a command for cleaning. Raises: CheckoutError."""
+    """Return the names of the filters that have a ``clean`` or ``process`` command. Raises: CheckoutError."""
     keys = git.output(root, "config", "--name-only", "--get-regexp", r"^filter\..*\.(clean|process)$", ok=(0, 1))
     return {key.removeprefix("filter.").rpartition(".")[0] for key in keys.splitlines()}
 
 
 def failing(root: str, env: Mapping[str, str]) -> dict[str, str]:
-    """Try each filter that a file of the checkout has. Returns the errors by filter. Raises: CheckoutError."""
+    """Try each filter that applies to a file in the checkout, and return the errors by filter.
+
+    Raises: CheckoutError.
+    """
     drivers = configured(root)
     if not drivers:
         return {}
@@ -44,7 +47,10 @@ def failing(root: str, env: Mapping[str, str]) -> dict[str, str]:
 
 
 def error_of(root: str, driver: str, names: Sequence[str], env: Mapping[str, str]) -> str:
-    """Run a filter on the smallest of its files. Returns its first line of errors, '' if it works on one."""
+    """Try the filter ``driver`` on the smallest few of the files ``names``.
+
+    Return '' if it works on one of them, and otherwise the first line of the error.
+    """
     paths = [f"{root}/{name}" for name in names[:_MAX_SAMPLES]]
     samples = sorted(filter(os.path.isfile, paths), key=os.path.getsize)
     options = ["-C", root, "-c", f"filter.{driver}.required=true", "-c", "core.safecrlf=false"]

@@ -1,7 +1,7 @@
 """List, count and describe commits. All functions may raise `CheckoutError`.
 
-``revisions`` are in Git's notation: ``main..topic``, ``^main``, ``--not``, ``--remotes``. `Walk` has all other options.
-Commits come newest first, unless those say otherwise.
+``revisions`` are in Git's notation, such as ``main..topic``, ``^main``, ``--not`` or ``--remotes``. `Walk` describes
+all other options. Commits come newest first, unless an option changes the order.
 """
 
 from __future__ import annotations
@@ -15,11 +15,11 @@ FIELDS = ("%H", "%P", "%an", "%ae", "%at", "%ce", "%ct", "%s")
 """The placeholders whose values `Commit.parse` takes. No value has a newline or a NUL."""
 
 PARENTS_FIRST = ("rev-list", "--parents", "--topo-order", "--reverse")
-"""For a caller that feeds Git itself: the command that lists each commit with its parents, ancestors first."""
+"""The Git command that lists each commit with its parents, ancestors first, for callers that run Git themselves."""
 
 
 class Commit(NamedTuple):
-    """Times are in Unix seconds. ``paths``: the changed files, only if it comes from `commit_logs.with_paths`."""
+    """One commit. Times are in Unix seconds. Only `commit_logs.with_paths` fills ``paths``, the changed files."""
 
     id: str
     parents: tuple[str, ...]
@@ -56,27 +56,28 @@ class Commit(NamedTuple):
 
 
 class Walk(TypedDict, total=False):
-    """Which of the commits that the revisions select are listed, and in what order."""
+    """Options that filter and order the commits which the revisions select."""
 
-    # What a revision that Git cannot find means: `git.GitFailed` (the default), leave it out, or an empty answer.
+    # What to do if Git cannot find a revision: raise `git.GitFailed` (the default), skip it, or return an empty result.
     missing: Literal["raise", "skip", "empty"]
-    # The revisions were typed by somebody, so none of them may be taken for an option.
+    # The revisions are user input, so Git must not interpret any of them as an option.
     untrusted: bool
-    # False lists only the commits that are named. A range is still walked.
+    # If false, list only the named commits, without their ancestors. A range is still walked.
     ancestors: bool
     first_parent: bool
     # Only the descendants of an excluded commit.
     ancestry_path: bool
     merges: Literal["too", "only", "none"]
-    # The commit's date, in Unix seconds. Both ends are included.
+    # Limits for the commit's date, in Unix seconds. Both ends are included.
     since: int
     until: int
-    # Only commits that change these. ``full_history`` includes those whose change a merge has discarded.
+    # Only commits that change these paths. ``full_history`` includes commits whose change a merge has discarded.
     pathspecs: Sequence[str]
     full_history: bool
-    # By date, unless children must come before their parents, or named commits in the order in which they are given.
+    # The default order is by date. "topological" puts children before their parents. "given" keeps the named commits in
+    # the order in which they are given.
     order: Literal["topological", "given"]
-    # The limit applies first, so it always keeps the newest.
+    # The limit applies before ``oldest_first`` reverses the list, so it always keeps the newest commits.
     limit: int
     oldest_first: bool
 
@@ -93,12 +94,12 @@ def count(repository: git.Repository, *revisions: str, **walk: Unpack[Walk]) -> 
 
 
 def is_empty(repository: git.Repository, *revisions: str, **walk: Unpack[Walk]) -> bool:
-    """Do the revisions select no commit? For two commits, ask `ancestry.contains`."""
+    """Return true if the revisions select no commit. To compare two commits, use `ancestry.contains`."""
     return not _rows(repository, [], revisions, {**walk, "limit": 1})
 
 
 def has_objects(repository: git.Repository, *revisions: str) -> bool:
-    """Do the revisions select any object? Unlike `is_empty`, this sees a ref to a tree or a blob."""
+    """Return true if the revisions select any object. Unlike `is_empty`, this sees a ref to a tree or a blob."""
     return bool(_rows(repository, ["--objects"], revisions, {"limit": 1}))
 
 
@@ -109,7 +110,7 @@ def parents(repository: git.Repository, *revisions: str, **walk: Unpack[Walk]) -
 
 
 def with_boundary(repository: git.Repository, *revisions: str, **walk: Unpack[Walk]) -> tuple[list[str], list[str]]:
-    """List the ids of the commits, and those of the excluded commits on which they build."""
+    """Return the ids of the selected commits, and the ids of their parents that are not selected."""
     rows = _rows(repository, ["--boundary"], revisions, walk)
     selected = [row for row in rows if not row.startswith("-")]
     boundary = [row.removeprefix("-") for row in rows if row.startswith("-")]
@@ -128,17 +129,17 @@ def one_liners(repository: git.Repository, *revisions: str, **walk: Unpack[Walk]
 
 
 def start(repository: git.Repository, *revisions: str, **walk: Unpack[Walk]) -> git.GitProcess:
-    """Start to list the ids, as the input of another Git process. The caller checks the exit status."""
+    """Start a Git process that lists the ids, to be piped into another. The caller must check its exit status."""
     return git.start(repository, "rev-list", *arguments(revisions, walk))
 
 
 def not_copied(tip: str, other: str) -> tuple[str, ...]:
-    """Build the revisions for the commits of ``tip`` that ``other`` has neither as they are nor as an equal patch."""
+    """Return revisions that select the commits of ``tip`` which ``other`` lacks, even as an equivalent patch."""
     return "--cherry-pick", "--left-only", f"{tip}...{other}"
 
 
 def arguments(revisions: Sequence[str], walk: Walk) -> list[str]:
-    """Spell a selection for ``git rev-list`` or ``git log``. It must come last on the command line."""
+    """Return the arguments for ``git rev-list`` or ``git log``. They must come last on the command line."""
     options = []
     if "limit" in walk:  # Git forgets --no-walk if a limit follows it
         options.append(f"--max-count={walk['limit']}")
@@ -164,7 +165,7 @@ def arguments(revisions: Sequence[str], walk: Walk) -> list[str]:
 
 
 def statuses(walk: Walk) -> tuple[int, ...]:
-    """List the exit statuses of Git that are no failure for this selection."""
+    """Return the exit statuses of Git that count as success with these options."""
     return (0, 128) if walk.get("missing") == "empty" else (0,)
 
 
@@ -178,5 +179,5 @@ def _formatted(form: str) -> list[str]:
 
 
 def _seconds(date: str) -> int:
-    """Git prints nothing for the malformed date that an imported commit may have."""
+    """Parse a Unix time. Return 0 for '', which Git prints for the malformed date of some imported commits."""
     return int(date or 0)
