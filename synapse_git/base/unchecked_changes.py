@@ -13,7 +13,7 @@ from typing import Any
 from synapse_git.base import texts
 
 REASONS = ("OWNER_UNREACHABLE", "NOT_AUTHORISED", "UNGOVERNED", "EXPIRED", "JOURNAL_UNAVAILABLE", "QUOTA_EXCEEDED")
-"""The refusals that mean that a change was not checked. ``CONTESTED`` is not among them: it always stops a change."""
+"""The refusals that mean that a change was not checked. ``CONTESTED`` is not among them: it stops a change."""
 
 SEE_STATUS = "To see what is wrong: synapse-git team status"
 
