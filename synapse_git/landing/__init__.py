@@ -1,8 +1,9 @@
-"""Land branches: wait for the turn, combine each with main in its worktree, test that, and move main.
+""" "Land" branches: wait in a queue, combine each branch with main, test the result, and move main to it.
 
-Git combines the branch in its worktree, because ``merge-tree`` neither signs commits nor runs the user's hooks. The
-branch stays checked out during the tests: after a kill, an agent on a detached HEAD would commit to no branch.
+The branch is combined in its own worktree, because ``git merge-tree`` neither signs commits nor runs the user's hooks.
+The branch also stays checked out during the tests. With a detached HEAD, an agent would commit to no branch if the
+landing were killed.
 
-Files that appear during the tests are never deleted, since one may be a person's save. It may also be why the tests
-passed, so they are repeated in a private copy.
+A file that appears during the tests is never deleted, because a user may have saved it. Such a file may also be the
+reason why the tests passed, so they are repeated in a private copy.
 """

@@ -1,4 +1,7 @@
-"""All that a branch has and its base lacks, committed or not. Nothing is changed."""
+"""Show all changes, committed or not, that a branch has and its target branch lacks. This only reads.
+
+The ``of_…`` functions choose what to compare, and `patch` produces the diff.
+"""
 
 from __future__ import annotations
 
@@ -26,9 +29,12 @@ from synapse_git.repo.git_objects import GitObjects, TreeEntry
 
 
 class Comparison(NamedTuple):
-    """``branch``: without a name if its worktree's HEAD is detached. ``main``: the branch that it leads to.
+    """A branch, and what to compare it with.
 
-    ``base``: its last merged commit, or ''.
+    Attributes:
+        branch: its name is '' if it stands for a worktree with a detached HEAD.
+        main: the branch that it will be merged into.
+        base: its last merged commit, or ''.
     """
 
     branch: Branch
@@ -37,29 +43,33 @@ class Comparison(NamedTuple):
 
 
 def of_worktree(here: Checkout, root: str) -> Comparison:
-    """For what the worktree at ``root`` has checked out. ``here``: any of the repository's. Raises: CheckoutError."""
+    """Return the comparison for whatever is checked out at ``root``. Raises: CheckoutError.
+
+    ``here`` may be any checkout of the same repository.
+    """
     known, root = branches.read(here), os.path.realpath(root)
     checked_out = (branch for branch in known.values() if branch.root and os.path.realpath(branch.root) == root)
     return _compare(here, next(checked_out, None) or Branch("", refs.head(checkout.at(root)), root, "", ""), known)
 
 
 def of_branch(here: Checkout, name: str) -> Comparison | None:
-    """None if there is no such branch. Raises: CheckoutError."""
+    """Return the comparison for a branch, or None if there is no such branch. Raises: CheckoutError."""
     known = branches.read(here)
     return _compare(here, known[name], known) if name in known else None
 
 
 def of_named(here: Checkout, name: str, directory: str) -> Comparison | None:
-    """`of_branch`, which also takes a worktree's name, or its path from ``directory``."""
+    """Like `of_branch`, but also accept a worktree's name, or its path relative to ``directory``."""
     known = branches.read(here)
     branch = selection.find(known, name, directory)
     return _compare(here, branch, known) if branch else None
 
 
 def of_agent(store: Store, here: Checkout, agent: str) -> Comparison | None:
-    """For a branch on which the agent has written: that of ``here``, else the last one.
+    """Return the comparison for a branch on which the agent has made changes. Raises: CheckoutError.
 
-    Main counts only if no other does. None if there is none any more. Raises: CheckoutError.
+    The branch of ``here`` is preferred, and then the most recent branch. Main is chosen only if there is no other
+    branch. Return None if none of those branches exists any more.
     """
     with_lines = (LastPlace(root, "") for root in whereabouts.with_lines(store, here.common_dir, written_by(agent)))
     places = dict.fromkeys((*whereabouts.last_places(store, agent), *with_lines))
@@ -67,7 +77,8 @@ def of_agent(store: Store, here: Checkout, agent: str) -> Comparison | None:
     for root, name in sorted(places, key=lambda place: place.root != os.path.realpath(here.root)):
         if whereabouts.is_worktree_of(here.common_dir, root):
             comparison: Comparison | None = of_worktree(here, root)
-        else:  # a submodule's branch is none of this repository
+        else:
+            # If the directory is still a checkout, such as a submodule, its branch is not in this repository.
             comparison = None if os.path.lexists(f"{root}/.git") else of_branch(here, name)
         if comparison and comparison.branch != comparison.main:
             return comparison
@@ -80,10 +91,11 @@ def _compare(here: Checkout, branch: Branch, known: dict[str, Branch]) -> Compar
         raise CheckoutError("there is no branch with a commit yet. To see what is uncommitted: synapse-git diff")
     line = bases.read(here.common_dir).of(branch.ref, branch.commit).line
     main = branches.of_ref(line.local or line.published, known)
-    # A branch on top of the remote's base has commits that the local one lacks, and that are not its own.
-    mains = [ref.commit for ref in reversed(line.refs)]
-    base = ancestry.merge_base(here.common_dir, branch.commit, *mains) if branch.commit else ""
-    for commit in mains if base else ():
+    # Consider both the local and the remote-tracking main. A branch on top of origin/main has commits that the local
+    # main lacks, but they are not the branch's own.
+    main_tips = [ref.commit for ref in reversed(line.refs)]
+    base = ancestry.merge_base(here.common_dir, branch.commit, *main_tips) if branch.commit else ""
+    for commit in main_tips if base else ():
         part = merged_branches.merged_part(here.common_dir, branch.commit, commit)
         if part.is_rewritten and ancestry.contains(here.common_dir, part.last, base):
             base = part.last
@@ -97,16 +109,22 @@ def patch(
     options: Sequence[str] = patches.TO_READ,
     wanted: Callable[[str], bool] = lambda _: True,
 ) -> bytes:
-    """Its commits and everybody's uncommitted changes in its worktree, as last recorded.
+    """Return a patch of the branch's commits and of everybody's uncommitted changes in its worktree.
 
-    ``options``: those of `git diff-tree`. ``wanted``: selects paths. Raises: CheckoutError.
+    The uncommitted changes are those that the edit history has last recorded.
+
+    Args:
+        options: options for ``git diff-tree``.
+        wanted: returns true for the paths to include.
+
+    Raises: CheckoutError.
     """
     branch, _, base = comparison
-    has_files = bool(branch.root) and os.path.lexists(f"{branch.root}/.git")
-    root = os.path.realpath(branch.root if has_files else here.root)
-    recorded = next((worktree.id for worktree in store.worktrees() if has_files and worktree.root == root), 0)
+    has_worktree = bool(branch.root) and os.path.lexists(f"{branch.root}/.git")
+    root = os.path.realpath(branch.root if has_worktree else here.root)
+    worktree_id = next((worktree.id for worktree in store.worktrees() if has_worktree and worktree.root == root), 0)
     with closing(GitObjects(here.common_dir)) as objects:
-        work = Work(store, recorded, WorkingTree(root, checkout.at(root), objects))
+        work = Work(store, worktree_id, WorkingTree(root, checkout.at(root), objects))
         files = [file for file in work.files() if wanted(file.path)]
         paths = {*filter(wanted, _committed_paths(work.tree, base, branch.commit)), *(file.path for file in files)}
 

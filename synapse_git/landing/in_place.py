@@ -1,6 +1,7 @@
-"""Run ``land --rebase`` as ``git rebase`` in the caller's own worktree, or go on with one that has stopped.
+"""Run ``land --rebase`` as ``git rebase`` in the caller's own worktree, or continue a rebase that has stopped.
 
-Start at `rebase`. Where Git's rebase would be in somebody's way, `upstream` does the work as a pull instead.
+Start reading at `rebase`. If Git's rebase would disturb somebody else in the checkout, the module `upstream` does the
+job instead. It works like a pull, and combines the commits in a temporary worktree.
 """
 
 from __future__ import annotations
@@ -31,14 +32,15 @@ from synapse_git.repo import checkout, operations, refs
 
 
 def rebase(invocation: LandContext, pull: Pull, steps: Steps, outcome: LandResult) -> bool:
-    """Rebase, and describe the result in ``outcome``. False if a pull has to do the rest. Raises: Refused.
+    """Rebase the current branch, and describe the result in ``outcome``. Raises: Refused.
 
-    The caller has locked the checkout against landings.
+    Return false if `upstream` has to do the rest. The caller must hold the checkout's lock against landings.
     """
     here = invocation.checkout
     with pull_report.failures_in(outcome):
         if start := stopped_rebase.own_start(invocation, pull):
-            _go_on(invocation, pull, start, steps, outcome)  # the base may have moved since, so another rebase follows
+            # The base may have moved since the rebase stopped, so another rebase follows below.
+            _continue_rebase(invocation, pull, start, steps, outcome)
         move_main.wait_for_commit(here.root)
         # In the main checkout, a stopped rebase would block everybody.
         if not checkout.is_linked_worktree(here.root) or rebase_obstacles.in_checkout(invocation):
@@ -55,12 +57,12 @@ def rebase(invocation: LandContext, pull: Pull, steps: Steps, outcome: LandResul
             combine.protect_ignored(here, local, plan.fetched)
             if question:
                 approval.require_for_pull(invocation, question.reason, question.ids)
-            _begin(invocation, pull, plan, steps, outcome)
+            _start_rebase(invocation, pull, plan, steps, outcome)
     outcome.notes += pull_report.on_withdrawn(here, pull, outcome)
     return True
 
 
-def _begin(invocation: LandContext, pull: Pull, plan: PullPlan, steps: Steps, outcome: LandResult) -> None:
+def _start_rebase(invocation: LandContext, pull: Pull, plan: PullPlan, steps: Steps, outcome: LandResult) -> None:
     if not plan.local.is_checked_out_at(plan.local.commit):
         raise NotLanded(Reason.BUSY, "it has changed meanwhile", "Repeat the command")
     dropped = pull_report.dropped(invocation.checkout, plan)
@@ -71,14 +73,15 @@ def _begin(invocation: LandContext, pull: Pull, plan: PullPlan, steps: Steps, ou
     pull_report.announce_dropped(invocation, plan, dropped)
 
 
-def _go_on(invocation: LandContext, pull: Pull, start: str, steps: Steps, outcome: LandResult) -> None:
-    """Finish the stopped rebase of the commit ``start``."""
+def _continue_rebase(invocation: LandContext, pull: Pull, start: str, steps: Steps, outcome: LandResult) -> None:
+    """Finish the stopped rebase of the branch that was at the commit ``start``."""
     here = invocation.checkout
     stopped_rebase.check_resolved(invocation, pull)
     outcome.commits = pull_report.incoming(here, start, operations.rebase_base(here.git_dir))
     before = pull._replace(local=pull.local._replace(commit=start))
     plan = None
-    # The plan only tells which push must follow. If the user began a rebase that we would refuse, none is advised.
+    # The plan is needed only to advise which push must follow. If the user began a rebase that we would have refused,
+    # there is no plan and no advice.
     with suppress(NotLanded), approval.applicant(invocation) as caller:
         plan = pull_plan.make(here, before, caller)
     outcome.notes += stopped_rebase.go_on(invocation, steps, before)
@@ -86,7 +89,7 @@ def _go_on(invocation: LandContext, pull: Pull, start: str, steps: Steps, outcom
 
 
 def _finish(invocation: LandContext, start: str, plan: PullPlan | None, steps: Steps, outcome: LandResult) -> None:
-    """Update the submodules and report the rebase, which has moved HEAD away from ``start``."""
+    """Update the submodules and report the finished rebase. ``start`` is the commit that HEAD was at before."""
     here = invocation.checkout
     outcome.status, outcome.commit = Status.LANDED, refs.head(here.git_dir)
     people.record_changes(invocation, here.root)

@@ -1,4 +1,8 @@
-"""What a landing does about inherited commits: it names them, needs a yes, or refuses them."""
+"""Decide what `land` does about a branch's inherited commits: mention them, require approval, or refuse.
+
+If Ben starts his branch from Ana's unmerged branch, he "inherits" her commits. Merging ("landing") his branch would
+land her commits too, even those that she has since dropped.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +24,10 @@ from synapse_git.repo.checkout import Checkout
 
 
 def checked_commits(invocation: LandContext, branch: Branch, main: Branch) -> list[UnmergedCommit]:
-    """List the commits that would land. Raises: NotLanded, CheckoutError."""
+    """Return the commits that would land. Raises: NotLanded, CheckoutError.
+
+    Refuse the branch if it would bring back a commit that the remote's base branch has dropped.
+    """
     commits = branches.unmerged(invocation.checkout, branch, main)
     _check_dropped(invocation, branch, main, commits)
     if any(commit.is_abandoned for commit in commits):
@@ -30,9 +37,10 @@ def checked_commits(invocation: LandContext, branch: Branch, main: Branch) -> li
 
 
 def check_merge(invocation: LandContext, branch: Branch, main: Branch) -> None:
-    """Raises NotLanded if a merge would bring back the history that a long-lived base has rewritten.
+    """Raise NotLanded if a merge would bring back commits that were rewritten in a long-lived base branch.
 
-    A rebase leaves those commits out. They may add a purged file and delete it again.
+    Such commits may add a file that was purged from the history, even if a later commit deletes it again. A rebase
+    would leave those commits out, but a merge keeps them.
     """
     common_dir = invocation.checkout.common_dir
     if mainlines.read(common_dir).of_ref(main.ref):
@@ -45,14 +53,15 @@ def check_merge(invocation: LandContext, branch: Branch, main: Branch) -> None:
 def check_approved(
     here: Checkout, landing: approval.LandingApproval, branch: Branch, main: Branch, commits: Sequence[UnmergedCommit]
 ) -> None:
-    """Raises Refused if an agent would land inherited commits without a yes to those."""
+    """Raise Refused if an agent would land inherited commits without the user's approval of those commits."""
     inherited = permission.needing_a_yes(commits)
     if inherited and landing.is_needed:
-        way = _way_without(here, branch, main, commits, inherited)
-        landing.require(permission.against_commits(branch, commits), branch, main, inherited, way)
+        advice = _advice_to_drop(here, branch, main, commits, inherited)
+        landing.require(permission.against_commits(branch, commits), branch, main, inherited, advice)
 
 
 def notes(commits: Sequence[UnmergedCommit], main: Branch) -> Iterator[str]:
+    """Yield a note for each branch from which some of ``commits`` are inherited."""
     for source, inherited in inherited_commits.by_source(commits).items():
         number = texts.count(len(inherited), "commit")
         if all(commit.is_abandoned for commit in inherited):
@@ -62,25 +71,25 @@ def notes(commits: Sequence[UnmergedCommit], main: Branch) -> Iterator[str]:
 
 
 def _check_dropped(invocation: LandContext, branch: Branch, main: Branch, commits: Sequence[UnmergedCommit]) -> None:
-    """Raises NotLanded if the landing would bring back what the remote's base has dropped."""
+    """Raise NotLanded if the landing would bring back commits that the remote's base branch has dropped."""
     dropped = [commit for commit in commits if commit.dropped_by]
     if not dropped:
         return
     number, remote = texts.count(len(dropped), "commit"), texts.safe(dropped[0].dropped_by)
     detail = f"it has inherited {number} that {remote} has since dropped: {inherited_commits.named(dropped)}"
-    fix = _way_without(invocation.checkout, branch, main, commits, dropped)
+    fix = _advice_to_drop(invocation.checkout, branch, main, commits, dropped)
     if agent_names.by_agent(invocation.caller.env):
         mode = "--pr" if main.ref.startswith(FETCHED) else "--no-pr"
         words = ["synapse-git", "-C", invocation.checkout.root, "land", "--dry-run", mode, "--into", main.name]
         command = " ".join([*map(texts.shell, words), texts.shell_operand(branch.name)])
         fix += f"    If that is meant to come back, ask the user. This shows them how: {command}"
     else:
-        fix += f"    To publish it again, untested: {_push(invocation, branch, dropped[0].dropped_by)}"
+        fix += f"    To publish it again, untested: {_push_command(invocation, branch, dropped[0].dropped_by)}"
     raise NotLanded(Reason.BASE, detail, fix)
 
 
-def _push(invocation: LandContext, branch: Branch, base: str) -> str:
-    """The command that pushes the branch as it is. ``base``: such as ``origin/main``."""
+def _push_command(invocation: LandContext, branch: Branch, base: str) -> str:
+    """Return the command that pushes the branch as it is. ``base`` is a name such as ``origin/main``."""
     common_dir = invocation.checkout.common_dir
     target = push_target.on_remote(common_dir, branch.name, branch.name, base.partition("/")[0])
     refspec = f"{branch.name}:refs/heads/{branch.name}"
@@ -89,28 +98,32 @@ def _push(invocation: LandContext, branch: Branch, base: str) -> str:
     return f"git push {texts.shell(texts.without_credentials(target.remote))} {texts.shell(refspec)}"
 
 
-def _way_without(
+def _advice_to_drop(
     here: Checkout,
     branch: Branch,
     main: Branch,
     commits: Sequence[UnmergedCommit],
     unwanted: Sequence[UnmergedCommit],
 ) -> str:
-    """Advise the rebase that takes the ``unwanted`` ones out of the branch's ``commits``."""
-    below = {unwanted[-1].id}
+    """Return advice with a rebase command that removes the ``unwanted`` commits from the branch's ``commits``."""
+    # `git rebase --onto` can cut off the newest unwanted commit together with all its ancestors. Check whether that
+    # would remove exactly the unwanted commits.
+    ancestors = {unwanted[-1].id}
     for commit in reversed(commits):
-        if commit.id in below:
-            below.update(commit.parents)
-    cut_off = [commit for commit in commits if commit.id in below]
-    wanted = set(cut_off).difference(unwanted)
+        if commit.id in ancestors:
+            ancestors.update(commit.parents)
+    cut_off = [commit for commit in commits if commit.id in ancestors]
+    wrongly_cut = set(cut_off).difference(unwanted)
     onto = main.name
-    if wanted and all(commit.is_of_base for commit in wanted) and not unwanted[0].dropped_by:
-        (onto,) = inherited_commits.by_source([*wanted])  # the local main keeps those
-        wanted = set()
-    if not wanted and set(cut_off).issuperset(unwanted):
+    if wrongly_cut and all(commit.is_of_base for commit in wrongly_cut) and not unwanted[0].dropped_by:
+        # The other commits that would be cut off belong to the local main. Rebasing onto it keeps them.
+        (onto,) = inherited_commits.by_source([*wrongly_cut])
+        wrongly_cut = set()
+    if not wrongly_cut and set(cut_off).issuperset(unwanted):
         advice = f"To leave that out{combine.merge_warning(here, branch, main, unwanted[-1].id)}"
         command = f"git rebase --onto {texts.shell(onto)} {unwanted[-1].id[:12]}"
-    else:  # no single cut separates them from the branch's own
+    else:
+        # No single cut separates the unwanted commits from the branch's own commits.
         advice = f"To leave that out{combine.merge_warning(here, branch, main, main.commit)}, drop it in"
         command = f"git rebase -i {texts.shell_operand(main.name)}"
     if branch.root:

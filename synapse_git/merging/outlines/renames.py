@@ -1,4 +1,4 @@
-"""Find the file to which a deleted one was renamed. Git does that only for what is staged or committed."""
+"""Find the new name of a file that has been renamed. Git detects renames only in staged or committed changes."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from synapse_git.merging.outlines.contents import Contents, Version
 def counterpart(
     contents: Contents, path: str, version: Version, candidates: Collection[str], version_of: Callable[[str], Version]
 ) -> str:
-    """Which of ``candidates`` is the file ``path`` under another name? '' if none is."""
+    """Return the candidate that is the file ``path`` under another name, or '' if there is none."""
     if not candidates:
         return ""
 

@@ -1,1 +1,4 @@
-"""Find conflicts by Git's own merge, for `conflicts` and `land`. It is exact, but too slow for a hook."""
+"""Find conflicts by running trial merges with Git, for the commands `conflicts` and `land`.
+
+The result is exact, but this is too slow for a hook.
+"""

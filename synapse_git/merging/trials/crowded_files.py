@@ -1,6 +1,8 @@
-"""Decide most merges without Git where many branches change one file. 200 branches make 19,900 pairs.
+"""Predict most merge results without running a merge, for files that many branches change.
 
-Each version is diffed once, by Git and with the algorithm of its merge. A pair that is not plain still goes to Git.
+200 branches make 19,900 pairs, which is too many to merge one by one. Instead, Git diffs each version of the file once,
+with the algorithm that its merge uses, and the diffs are compared here. A pair whose result is not obvious is still
+merged by Git.
 """
 
 from __future__ import annotations
@@ -16,14 +18,17 @@ from synapse_git.merging.trial_merge import Merger, Stages
 from synapse_git.repo import git
 
 MIN_SIDES = 10
-"""With fewer, Git's merges of all pairs are about as quick."""
+"""If fewer branches change a file, merging all their pairs with Git is about as fast."""
 
 _REGULAR_FILE = re.compile(rb"^index ([0-9a-f]+)\.\.([0-9a-f]+) 100(?:644|755)$", re.MULTILINE)
 _HUNK = re.compile(rb"@@ -(\d+)(?:,(\d+))? ")
 
 
 class _Edit(NamedTuple):
-    """The base's lines from ``first`` up to ``after`` became ``added``. ``new``: those of them that were not there."""
+    """An edit that replaces the base's lines from ``first`` up to ``after`` with the lines in ``added``.
+
+    ``new`` has the added lines that were not among the replaced lines.
+    """
 
     first: int
     after: int
@@ -38,7 +43,10 @@ class _Version(NamedTuple):
 
 
 class CrowdedFiles:
-    """``changes``: for commits on top of ``base``, what each changes. Raises: CheckoutError."""
+    """The diffs of the files that at least `MIN_SIDES` commits modify. Raises: CheckoutError.
+
+    ``changes`` maps each commit on top of ``base`` to the paths that it changes, each with Git's status letter.
+    """
 
     def __init__(
         self, merger: Merger, attributes: Attributes, root: str, base: str, changes: Mapping[str, Mapping[str, str]]
@@ -56,22 +64,26 @@ class CrowdedFiles:
                         self._versions[commit, path] = version
 
     def conflicts(self, ours: str, theirs: str, paths: Iterable[str]) -> dict[str, Stages] | None:
-        """Those of ``paths`` in which two commits conflict. None if Git must tell."""
-        found = {}
+        """Return the files among ``paths`` in which two commits conflict, or None if only Git's merge can tell."""
+        conflicting = {}
         for path in paths:
-            our, their = self._versions.get((ours, path)), self._versions.get((theirs, path))
-            if our is None or their is None:
+            our_version, their_version = self._versions.get((ours, path)), self._versions.get((theirs, path))
+            if our_version is None or their_version is None:
                 return None
-            touching = [] if our.blob == their.blob else [*_touching(our.edits, their.edits)]
-            # Git merges two edits that give the same text, even if their diffs look different.
+            touching = (
+                [] if our_version.blob == their_version.blob else [*_touching(our_version.edits, their_version.edits)]
+            )
+            # Git merges two touching edits if they give the same text, even if their diffs look different. So a
+            # conflict is certain only if one edit has a new line that the other edit does not add.
             if any(first.new - second.added or second.new - first.added for first, second in touching):
-                found[path] = {1: our.base_blob, 2: our.blob, 3: their.blob}
+                conflicting[path] = {1: our_version.base_blob, 2: our_version.blob, 3: their_version.blob}
             elif touching:
                 return None
-        return found
+        return conflicting
 
 
 def _touching(ours: Sequence[_Edit], theirs: Sequence[_Edit]) -> Iterator[tuple[_Edit, _Edit]]:
+    """Yield the pairs of edits that overlap or are directly next to each other."""
     for our in ours:
         for their in theirs:
             if our.first <= their.after and their.first <= our.after:
@@ -79,7 +91,7 @@ def _touching(ours: Sequence[_Edit], theirs: Sequence[_Edit]) -> Iterator[tuple[
 
 
 def _parse(patch: bytes) -> _Version | None:
-    """None unless it is a text file whose mode is unchanged."""
+    """Parse the patch of one file. Return None unless it is a text file whose mode is unchanged."""
     header, marker, body = patch.partition(b"\n@@ ")
     blobs = _REGULAR_FILE.search(header)
     if not blobs or not marker:
@@ -89,7 +101,8 @@ def _parse(patch: bytes) -> _Version | None:
     for line in (b"@@ " + body).split(b"\n"):
         if line.startswith((b"-", b"+")):
             (removed if line.startswith(b"-") else added).append(line[1:])
-        elif not line.startswith(b"\\"):  # that marks a last line without a newline
+        # A line that starts with a backslash is the marker "No newline at end of file".
+        elif not line.startswith(b"\\"):
             if removed or added:
                 new = frozenset(added).difference(removed)
                 edits.append(_Edit(line_number, line_number + len(removed), frozenset(added), new))
