@@ -1,4 +1,4 @@
-"""The order in which most branches land without a conflict."""
+"""Choose an order for merging ("landing") branches into main, so that as many as possible have no conflict."""
 
 from __future__ import annotations
 
@@ -11,25 +11,33 @@ from synapse_git.repo.checkout import Checkout
 
 
 def predicted_conflicts(here: Checkout, main: Branch, waiting: Sequence[Branch]) -> dict[str, set[str]]:
-    """For each branch the branches that it conflicts with, main among them. Raises: CheckoutError."""
+    """Map each branch, including main, to the branches that it conflicts with. Raises: CheckoutError."""
     base = Side(main.name, commit=main.commit, is_base=True)
-    sides = [Side(one.name, commit=one.commit) for one in waiting]
+    sides = [Side(branch.name, commit=branch.commit) for branch in waiting]
     names = {side.party: side.branch for side in (base, *sides)}
-    found: dict[str, set[str]] = {name: set() for name in names.values()}
+    rivals: dict[str, set[str]] = {name: set() for name in names.values()}
     for conflict in search.find(here, base, sides, by_forge=False).conflicts:
         if conflict.certain:
             first, second = names[conflict.ours], names[conflict.theirs]
-            found[first].add(second)
-            found[second].add(first)
-    return found
+            rivals[first].add(second)
+            rivals[second].add(first)
+    return rivals
 
 
 def fewest_conflicts_first(names: Sequence[str], main: str, rivals: Mapping[str, set[str]]) -> list[str]:
-    """Greedy: next is the branch that shuts out the fewest others. Those that are shut out come last."""
+    """Sort the branches greedily: always take the one that conflicts with the fewest remaining branches.
+
+    ``rivals`` is the result of `predicted_conflicts`. Branches that conflict with main, or with a branch that was
+    already taken, come last.
+
+    >>> rivals = {"a": {"b", "c"}, "b": {"a"}, "c": {"a"}}
+    >>> fewest_conflicts_first(["a", "b", "c"], "main", rivals)
+    ['b', 'c', 'a']
+    """
     chosen = []
-    left = [name for name in names if main not in rivals[name]]
-    while left:
-        best = min(left, key=lambda name: len(rivals[name].intersection(left)))
+    remaining = [name for name in names if main not in rivals[name]]
+    while remaining:
+        best = min(remaining, key=lambda name: len(rivals[name].intersection(remaining)))
         chosen.append(best)
-        left = [name for name in left if name != best and name not in rivals[best]]
+        remaining = [name for name in remaining if name != best and name not in rivals[best]]
     return [*chosen, *(name for name in names if name not in chosen)]

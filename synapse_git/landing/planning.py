@@ -1,4 +1,8 @@
-"""Which branches would land, and in which order. Importing this loads pygit2."""
+"""Work out which branches `land` would merge, and in which order, without changing anything.
+
+A `Destination` is where a branch would go: onto a local branch such as main, or into a pull request. That target branch
+is also called the branch's "base". Importing this module loads pygit2.
+"""
 
 from __future__ import annotations
 
@@ -29,13 +33,16 @@ def plan(
     predict: bool,
     method: Method = Method.REBASE,
 ) -> list[LandResult]:
-    """What would become of ``chosen``, or of all worktrees. ``predict``: note the conflicts that are to be expected."""
+    """Return the expected result for each of the ``chosen`` branches, or for all worktrees if none is chosen.
+
+    With ``predict``, also list each branch's commits, and note the conflicts and other obstacles to expect.
+    """
     here = invocation.checkout
     known = branches.read(here)
     if chosen:
-        outcomes = _of_chosen(invocation, [branches.pick(known, name) for name in chosen], destinations)
+        outcomes = _plan_chosen(invocation, [branches.pick(known, name) for name in chosen], destinations)
     else:
-        outcomes = _of_all(invocation, known, destinations, predict=predict)
+        outcomes = _plan_all(invocation, known, destinations, predict=predict)
     if predict:
         for name, outcome in outcomes.items():
             if outcome.status is Status.PLANNED:
@@ -63,6 +70,7 @@ def plan(
 def _list_commits(
     invocation: LandContext, branch: Branch, destinations: Destinations, method: Method, outcome: LandResult
 ) -> None:
+    """Add the commits that would land to ``outcome``, or mark it as failed if they may not land."""
     try:
         main = destinations.plan(branch).main()
         outcome.commits = inheritance.checked_commits(invocation, branch, main)
@@ -75,7 +83,8 @@ def _list_commits(
 
 
 def _merges_rewritten_commits(here: Checkout, branch: Branch, main: Branch, method: Method) -> bool:
-    """A branch with merge commits is merged in place of a rebase."""
+    """Return true if the branch would be merged, although main already has rewritten copies of its commits."""
+    # `land` does not rebase a branch that has merge commits. It merges the branch instead.
     if method is Method.REBASE and branches.divergence(here, branch, main).has_merges:
         method = Method.MERGE
     if method is not Method.MERGE:
@@ -90,7 +99,10 @@ def _note_obstacles(
     rivals: Mapping[str, set[str]],
     outcomes: Mapping[str, LandResult],
 ) -> None:
-    """``group``: branches with one base, in the order in which they would land."""
+    """Add a note to the outcome of each branch that will have a conflict, or cannot land now.
+
+    ``group`` has the branches with the same base, in the order in which they would land.
+    """
     landed = {outcomes[group[0].name].into}
     for branch in group:
         notes = outcomes[branch.name].notes
@@ -98,18 +110,22 @@ def _note_obstacles(
             notes.append(f"it will conflict with {' and '.join(map(repo_paths.show, against))}")
         elif obstacle := _obstacle(invocation, branch, destinations.plan(branch)):
             notes.append(f"not now: {obstacle}")
-        elif not destinations.by_pr:  # pull requests do not build on each other
+        # A pull request does not move the base, so it cannot cause a conflict for the later branches.
+        elif not destinations.by_pr:
             landed.add(branch.name)
 
 
-def _of_chosen(invocation: LandContext, chosen: Sequence[Branch], destinations: Destinations) -> dict[str, LandResult]:
+def _plan_chosen(
+    invocation: LandContext, chosen: Sequence[Branch], destinations: Destinations
+) -> dict[str, LandResult]:
     remembered = state.read(invocation.checkout)
     running = activity.read(invocation.checkout.common_dir)
     outcomes = {}
     for branch in chosen:
         outcome = LandResult(branch.name, branch.root, Status.PLANNED)
         try:
-            if running and running.branch == branch.name:  # an unfinished merge there is that landing's
+            # This branch is being landed right now. An unfinished merge in its worktree belongs to that landing.
+            if running and running.branch == branch.name:
                 outcome.notes.append(f"not now: {running.describe()}")
             else:
                 check_finished(invocation, branch, remembered, by_pr=destinations.by_pr)
@@ -125,40 +141,47 @@ def _of_chosen(invocation: LandContext, chosen: Sequence[Branch], destinations: 
     return outcomes
 
 
-def _of_all(
+def _plan_all(
     invocation: LandContext, known: dict[str, Branch], destinations: Destinations, *, predict: bool
 ) -> dict[str, LandResult]:
-    """Left out are worktrees whose work has not begun, and detached ones that only show some commit."""
+    """Plan the landing of every worktree's branch.
+
+    A worktree in which no commit was made is left out if it has nothing to merge, or if its HEAD is detached.
+    """
     others = [branch for branch in known.values() if branch.root and branch.name != destinations.local_name]
-    begun = own_commits.having_any(invocation.checkout.common_dir, others)
-    candidates = [branch for branch in others if branch.name in begun or not branch.is_detached]
-    lines = mainlines.read(invocation.checkout.common_dir)
+    with_own_commits = own_commits.having_any(invocation.checkout.common_dir, others)
+    candidates = [branch for branch in others if branch.name in with_own_commits or not branch.is_detached]
+    long_lived = mainlines.read(invocation.checkout.common_dir)
     outcomes = {}
-    for name, outcome in _of_chosen(invocation, candidates, destinations).items():
+    for name, outcome in _plan_chosen(invocation, candidates, destinations).items():
         is_in_doubt = outcome.failure is not None and outcome.failure.reason is Reason.REMOTE
-        if is_in_doubt and not predict and not lines.is_long_lived(name):  # the remote may settle it
+        # The plan uses no network. The real landing fetches from the remote, which may resolve this doubt.
+        if is_in_doubt and not predict and not long_lived.is_long_lived(name):
             outcome.status, outcome.failure = Status.PLANNED, None
         if outcome.status is Status.PLANNED:
-            outcome.failure = _in_first_checkout(known[name])
+            outcome.failure = _refusal_for_main_worktree(known[name])
             if predict and (why := destinations.plan(known[name]).why_only_by_name(known[name])):
                 outcome.failure = why
         if outcome.failure:
             outcome.status = Status.SKIPPED
-        if outcome.status is not Status.ALREADY or name in begun:
+        if outcome.status is not Status.ALREADY or name in with_own_commits:
             outcomes[name] = outcome
     return outcomes
 
 
-def _in_first_checkout(branch: Branch) -> NotLanded | None:
-    """The branch in the repository's own checkout is the person's, and may be far from done."""
+def _refusal_for_main_worktree(branch: Branch) -> NotLanded | None:
+    """Return the reason to skip the branch if it is checked out in the repository's main worktree.
+
+    The user works in that worktree, and the branch may be far from finished.
+    """
     if not os.path.isdir(f"{branch.root}/.git"):
         return None
-    typed = f"synapse-git land {texts.shell_operand(branch.name)}"
-    return NotLanded(Reason.BUSY, f"it is in the repository's first checkout. To land it, name it: {typed}")
+    command = f"synapse-git land {texts.shell_operand(branch.name)}"
+    return NotLanded(Reason.BUSY, f"it is in the repository's first checkout. To land it, name it: {command}")
 
 
 def _obstacle(invocation: LandContext, branch: Branch, destination: Destination) -> str:
-    """What at the destination would stop the branch now, '' for nothing."""
+    """Return why the destination would refuse the branch right now, or '' if it would not."""
     main = destination.main()
     try:
         destination.check_branch(branch)

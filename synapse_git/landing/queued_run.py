@@ -1,4 +1,8 @@
-"""Wait for the turn in the landing queue, then land branches one after the other."""
+"""Wait in the landing queue, and then land (merge or push) branches one after the other.
+
+The queue lets only one `land` command at a time run in a repository. `land_all` lands local branches. `land_upstream`
+works in the other direction, like ``git pull``.
+"""
 
 from __future__ import annotations
 
@@ -35,8 +39,12 @@ def land_all(
     *,
     remove: bool,
 ) -> list[LandResult]:
-    """``chosen``: empty for every finished worktree. Those are looked for when the turn has come."""
-    with _turn(invocation, chosen) as lock:
+    """Land the ``chosen`` branches, and return their results. With ``remove``, clean up those that are merged.
+
+    If ``chosen`` is empty, land every finished worktree. Those worktrees are looked up only after the wait in the
+    queue.
+    """
+    with _first_in_queue(invocation, chosen) as lock:
         set_aside.remove_expired(invocation.checkout.common_dir)
         lander = Lander(invocation, lock, method, destinations, approval)
         lander.recover()
@@ -47,7 +55,7 @@ def land_all(
                 lander.land(planned.branch, is_named=bool(chosen)) if planned.status is Status.PLANNED else planned
             )
             if remove and outcome.status in (Status.LANDED, Status.ALREADY):
-                _remove(invocation, lander, outcome, destinations)
+                _remove_landed(invocation, lander, outcome, destinations)
             elif remove and outcome.status is Status.PUSHED:
                 outcome.notes.append("not removed until it is merged. Then: synapse-git tidy")
             invocation.reporter.outcome(outcome)
@@ -57,7 +65,8 @@ def land_all(
 
 def land_upstream(invocation: LandContext, pull: Pull, *, dry_run: bool) -> LandResult:
     """Bring a fetched branch, or the base of a rebase, into the current branch."""
-    from synapse_git.landing import in_place, upstream  # other landings start sooner without them
+    # Imported here, so that other landings start faster.
+    from synapse_git.landing import in_place, upstream
 
     here, say = invocation.checkout, invocation.reporter.message
     outcome = LandResult(pull.name, "", into=pull.local.name)
@@ -66,12 +75,14 @@ def land_upstream(invocation: LandContext, pull: Pull, *, dry_run: bool) -> Land
         return outcome
     if pull.is_rebase:
         with interruptible(), state.checkout_locked(here.git_dir, say) as lock:
-            needs_queue = killed_landings.has_leftovers(here.git_dir)  # which takes back what a killed pull has left
+            # If a killed pull has left files or locks behind, go through the queue, which cleans them up.
+            needs_queue = killed_landings.has_leftovers(here.git_dir)
             if not needs_queue and in_place.rebase(invocation, pull, _steps(invocation, lock), outcome):
                 return outcome
-    with _turn(invocation, [pull.name]) as lock, state.checkout_locked(here.git_dir, say):
+    with _first_in_queue(invocation, [pull.name]) as lock, state.checkout_locked(here.git_dir, say):
         upstream.bring_in(invocation, pull, _steps(invocation, lock), outcome)
-        # A pull that has failed needs nobody but its caller. A local base would be taken for a branch that has landed.
+        # Record only a successful pull of a fetched branch. A failed pull concerns only its caller. A record of a
+        # rebase onto a local branch would be misread as a landing of that branch.
         if outcome.status is Status.LANDED and pull.is_fetched:
             results.record(here.common_dir, outcome, by_pr=False)
         return outcome
@@ -83,8 +94,8 @@ def _steps(invocation: LandContext, lock: int) -> Steps:
 
 
 @contextmanager
-def _turn(invocation: LandContext, names: Sequence[str]) -> Iterator[int]:
-    """Wait in the queue, and yield the descriptor of the landing lock."""
+def _first_in_queue(invocation: LandContext, names: Sequence[str]) -> Iterator[int]:
+    """Wait in the queue, clean up after killed landings, and yield the file descriptor of the landing lock."""
     here, note = invocation.checkout, " ".join(["land", *map(repo_paths.show, names)])
     with interruptible(), ExitStack() as stack:
         with waiting.reported(here.common_dir, invocation.reporter.message) as say:
@@ -98,7 +109,10 @@ def _turn(invocation: LandContext, names: Sequence[str]) -> Iterator[int]:
 
 
 def _resolve_killed_landing(invocation: LandContext, root: str, lock: int) -> None:
-    """Raises CheckoutError if its journal has to stay, since the next landing would overwrite that."""
+    """Finish or undo the landing that was killed in the checkout at ``root``.
+
+    Raise CheckoutError if that landing's journal has to stay, because the next landing would overwrite it.
+    """
     from synapse_git.landing.destinations import half_moves  # loads pygit2
 
     leftovers = half_moves.resolve(Steps(invocation.caller.env, lock), root)
@@ -114,7 +128,8 @@ def _plan_all(invocation: LandContext, destinations: Destinations) -> list[LandR
     return planning.plan(invocation, (), destinations, predict=False)
 
 
-def _remove(invocation: LandContext, lander: Lander, outcome: LandResult, destinations: Destinations) -> None:
+def _remove_landed(invocation: LandContext, lander: Lander, outcome: LandResult, destinations: Destinations) -> None:
+    """Remove a landed branch and its worktree, or add a note to ``outcome`` that says why they stay."""
     from synapse_git.landing.tidy import removal, tidying
 
     here = invocation.checkout
@@ -122,18 +137,18 @@ def _remove(invocation: LandContext, lander: Lander, outcome: LandResult, destin
         branch = branches.current(here, outcome.branch)
         main = destinations.plan(branch).main()
         if branches.is_merged(here, branch, main):
-            why = tidying.why_it_stays(here, mainlines.read(here.common_dir), branch, [main])
+            why_kept = tidying.why_it_stays(here, mainlines.read(here.common_dir), branch, [main])
         else:
-            why = f"it has commits that {main.shown} lacks"
-        if not why:
+            why_kept = f"it has commits that {main.shown} lacks"
+        if not why_kept:
             verdict = removal.judge(here, branch, main.root, people_still_in(invocation, branch.root))
             verdict = removal.carry_out(here, lander.steps, verdict)
-            why, outcome.set_aside = verdict.kept, verdict.set_aside
+            why_kept, outcome.set_aside = verdict.kept, verdict.set_aside
             if verdict.why_branch_stays:
                 outcome.notes.append(f"its worktree is removed, but {verdict.why_branch_stays}")
                 return
     except (NotLanded, CheckoutError, OSError) as error:
-        why = texts.safe(error)
-    outcome.removed = not why
-    if why:
-        outcome.notes.append(f"not removed: {why}")
+        why_kept = texts.safe(error)
+    outcome.removed = not why_kept
+    if why_kept:
+        outcome.notes.append(f"not removed: {why_kept}")

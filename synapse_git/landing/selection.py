@@ -1,4 +1,7 @@
-"""Find the branches that the user means."""
+"""Resolve the arguments of `land` to branches.
+
+In each function, ``known`` maps the names of the local branches to the branches.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +19,7 @@ _UPSTREAM = ("@{u}", "@{upstream}")
 
 
 def named(known: dict[str, Branch], name: str, directory: str) -> Branch:
-    """The branch of this name, or that of the worktree with this name or path. Raises: UsageError.
+    """Return the branch called ``name``, or the branch of the worktree with that name or path. Raises: UsageError.
 
     A relative path starts at ``directory``.
     """
@@ -27,17 +30,20 @@ def named(known: dict[str, Branch], name: str, directory: str) -> Branch:
 
 
 def find(known: dict[str, Branch], name: str, directory: str) -> Branch | None:
-    """`named`, with None for no such branch."""
+    """Like `named`, but return None if there is no such branch."""
     if branch := known.get(name) or known.get(name.removeprefix("refs/heads/")):
         return branch
     root = os.path.realpath(os.path.join(directory, name))
     at_path = [branch for branch in known.values() if branch.root and os.path.realpath(branch.root) == root]
-    fitting = at_path or [branch for branch in known.values() if os.path.basename(branch.root) == name]
-    return fitting[0] if len(fitting) == 1 else None
+    matches = at_path or [branch for branch in known.values() if os.path.basename(branch.root) == name]
+    return matches[0] if len(matches) == 1 else None
 
 
 def pull(here: Checkout, known: dict[str, Branch], name: str) -> Pull | None:
-    """Find the pull that ``land NAME`` means. A local branch of that name comes first. Raises: CheckoutError."""
+    """Return the pull that ``land NAME`` asks for, as in ``land origin/main``. Raises: CheckoutError.
+
+    Return None if ``name`` does not ask for a pull. A local branch of that name takes precedence.
+    """
     if name in known:
         return None
     current = known.get(heads.read(here, here.root, here.git_dir).ref.removeprefix("refs/heads/"))
@@ -51,17 +57,21 @@ def pull(here: Checkout, known: dict[str, Branch], name: str) -> Pull | None:
     lines = mainlines.read(here.common_dir)
     if not git.commit_id(here.root, ref) or find(known, name, here.root):
         return None
-    # A pull runs no tests, so it is no way to bring a feature into main.
+    # A pull runs no tests, so it must not be used to bring a feature into main. A long-lived branch may pull only its
+    # own copy on a remote.
     long_lived = lines.of_ref(current.ref)
     return Pull(current, ref) if long_lived in (None, lines.of_ref(ref)) else None
 
 
 def rebase(here: Checkout, known: dict[str, Branch], base: str) -> Pull:
-    """Find what ``land --rebase BASE`` means. ``base`` is read as Git reads it. Raises: UsageError, CheckoutError."""
+    """Return the rebase that ``land --rebase BASE`` asks for. Raises: UsageError, CheckoutError.
+
+    ``base`` is interpreted as Git would interpret it.
+    """
     current = known.get(_current_name(here, known))
     if current is None:
         raise UsageError("this worktree has no commit yet, so there is nothing to rebase")
-    # Git knows no upstream while a rebase has stopped.
+    # Resolve `@{upstream}` ourselves, because Git cannot do so while a rebase is stopped.
     ref = current.upstream if base.lower() in _UPSTREAM else ref_lists.full_name(here.root, base)
     if not ref.startswith("refs/"):
         ref = git.commit_id(here.root, base)
@@ -71,7 +81,7 @@ def rebase(here: Checkout, known: dict[str, Branch], base: str) -> Pull:
 
 
 def own_branch(here: Checkout, known: dict[str, Branch], main: str) -> str:
-    """The name of the branch in the current worktree. Raises: UsageError, if that is main or has no commit."""
+    """Return the name of the current worktree's branch. Raises: UsageError, if it is main or has no commit."""
     name = _current_name(here, known)
     if name in known and name != main:
         return name

@@ -1,4 +1,4 @@
-"""Tell whoever waits in the landing queue for whom, and since when."""
+"""Tell a `land` command that waits in the queue which landing is running, and since when."""
 
 from __future__ import annotations
 
@@ -8,20 +8,23 @@ from contextlib import contextmanager
 
 from synapse_git.landing.model import activity
 
-_EVERY_S = 30.0
+_UPDATE_INTERVAL_S = 30.0
 
 
 @contextmanager
 def reported(common_dir: str, message: Callable[[str], None]) -> Iterator[Callable[[str], None]]:
-    """Yields a function to call with a line when the wait begins. Until the block ends, an update follows regularly."""
-    over = threading.Event()
+    """Report the running landing through ``message`` at regular intervals, until the block ends.
+
+    Yield a function to call when the wait begins. It takes a line to print, and also prints the first report.
+    """
+    ended = threading.Event()
 
     def update() -> None:
         if running := activity.read(common_dir):
             message(running.describe())
 
     def repeat() -> None:
-        while not over.wait(_EVERY_S):
+        while not ended.wait(_UPDATE_INTERVAL_S):
             update()
 
     def begin(line: str) -> None:
@@ -33,4 +36,4 @@ def reported(common_dir: str, message: Callable[[str], None]) -> Iterator[Callab
     try:
         yield begin
     finally:
-        over.set()
+        ended.set()

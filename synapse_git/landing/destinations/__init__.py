@@ -1,8 +1,12 @@
-"""Where a tested branch goes: onto the local main, or into a pull request.
+"""Deliver a tested branch: either move the local main to it, or push it and open a pull request.
 
-A branch's state comes from remote-tracking refs, which work offline, for every forge, and without a token. Another name
-that it was pushed to is reused only if it is tracked or has a pull request: it may be a backup, or deploy.
+The state of a pushed branch is read from remote-tracking refs. They work offline, with every hosting service, and
+without a token.
 
-A forced push follows the reflog step by step. Comparing only the ends would refuse every amend, and
-``--force-if-includes`` would drop a colleague's commit that was pulled and then reset away.
+A branch may once have been pushed under another name. That name is reused only if the branch tracks it, or if it has a
+pull request. Otherwise it may be a backup, or a branch that triggers a deployment.
+
+Before a forced push, the branch's reflog is checked step by step. Comparing only the old and the new tip would refuse
+every amended commit. Git's ``--force-if-includes`` is not enough either: it would drop a colleague's commit that was
+pulled and then removed by a reset.
 """

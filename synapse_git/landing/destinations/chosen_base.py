@@ -1,6 +1,7 @@
-"""Remember the base of a branch's pull request.
+"""Remember which branch (the "base") a branch's pull request goes into.
 
-It is kept in the branch's section of Git's configuration, which Git renames and deletes with the branch.
+The base is stored in the branch's section of Git's configuration. Git renames and deletes that section together with
+the branch.
 """
 
 from __future__ import annotations
@@ -14,13 +15,13 @@ from synapse_git.repo.remotes import RemoteBranch
 
 
 def read(here: Checkout, branch: Branch) -> RemoteBranch | None:
-    """Raises: CheckoutError."""
-    name = remotes.setting(here.common_dir, _key(branch.name)) or _of_last_landing(here, branch)
+    """Return the remembered base of the branch, or None. Raises: CheckoutError."""
+    name = remotes.setting(here.common_dir, _key(branch.name)) or _base_of_last_landing(here, branch)
     return remotes.parse(here.common_dir, name) if name else None
 
 
 def write(here: Checkout, steps: Steps, branch: str, base: RemoteBranch | None) -> None:
-    """Store ``base``, or forget the stored one."""
+    """Store ``base`` for the branch, or delete the stored base if ``base`` is None."""
     script = 'git config "$key" "$base"' if base else 'git config --unset "$key"'
     steps.run(here.common_dir, script, key=_key(branch), base=base.short if base else "")
 
@@ -29,8 +30,12 @@ def _key(branch: str) -> str:
     return f"branch.{branch}.{bases.REMEMBERED_KEY}"
 
 
-def _of_last_landing(here: Checkout, branch: Branch) -> str:
-    """The fallback for a detached worktree, a sandbox that protects the configuration, and a push by release 0.5.0."""
+def _base_of_last_landing(here: Checkout, branch: Branch) -> str:
+    """Return the base that was explicitly chosen for the branch's last ``land --pr``, or ''.
+
+    This is the fallback if the configuration has no base. That happens for a detached worktree, in a sandbox that
+    protects the configuration, and after a push by release 0.5.0.
+    """
     for result in reversed(results.read(here.common_dir)):
         if result.branch == branch.name and result.by_pr and result.into:
             if result.is_inferred or result.into.partition("/")[2] in mainlines.MAIN_NAMES:

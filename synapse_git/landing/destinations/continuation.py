@@ -1,6 +1,10 @@
-"""Decide whether a branch continues the commit that was pushed from it. Importing this loads pygit2.
+"""Decide whether a branch still "continues" the commit that was pushed from it, so that a forced push is safe.
 
-Having been in the reflog is not enough: a branch that was reset for the next task has the last task's commits there.
+A tip continues the pushed commit if it contains that commit, or a rewrite of it, as after an amend or a rebase. It is
+not enough that the pushed commit appears in the branch's reflog. A branch that was reset for a new task still has the
+previous task's commits there.
+
+Start reading at `dropped_by_push`. A "move" is an entry of a reflog. Importing this module loads pygit2.
 """
 
 from __future__ import annotations
@@ -17,7 +21,7 @@ from synapse_git.repo.commit_lists import Commit
 from synapse_git.repo.reflogs import RefMove
 
 AMENDS = ("commit (amend)", "fixup: updating ")
-"""How Git logs ``commit --amend`` and ``history fixup``."""
+"""How the reflog messages of ``git commit --amend`` and ``git history fixup`` begin."""
 
 _MAX_REFLOG_ENTRIES = 1000
 _CHERRY_PICKS = ("cherry-pick", "commit (cherry-pick)")
@@ -25,9 +29,9 @@ _REMOTES = "refs/remotes/"
 
 
 def moves_since(common_dir: str, log: Sequence[RefMove], pushed: str) -> list[RefMove]:
-    """The entries of ``log`` from the last one that contains ``pushed`` on, oldest first. Raises: CheckoutError.
+    """Return the newest entry of ``log`` that contains the commit ``pushed``, and all later entries, oldest first.
 
-    Empty if the branch never had that commit.
+    The list is empty if the branch never had that commit. Raises: CheckoutError.
     """
     if not log:
         return []
@@ -40,13 +44,17 @@ def moves_since(common_dir: str, log: Sequence[RefMove], pushed: str) -> list[Re
 
 
 def reaches_back(common_dir: str, ref: str, log: Sequence[RefMove], target: Target) -> bool:
-    """Would ``log``, the reflog of ``ref``, show it if the branch had had the pushed tip? Raises: CheckoutError."""
+    """Return true if the reflog is old enough to show whether the branch ever had the pushed tip.
+
+    ``log`` is the reflog of ``ref``. Raises: CheckoutError.
+    """
     if not log:
         return False
     oldest = log[-1]
     for move in reflogs.of(common_dir, target.branch.ref) if target.is_tracked else ():
         if move.commit == target.tip and move.message == "update by push":
-            # This clone pushed it, perhaps before the branch was created anew.
+            # This clone pushed the tip. The branch may have been deleted and recreated since, so check that its reflog
+            # began before the push.
             is_older = oldest.at < move.at or (oldest.at == move.at and _is_creation(log))
             return is_older and not earlier_tips.has_gap(common_dir, ref)
     [pushed] = commit_lists.describe(common_dir, target.tip, limit=1)
@@ -54,7 +62,7 @@ def reaches_back(common_dir: str, ref: str, log: Sequence[RefMove], target: Targ
 
 
 def _is_creation(log: Sequence[RefMove]) -> bool:
-    """Is the oldest entry the one that created the branch?"""
+    """Return true if the oldest entry of the reflog records the creation of the branch."""
     message = log[-1].message
     return bool(reflogs.created_from(log)) or message.startswith("clone: ") or ": storing " in message
 
@@ -62,10 +70,11 @@ def _is_creation(log: Sequence[RefMove]) -> bool:
 def dropped_by_push(
     common_dir: str, branch: Branch, main: Branch, target: Target, moves: Sequence[RefMove], replaced: Sequence[str]
 ) -> list[Commit]:
-    """The commits whose work ``target`` would lose, oldest first. Raises: CheckoutError.
+    """Return the commits whose changes ``target`` would lose by a forced push, oldest first. Raises: CheckoutError.
 
-    ``moves``: as `moves_since` gives them. Without any, only the content counts.
-    ``replaced``: commits that may go, with their ancestors.
+    Args:
+        moves: the result of `moves_since`. If it is empty, only the commits' content is compared.
+        replaced: commits that may be dropped, together with their ancestors.
     """
     compare = Rewrites(common_dir, main.commit, [*replaced, *_other_branches(common_dir, target)])
     dropped = compare.dropped(target.tip, branch.commit, by_copying=False)
@@ -75,42 +84,49 @@ def dropped_by_push(
 
 
 def _other_branches(common_dir: str, target: Target) -> list[str]:
-    """Arguments of ``git rev-list`` for the remote branches that this one may build on, as the lower one of a stack.
+    """Return ``git rev-list`` arguments that select the remote branches on which this branch may be stacked.
 
-    A branch that has all of the pushed one is a backup or builds on it, and gives no right to replace it.
+    A branch that contains the whole pushed branch is excluded. It is a backup, or is stacked on top, so it is no reason
+    to allow replacing the pushed commits.
     """
-    holders = ref_lists.tips(common_dir, _REMOTES, containing=[target.tip])
-    patterns = [f"*/{target.name}", *(ref.removeprefix(_REMOTES) for ref in holders)]
+    containing_refs = ref_lists.tips(common_dir, _REMOTES, containing=[target.tip])
+    patterns = [f"*/{target.name}", *(ref.removeprefix(_REMOTES) for ref in containing_refs)]
     return [*(f"--exclude={pattern}" for pattern in patterns), "--remotes"]
 
 
 def continuing_tips(common_dir: str, compare: Rewrites, pushed: str, moves: Sequence[RefMove]) -> set[str]:
-    """The tips among ``moves`` that continue ``pushed``.
+    """Return the tips in ``moves`` that continue the commit ``pushed``.
 
-    One that does not is passed over. It may be half of a squash, or a mistake that a later reset has undone.
+    A tip that does not continue it is skipped, and the search goes on. That tip may be an intermediate step of a
+    squash, or a mistake that a later reset has undone.
     """
     if not moves:
         return set()
     continuing = {pushed, moves[0].commit}
-    # `first` is the pushed commit or its latest rewrite, and `last` adds unpushed commits, which may be dropped.
-    first, last = pushed, moves[0].commit
+    # `latest_rewrite` is the pushed commit or its latest rewrite. `latest_tip` may have unpushed commits on top of
+    # that, which the branch is free to drop.
+    latest_rewrite, latest_tip = pushed, moves[0].commit
     for previous, move in pairwise(moves):
         is_amend = move.message.startswith(AMENDS) and previous.commit in continuing
         if _contains_any(common_dir, move.commit, continuing):
-            last = move.commit
-        elif is_amend or _keeps_work(common_dir, compare, previous, move, first, last):
-            first = last = move.commit
+            latest_tip = move.commit
+        elif is_amend or _keeps_work(common_dir, compare, previous, move, latest_rewrite, latest_tip):
+            latest_rewrite = latest_tip = move.commit
         else:
             continue
         continuing.add(move.commit)
     return continuing
 
 
-def _keeps_work(common_dir: str, compare: Rewrites, previous: RefMove, move: RefMove, first: str, last: str) -> bool:
+def _keeps_work(
+    common_dir: str, compare: Rewrites, previous: RefMove, move: RefMove, latest_rewrite: str, latest_tip: str
+) -> bool:
+    """Return true if the tip after ``move`` has all changes of ``latest_rewrite``, or all of ``latest_tip``."""
     rebased_from = previous.commit if rewrites.is_rebase(move.message) else ""
     by_copying = bool(rebased_from) or move.message.startswith(_CHERRY_PICKS)
-    # A reset to an ancestor rewrites nothing, so the later commits cannot stand in for the pushed ones.
-    tips = {first} if _contains_any(common_dir, last, {move.commit}) else {first, last}
+    # A reset to an ancestor rewrites nothing. In that case, compare only with the pushed changes, because the later
+    # commits cannot stand in for them.
+    tips = {latest_rewrite} if _contains_any(common_dir, latest_tip, {move.commit}) else {latest_rewrite, latest_tip}
     return any(not compare.dropped(old, move.commit, by_copying=by_copying, rebased_from=rebased_from) for old in tips)
 
 

@@ -1,4 +1,4 @@
-"""Follow a remote that has renamed its default branch. Git's fetch does not."""
+"""Update this clone after a remote has renamed its default branch, which ``git fetch`` does not do."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from synapse_git.repo.remotes import RemoteBranch
 
 
 def successor(network: Network, directory: str, old: RemoteBranch) -> RemoteBranch | None:
-    """The remote's default branch, if the remote no longer has ``old``. No ref changes."""
+    """Return the remote's default branch if the remote no longer has ``old``, or else None. No ref is changed."""
     ref = f"refs/heads/{old.name}"
     listed = network.list_refs(directory, old.remote, "HEAD", ref)
     printed = os.fsdecode(listed.printed)
@@ -22,11 +22,15 @@ def successor(network: Network, directory: str, old: RemoteBranch) -> RemoteBran
 
 
 def follow_rename(network: Network, directory: str, old: RemoteBranch) -> RemoteBranch | None:
-    """Fetch the `successor` of ``old`` in its place, and return it."""
+    """Fetch the `successor` of ``old``, make it the remote's default branch in this clone, and return it.
+
+    Return None if there is no successor, or if Git fails.
+    """
     new = successor(network, directory, old)
     if not new or not network.fetch(directory, new).ok or not network.set_default(directory, new).ok:
         return None
-    # If the branch was deleted instead, our ref may be the last one to its commits.
+    # The old branch may have been deleted rather than renamed. Our ref may then be the last reference to its commits.
+    # So delete the ref only if the new branch contains them.
     if ancestry.contains(directory, new.ref, old.ref, if_missing=False):
         network.forget(directory, old)
     return new

@@ -1,4 +1,4 @@
-"""Name the repositories of a pull request as ``gh`` and ``glab`` need them."""
+"""Name the repositories of a pull request in the form that GitHub's ``gh`` and GitLab's ``glab`` need."""
 
 from __future__ import annotations
 
@@ -14,14 +14,19 @@ from synapse_git.repo import checkout, remotes
 
 _SSH_TIMEOUT_S = 10.0
 _HOST_NAME = re.compile(r"^hostname (\S*[a-z])$", re.MULTILINE)
-# The forges serve ssh on port 443 under these prefixes.
+# GitHub and GitLab offer ssh on port 443 under these subdomains, such as ssh.github.com.
 _SSH_SUBDOMAIN = re.compile(r"^(alt)?ssh\.")
 
 
 class Address(NamedTuple):
-    """The branch ``head`` of ``head_repository`` is to be merged in ``repository``. Each is ``HOST/OWNER/NAME``.
+    """The source and the target of a pull request. Both repositories have the form ``HOST/OWNER/NAME``.
 
-    ``is_ambiguous``: the program must be told which repository is meant. Otherwise it knows best.
+    Attributes:
+        head: the name of the branch to merge.
+        repository: the repository to merge it into.
+        head_repository: the repository that has the branch ``head``.
+        is_ambiguous: true if ``gh`` or ``glab`` must be told which repository is meant. Otherwise the choice is best
+            left to that program.
     """
 
     head: str
@@ -35,7 +40,7 @@ class Address(NamedTuple):
 
     @property
     def head_project(self) -> str:
-        """Such as ``ana/shop``."""
+        """The head repository without its host, such as ``ana/shop``."""
         return self.head_repository.partition("/")[2]
 
     @property
@@ -44,14 +49,17 @@ class Address(NamedTuple):
 
 
 def of(common_dir: str, base_remote: str, target: Target, env: Mapping[str, str]) -> Address:
-    """Raises: CheckoutError."""
+    """Return the address of a pull request from the pushed branch ``target`` into the remote ``base_remote``.
+
+    Raises: CheckoutError.
+    """
     repository = _repository(remotes.url(common_dir, base_remote), env)
     is_ambiguous = len(remotes.names(common_dir)) > 1 or not target.is_tracked
     return Address(target.name, repository, _repository(target.url, env), is_ambiguous)
 
 
 def _repository(url: str, env: Mapping[str, str]) -> str:
-    """`checkout.canonical`, with the real host in place of an alias from ssh's configuration."""
+    """Convert a URL to ``HOST/OWNER/NAME``. If the host is an alias in ssh's configuration, use the real host."""
     repository = checkout.canonical(url)
     host, _, path = repository.partition("/")
     is_ssh = url.startswith("ssh://") or ("://" not in url and ":" in url.partition("/")[0])

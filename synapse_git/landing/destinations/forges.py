@@ -1,4 +1,4 @@
-"""Find or open a pull request with the forge's own program: ``gh`` for GitHub, ``glab`` for GitLab."""
+"""Find or open a pull request on a "forge" (a hosting service), with ``gh`` for GitHub or ``glab`` for GitLab."""
 
 from __future__ import annotations
 
@@ -22,20 +22,23 @@ _MAX_PROBLEM_CHARACTERS = 400
 
 
 class Answer(NamedTuple):
-    """``url``: '' if there is no pull request, and then ``problem`` says why."""
+    """The result of finding or opening a pull request. If that failed, ``url`` is '' and ``problem`` says why."""
 
     url: str = ""
     is_new: bool = False
     problem: str = ""
 
 
-class _Open(NamedTuple):
+class _OpenRequest(NamedTuple):
     url: str
     base: str
 
 
 class _Forge(ABC):
-    """The pull requests at one `Address`, through the program at ``path``."""
+    """A client for the pull requests at one `Address`. It runs the program at ``path``.
+
+    ``host_word`` is a word by which the forge is recognised in a host name.
+    """
 
     program: ClassVar[str]
     host_word: ClassVar[str]
@@ -47,44 +50,45 @@ class _Forge(ABC):
         self._env = {**env, **_NO_PROMPTS}
         self._repository_option = ["--repo", f"https://{address.repository}"] if address.is_ambiguous else []
 
-    def open_requests(self) -> list[_Open] | None:
-        """None if the program fails."""
+    def open_requests(self) -> list[_OpenRequest] | None:
+        """Return the branch's open pull requests, or None if the program fails."""
         try:
             return [*self._list()]
         except (ValueError, LookupError, TypeError, AttributeError):
             return None
 
     def propose(self, proposal: Proposal) -> Answer:
-        # If the lookup fails, the forge itself refuses a second pull request.
+        # If the lookup fails, try to create the pull request anyway. The forge itself refuses a duplicate.
         if existing := self.open_requests():
             best = max(existing, key=lambda request: request.base == proposal.base)
             return Answer(texts.safe(best.url, most=None))
-        created = self._run(*self._create_words(proposal), *self._repository_option)
-        complaint = " ".join(" ".join(created.errors).split())
+        created = self._run(*self._create_arguments(proposal), *self._repository_option)
+        error_text = " ".join(" ".join(created.errors).split())
         if created.ok and (urls := _URL.findall(created.printed.decode("utf-8", "replace"))):
             return Answer(texts.safe(urls[-1], most=None), is_new=True)
-        if "already exists" in complaint and (urls := _URL.findall(complaint)):
+        if "already exists" in error_text and (urls := _URL.findall(error_text)):
             return Answer(urls[-1])
-        if len(complaint) > _MAX_PROBLEM_CHARACTERS:  # the cause comes last
-            complaint = "…" + complaint[-_MAX_PROBLEM_CHARACTERS:]
-        return Answer(problem=complaint or "it printed no address")
+        # Keep the end of a long message, because the cause comes last.
+        if len(error_text) > _MAX_PROBLEM_CHARACTERS:
+            error_text = "…" + error_text[-_MAX_PROBLEM_CHARACTERS:]
+        return Answer(problem=error_text or "it printed no address")
 
     def _run(self, *words: str) -> Done:
         return network.run([self._path, *words], self._directory, self._env, _TIMEOUT_S)
 
     @abstractmethod
-    def _list(self) -> Iterator[_Open]:
-        """The open pull requests of our branch. Somebody else's fork may have a branch of the same name."""
+    def _list(self) -> Iterator[_OpenRequest]:
+        """Yield the open pull requests of our branch. Skip those of a same-named branch in somebody else's fork."""
 
     @abstractmethod
-    def _create_words(self, proposal: Proposal) -> list[str]: ...
+    def _create_arguments(self, proposal: Proposal) -> list[str]: ...
 
 
 class _GitHub(_Forge):
     program = "gh"
     host_word = "github"
 
-    def _list(self) -> Iterator[_Open]:
+    def _list(self) -> Iterator[_OpenRequest]:
         fields = "url,baseRefName,isCrossRepository,headRepositoryOwner"
         words = ["pr", "list", "--head", self._address.head, "--state", "open", "--json", fields]
         for listed in json.loads(self._run(*words, *self._repository_option).printed):
@@ -93,9 +97,9 @@ class _GitHub(_Forge):
             else:
                 is_ours = not listed.get("isCrossRepository")
             if is_ours:
-                yield _Open(str(listed["url"]), str(listed.get("baseRefName", "")))
+                yield _OpenRequest(str(listed["url"]), str(listed.get("baseRefName", "")))
 
-    def _create_words(self, proposal: Proposal) -> list[str]:
+    def _create_arguments(self, proposal: Proposal) -> list[str]:
         # With --head, gh neither pushes nor forks.
         head = f"{self._owner()}:{self._address.head}" if self._address.is_from_fork else self._address.head
         body = proposal.body([f"{folder}pull_request_template" for folder in (".github/", "", "docs/")])
@@ -112,20 +116,20 @@ class _GitLab(_Forge):
     program = "glab"
     host_word = "gitlab"
 
-    def _list(self) -> Iterator[_Open]:
+    def _list(self) -> Iterator[_OpenRequest]:
         words = ["mr", "list", "--source-branch", self._address.head, "--output", "json"]
         requests = json.loads(self._run(*words, *self._repository_option).printed)
         fork_id = self._fork_id() if requests and self._address.is_from_fork else None
         for listed in requests:
             if listed.get("source_project_id") == (fork_id or listed.get("target_project_id")):
-                yield _Open(str(listed["web_url"]), str(listed.get("target_branch", "")))
+                yield _OpenRequest(str(listed["web_url"]), str(listed.get("target_branch", "")))
 
     def _fork_id(self) -> int:
         route = f"projects/{quote(self._address.head_project, safe='')}"
         return int(json.loads(self._run("api", route, "--hostname", self._address.host).printed)["id"])
 
-    def _create_words(self, proposal: Proposal) -> list[str]:
-        # --fill would push, and the description "-" would open an editor.
+    def _create_arguments(self, proposal: Proposal) -> list[str]:
+        # Avoid `--fill`, because it pushes. Never pass "-" as the description, because that opens an editor.
         body = proposal.body([".gitlab/merge_request_templates/default"])
         words = ["mr", "create", "--source-branch", self._address.head, "--target-branch", proposal.base, "--yes"]
         words += ["--title", proposal.title, "--description", "" if body == "-" else body]
@@ -144,7 +148,10 @@ def is_any_installed(env: Mapping[str, str]) -> bool:
 
 
 def open_bases(address: Address, directory: str, env: Mapping[str, str]) -> list[str] | None:
-    """The names of the branches into which pull requests are open. None if programs are installed, but all fail."""
+    """Return the names of the branches that the open pull requests of our branch go into.
+
+    Return None if at least one suitable program is installed, but all of them fail.
+    """
     failures = []
     for forge in _installed(address, directory, env):
         if requests := forge.open_requests():
@@ -161,16 +168,16 @@ def propose(address: Address, proposal: Proposal, directory: str, env: Mapping[s
         if answer.url:
             return answer
         problems.append(f"{forge.program} failed: {answer.problem}")
-    missing = f"install {' or '.join(forge.program for forge in _fitting(address))} to have it opened"
+    missing = f"install {' or '.join(forge.program for forge in _possible_forges(address))} to have it opened"
     return Answer(problem="; ".join(problems) or missing)
 
 
-def _fitting(address: Address) -> Sequence[type[_Forge]]:
-    """The forge that the host's name tells, or else all."""
+def _possible_forges(address: Address) -> Sequence[type[_Forge]]:
+    """Return the forges that the host name suggests, or all forges if it suggests none."""
     return [forge for forge in _FORGES if forge.host_word in address.host] or _FORGES
 
 
 def _installed(address: Address, directory: str, env: Mapping[str, str]) -> Iterator[_Forge]:
-    for forge in _fitting(address):
+    for forge in _possible_forges(address):
         if path := trusted_programs.find(forge.program, env):
             yield forge(path, address, directory, env)

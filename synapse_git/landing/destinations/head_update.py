@@ -1,6 +1,7 @@
-"""Move the checked-out branch in two phases, so that Git's hooks have agreed before any file changes.
+"""Move the checked-out branch in two phases, so that Git's hooks can refuse before any file is changed.
 
-If this process dies in between, Git reads the end of its input, and leaves the branch where it was.
+The caller runs `HeadUpdate.prepare`, updates the files, and then runs `HeadUpdate.commit`. If this process dies in
+between, Git reaches the end of its input, and leaves the branch where it was.
 """
 
 from __future__ import annotations
@@ -53,7 +54,8 @@ class HeadUpdate:
         return refs.head(checkout.at(self._main.root)) == self._new
 
     def _send(self, commands: str) -> None:
-        with suppress(BrokenPipeError):  # Git has failed, and has said why
+        # A broken pipe means that Git has failed. Its error output says why.
+        with suppress(BrokenPipeError):
             if self._git.stdin:
                 os.write(self._git.stdin.fileno(), commands.encode())
 
@@ -63,7 +65,10 @@ class HeadUpdate:
 
 @contextmanager
 def started(steps: Steps, main: Branch, new: str, message: str) -> Iterator[HeadUpdate]:
-    """Start the update of ``main``, with ``message`` for the reflog. The end of the block waits for Git."""
+    """Start a transaction that moves ``main`` to ``new``, with ``message`` for the reflog.
+
+    Leaving the block waits for Git to exit.
+    """
     arguments = ["-c", "core.filesRefLockTimeout=2000", "update-ref", "-m", message, "--stdin"]
     with (
         ref_locks.recorded(main.root, main.ref, new),

@@ -1,4 +1,7 @@
-"""Look for the journal of a landing that was killed. Every command does, so this imports little."""
+"""Detect a `land` command that was killed while it was updating a checkout, from the files that it left behind.
+
+Every command runs this check, so this module imports as little as possible.
+"""
 
 from __future__ import annotations
 
@@ -16,12 +19,12 @@ def has_journal(git_dir: str) -> bool:
 
 
 def has_leftovers(git_dir: str) -> bool:
-    """May a landing have left changed files or locks?"""
+    """Return true if a landing may have left changed files or locks behind."""
     return has_journal(git_dir) or os.path.lexists(f"{git_dir}/{LANDING_TRANSACTION}")
 
 
 def resolve_around(directory: str, env: Mapping[str, str]) -> str:
-    """Finish or take back a killed landing in the checkout around ``directory``. Returns a warning, or ''."""
+    """Finish or undo a killed landing in the checkout that contains ``directory``. Return a warning, or ''."""
     root = checkout.root_around(directory)
     if not root or not has_leftovers(checkout.at(root)):
         return ""
@@ -29,7 +32,8 @@ def resolve_around(directory: str, env: Mapping[str, str]) -> str:
     from synapse_git.landing.model import state
 
     try:
-        if files.is_locked(state.folder(checkout.find(root, env))):  # it still runs, and we may be one of its hooks
+        # If the lock is held, the landing is still running. This command may even be running in one of its hooks.
+        if files.is_locked(state.folder(checkout.find(root, env))):
             return ""
         return half_moves.resolve_after_kill(root, env, is_attended=True)
     except (CheckoutError, OSError) as error:

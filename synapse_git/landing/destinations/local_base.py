@@ -1,4 +1,8 @@
-"""Refuse to land a branch on the local main if it leads somewhere else. It would bring its base's commits along."""
+"""Refuse to merge ("land") a branch into the local main if it belongs on another long-lived branch.
+
+For example, landing a branch of ``develop`` on main would bring the commits of ``develop`` along. The long-lived branch
+that a branch belongs on is called its "base".
+"""
 
 from __future__ import annotations
 
@@ -14,15 +18,15 @@ _MAX_NAMED = 3
 
 
 def check(common_dir: str, branch: Branch, main: str) -> None:
-    """``main``: the name of the local branch that would move. Raises: NotLanded, CheckoutError."""
+    """Refuse the branch unless its base is ``main``, the local branch to be moved. Raises: NotLanded, CheckoutError."""
     known = bases.read(common_dir)
     base = known.of(branch.ref, branch.commit)
     if base.lines == (known.mainlines.of_ref(LOCAL + main) or known.mainlines.main,):
         return
     if base.why is BaseReason.ITSELF:
-        fix = f"To land it all the same: {_into(main, branch)}"
+        fix = f"To land it all the same: {_land_command(main, branch)}"
         raise NotLanded(Reason.BASE, "it is a long-lived branch, and nobody has said that it goes into another", fix)
-    commands = "    Or: ".join(_command(line, branch) for line in base.lines[:_MAX_NAMED])
+    commands = "    Or: ".join(_command_to_land_on(line, branch) for line in base.lines[:_MAX_NAMED])
     names = texts.few([repo_paths.show(line.name) for line in base.lines])
     if not base.is_clear:
         detail = f"its base is not clear: it forks from a commit of {names}"
@@ -31,12 +35,13 @@ def check(common_dir: str, branch: Branch, main: str) -> None:
     raise NotLanded(Reason.BASE, detail, f"To land it there: {commands}")
 
 
-def _command(line: Mainline, branch: Branch) -> str:
+def _command_to_land_on(line: Mainline, branch: Branch) -> str:
+    """Return the command that lands ``branch`` on ``line``. It first creates ``line`` locally if necessary."""
     if line.local:
-        return _into(line.local.short, branch)
+        return _land_command(line.local.short, branch)
     create = f"git branch {texts.shell(line.name)} {texts.shell(line.published.short)}"
-    return f"{create} && {_into(line.name, branch)}"
+    return f"{create} && {_land_command(line.name, branch)}"
 
 
-def _into(name: str, branch: Branch) -> str:
+def _land_command(name: str, branch: Branch) -> str:
     return f"synapse-git land --no-pr --into {texts.shell(name)} {texts.shell_operand(branch.name)}"

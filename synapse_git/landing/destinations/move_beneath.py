@@ -1,7 +1,10 @@
-"""Move a branch beneath the uncommitted work in its checkout. Importing this loads pygit2.
+"""Move a checked-out branch to a new commit, and keep the uncommitted changes in its checkout.
 
-Nothing is stashed: each edited file is exchanged for its merge in one step. The branch moves last. Until then,
-`half_moves` can take everything back from the journal.
+Git refuses a fast-forward that would change an edited file. This module merges the new commit's changes into such a
+file instead. Nothing is stashed: each edited file is replaced by its merged content in one step.
+
+The branch itself moves last. Until then, `half_moves` can undo everything, using the journal that is written first.
+Importing this module loads pygit2.
 """
 
 from __future__ import annotations
@@ -35,7 +38,7 @@ _CHECK_OUT = f"""
 export GIT_INDEX_FILE="$index"
 git {_WITHOUT_HOOKS} read-tree -m -u --no-recurse-submodules "$old" "$new"
 """
-# Unlike `verify-commit`, a merge asks for marginal trust by default.
+# Check the signature as `git merge` would. By default a merge requires marginal trust, and `verify-commit` does not.
 _VERIFY = """
 [ "$(git config --bool merge.verifySignatures)" = true ] || exit 0
 git -c gpg.minTrustLevel="$(git config --default marginal gpg.minTrustLevel)" verify-commit "$tip"
@@ -52,10 +55,13 @@ fi"""
 
 
 def move(steps: Steps, main: Branch, new: str, edited: Sequence[str], message: str) -> bool:
-    """Move ``main`` and its files to the commit ``new``, or change nothing. ``message``: for the reflog.
+    """Move ``main`` and its files to the commit ``new``, or change nothing. Raises: NotLanded.
 
-    ``edited``: the uncommitted files in its way, which the caller has checked.
-    Returns False if those checks are outdated, because main has moved or more files are edited. Raises: NotLanded.
+    Return false if the caller's checks are out of date, because main has moved or more files have been edited.
+
+    Args:
+        edited: the files with uncommitted changes that the move affects. The caller has checked them.
+        message: the message for the reflog.
     """
     attempt = 1
     while True:
@@ -80,9 +86,9 @@ def check_signature(steps: Steps, main: Branch, tip: str) -> None:
 
 
 def run_post_merge(steps: Steps, main: Branch) -> list[str]:
-    """Set ``ORIG_HEAD`` and run the hook, as Git does after a merge. Returns the end of its output.
+    """Set ``ORIG_HEAD`` and run the post-merge hook, as Git does after a merge. Return the end of the hook's output.
 
-    ``main``: as it was before.
+    ``main`` is the branch as it was before the move.
     """
     try:
         return steps.run(main.root, _AFTER_MOVE, old=main.commit).errors
@@ -102,42 +108,45 @@ def _move_once(steps: Steps, main: Branch, new: str, edited: Sequence[str], mess
             raise CheckoutError("an earlier landing was unfinished")
         landing_journal.write_plan(tree.git_dir, new, [*edited])
         update.prepare()
-        # The hooks may have taken long, so the files are read only now.
+        # `prepare` runs hooks, which may take a long time. So look for edited files only now.
         in_the_way = uncommitted_files.blocking(main.root, tree.between(main.commit, new))
         if not set(edited).issuperset(in_the_way):
             landing_journal.cancel(tree.git_dir)
             return False
-        private = stack.enter_context(index.private_copy(tree))
-        # Git leaves a file alone if its entry is already that of the new commit.
-        private.put({path: index.file_at(tree, new, path) for path in in_the_way})
-        private.refresh()
+        private_index = stack.enter_context(index.private_copy(tree))
+        # Keep Git from touching the edited files. Git skips a file whose index entry already matches the new commit.
+        private_index.put({path: index.file_at(tree, new, path) for path in in_the_way})
+        private_index.refresh()
         replacements = [work_merges.merge(tree, main.commit, new, path) for path in in_the_way]
         merged = tuple(replacement.file for replacement in replacements)
         with landing_journal.changing_files(tree.git_dir):
             landing_journal.begin(tree.git_dir, Journal(main.commit, new, time.time(), merged))
-            # Git's part comes first, so that a full disk or a failing filter mostly finds the edited files untouched.
-            done = steps.run(main.root, _CHECK_OUT, index=private.file, old=main.commit, new=new)
+            # Let Git update the other files first. If the disk is full or a filter fails, the edited files are then
+            # usually still untouched.
+            done = steps.run(main.root, _CHECK_OUT, index=private_index.file, old=main.commit, new=new)
             if not done.ok:
                 raise NotLanded(Reason.GIT, f"Git could not move {main.shown}", output=done.errors)
             _replace(tree, replacements)
-            private.install()
+            private_index.install()
             update.commit()
-            with suppress(OSError):  # it has landed, and the next command sees that
+            # The branch has moved. If the journal cannot be marked as finished, the next command works that out.
+            with suppress(OSError):
                 landing_journal.finish(tree.git_dir)
     return True
 
 
 def _replace(tree: WorkingTree, replacements: Collection[Replacement]) -> None:
     with Replacer(landing_journal.folder(tree.git_dir)) as replacer:
-        for file, standing in replacements:
+        for file, snapshot in replacements:
             if file.after == file.before:
                 continue
             try:
-                replacer.replace(tree.full(file.path), standing, NewFile(standing.mode, file.after))
+                replacer.replace(tree.full(file.path), snapshot, NewFile(snapshot.mode, file.after))
             except replacing.ConcurrentWrite as error:
-                # A retry would hide the message about a save that was kept under another name.
-                kind = Unmergeable if isinstance(error, replacing.Rescued) else BeingWritten
-                raise kind(file.path, f"cannot be replaced: {error.strerror}") from error
+                # `Rescued` means that somebody's concurrent save was kept under another name. Do not retry in that
+                # case, because a retry would hide the message about that file.
+                error_type = Unmergeable if isinstance(error, replacing.Rescued) else BeingWritten
+                raise error_type(file.path, f"cannot be replaced: {error.strerror}") from error
             except OSError as error:
                 raise CheckoutError(f"{repo_paths.show(file.path)} cannot be written: {error.strerror}") from error
 

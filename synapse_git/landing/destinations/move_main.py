@@ -14,11 +14,12 @@ from synapse_git.repo.checkout import Checkout
 
 _ATTEMPTS = 8
 _RETRY_S = 0.25
-# An older lock may be left from a crash.
-_COMMIT_PATIENCE_S = 60.0
+# Wait for an index lock only while it is younger than this. An older lock may be left over from a crash.
+_MAX_LOCK_AGE_S = 60.0
 
-_SWAP = 'git update-ref -m "land: fast-forward" "$ref" "$new" "$old"'
-# Git moves the files before the ref. If a hook then refuses, or the ref is locked, the files go back.
+_UPDATE_REF_ONLY = 'git update-ref -m "land: fast-forward" "$ref" "$new" "$old"'
+# `git merge` updates the files before the ref. If a hook then refuses, or the ref is locked, this script restores the
+# files.
 _FAST_FORWARD = """
 [ "$(git rev-parse HEAD --symbolic-full-name HEAD)" = "$old
 $ref" ] || exit
@@ -31,22 +32,28 @@ false"""
 
 
 def fast_forward(here: Checkout, steps: Steps, main: Branch, commit: str) -> Done:
-    """Move ``main`` to ``commit`` if it still is where it was, and no file is in the way."""
-    given = {"ref": main.ref, "old": main.commit, "new": commit}
+    """Move ``main`` to ``commit``, unless it has moved meanwhile or a changed file is in the way."""
+    variables = {"ref": main.ref, "old": main.commit, "new": commit}
     for _ in range(_ATTEMPTS):
         with ref_locks.recorded(main.root or here.root, main.ref, commit):
-            done = steps.run(main.root or here.common_dir, _FAST_FORWARD if main.root else _SWAP, **given)
+            done = steps.run(
+                main.root or here.common_dir, _FAST_FORWARD if main.root else _UPDATE_REF_ONLY, **variables
+            )
         if done.ok or not any(".lock" in line for line in done.errors):
             break
-        time.sleep(_RETRY_S)  # an editor's `git status` holds the index for a moment
+        # The lock may be brief, as when an editor runs `git status`.
+        time.sleep(_RETRY_S)
         wait_for_commit(main.root)
     return done
 
 
 def wait_for_commit(root: str) -> None:
-    """Wait while the index of the checkout at ``root``, if any, is locked. A commit holds it while its hooks run."""
+    """Wait while the index of the checkout at ``root`` is locked, as it is while a commit's hooks run.
+
+    Do nothing if there is no such checkout.
+    """
     if not os.path.isdir(root):
         return
     lock = f"{checkout.at(root)}/index.lock"
-    while abs(time.time() - files.written_at(lock)) < _COMMIT_PATIENCE_S:
+    while abs(time.time() - files.written_at(lock)) < _MAX_LOCK_AGE_S:
         time.sleep(_RETRY_S)

@@ -1,6 +1,7 @@
-"""Run a program that talks to a remote with the caller's credentials.
+"""Run programs that talk to a remote, such as ``git fetch``, with the caller's credentials.
 
-Unlike a `Steps` script it can be interrupted, and it may ask for a password if a person sits at a terminal.
+Unlike the local Git commands that `Steps` runs, these can be interrupted. They may ask for a password if a user is at
+the terminal.
 """
 
 from __future__ import annotations
@@ -30,7 +31,11 @@ _NO_PROMPTS = {"GIT_TERMINAL_PROMPT": "0", "GCM_INTERACTIVE": "never"}
 
 
 def run(words: Sequence[str], directory: str, env: Mapping[str, str], timeout_s: float | None) -> Done:
-    """``timeout_s``: None if a person may be asked. Otherwise the program gets no terminal, so ssh cannot ask."""
+    """Run the command ``words``, and return its result.
+
+    Pass None as ``timeout_s`` if a user can answer prompts. With a timeout, the program gets no terminal, so that ssh
+    cannot prompt either.
+    """
     is_unattended = timeout_s is not None
     env = git.in_directory(directory, env)
     with tempfile.TemporaryFile() as printed, tempfile.TemporaryFile() as errors:
@@ -51,33 +56,42 @@ def run(words: Sequence[str], directory: str, env: Mapping[str, str], timeout_s:
         except subprocess.TimeoutExpired as expired:
             return Done(False, b"", [*steps.last_lines(errors), f"no answer within {texts.span(expired.timeout)}"])
         finally:
-            _end(child, has_own_group=is_unattended)
+            _terminate(child, has_own_group=is_unattended)
         printed.seek(0)
         return Done(status == 0, printed.read(), steps.last_lines(errors))
 
 
-def _end(child: subprocess.Popen[bytes], *, has_own_group: bool) -> None:
-    for number in (signal.SIGTERM, signal.SIGKILL):
+def _terminate(child: subprocess.Popen[bytes], *, has_own_group: bool) -> None:
+    for signal_number in (signal.SIGTERM, signal.SIGKILL):
         if child.poll() is not None:
             return
         with suppress(ProcessLookupError, subprocess.TimeoutExpired):
-            (os.killpg if has_own_group else os.kill)(child.pid, number)
+            (os.killpg if has_own_group else os.kill)(child.pid, signal_number)
             child.wait(_KILL_AFTER_S)
 
 
 class Network:
-    """Git's fetch and push. ``env``: the caller's. ``attended``: a person at a terminal can answer questions."""
+    """Runs Git's fetch and push commands.
+
+    Args:
+        env: the caller's environment.
+        attended: true if a user at a terminal can answer prompts.
+    """
 
     def __init__(self, env: Mapping[str, str], *, attended: bool) -> None:
         self._env = steps.without_location(env)
         self._attended = attended
 
     def fetch(self, directory: str, branch: RemoteBranch) -> Done:
-        """Update its remote-tracking ref, also in a single-branch clone. Fails if the remote has no such branch."""
+        """Update the branch's remote-tracking ref, even in a single-branch clone.
+
+        This fails if the remote has no such branch.
+        """
         for _ in range(_FETCH_ATTEMPTS):
             before = git.commit_id(directory, branch.ref)
             done = self._fetch(directory, branch.remote, f"+refs/heads/{branch.name}:{branch.ref}")
-            # Worktrees share this ref. If a fetch in another one moves it during our download, Git fails to update it.
+            # All worktrees share this ref. If a fetch in another worktree moves it during our download, Git fails to
+            # update it. Retry in that case.
             if done.ok or git.commit_id(directory, branch.ref) == before:
                 break
         return done
@@ -91,7 +105,7 @@ class Network:
         return self._git(directory, _FETCH_TIMEOUT_S, "remote", "set-head", "--", branch.remote, branch.name)
 
     def fetch_file(self, directory: str, revision: str, path: str) -> Done:
-        """Have Git fetch one file into a partial clone, if that lacks it."""
+        """Make Git fetch one file into a partial clone, if the clone lacks it."""
         return self._git(directory, _FETCH_TIMEOUT_S, "cat-file", "-s", f"{revision}:{path}")
 
     def fetch_commits(self, directory: str, url: str, ref: str) -> Done:
@@ -99,7 +113,7 @@ class Network:
         return self._fetch(directory, url, ref)
 
     def fetch_objects(self, directory: str, remote: str, ids: Sequence[str]) -> Done:
-        """Fetch trees or blobs into a partial clone, as Git does when it misses one."""
+        """Fetch trees or blobs into a partial clone, with the options that Git uses for a missing object."""
         options = ("--quiet", "--no-tags", "--no-write-fetch-head", "--recurse-submodules=no", "--filter=blob:none")
         fetch = ("-c", "fetch.negotiationAlgorithm=noop", "fetch", "--no-auto-maintenance", *options)
         return self._git(directory, _FETCH_TIMEOUT_S, *fetch, "--", remote, *ids)
@@ -108,13 +122,16 @@ class Network:
         return self._git(directory, _FETCH_TIMEOUT_S, "ls-remote", "--symref", "--", remote, *refs)
 
     def push(self, directory: str, source: str, target: RemoteBranch, expected: str) -> Done:
-        """Move ``target`` to the ref or commit ``source`` if it is at ``expected``, which is '' for a new branch."""
+        """Push the ref or commit ``source`` to ``target``, but only if ``target`` is still at the commit ``expected``.
+
+        ``expected`` is '' for a new branch.
+        """
         ref = f"refs/heads/{target.name}"
         options = ("--quiet", "--no-follow-tags", f"--force-with-lease={ref}:{expected}")
         return self._git(directory, _PUSH_TIMEOUT_S, "push", *options, "--", target.remote, f"{source}:{ref}")
 
     def failure(self, done: Done, detail: str, fix: str) -> NotLanded:
-        """The error for a failed call. Where Git wanted a password, that advice replaces ``fix``."""
+        """Return the error for a failed command. If Git needed a password, advice about that replaces ``fix``."""
         if not self._attended and any(map(_WANTS_LOGIN.search, done.errors)):
             fix = "Git cannot ask for a password here. Land in a terminal, or use a credential helper or ssh-agent"
         return NotLanded(Reason.REMOTE, detail, fix, output=done.errors)

@@ -1,4 +1,4 @@
-"""The title and the description of a new pull request."""
+"""Write the title and the description of a new pull request."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from synapse_git.repo import commit_logs, git
 
-# GitHub's limit in characters. As bytes, it also fits into one argument of a command.
+# GitHub's limit is this many characters. We count bytes, so that the text also fits into one command-line argument.
 MAX_BODY_BYTES = 65_536
 MAX_TITLE_CHARACTERS = 250
 _MAX_MESSAGE_BYTES = 30_000
@@ -25,7 +25,10 @@ class Options(NamedTuple):
 
 
 class Proposal(NamedTuple):
-    """A pull request into the branch ``base``, which is at ``base_commit``. ``messages``: see `messages`."""
+    """The content of a pull request into the branch ``base``, whose tip is ``base_commit``.
+
+    ``messages`` has the messages of the commits to merge, oldest first.
+    """
 
     common_dir: str
     base: str
@@ -38,9 +41,10 @@ class Proposal(NamedTuple):
         return self.options.title or self.messages[0].partition("\n")[0][:MAX_TITLE_CHARACTERS] or "Untitled"
 
     def body(self, templates: Sequence[str]) -> str:
-        """The user's text, or else the commits' messages followed by the project's template.
+        """Return the description that the user gave, or else the commit messages followed by the project's template.
 
-        ``templates``: where the forge looks for that, in lower case and without the extension.
+        ``templates`` has the paths at which GitHub or GitLab looks for a template, in lower case and without an
+        extension.
         """
         if self.options.body is not None:
             return self.options.body
@@ -48,31 +52,32 @@ class Proposal(NamedTuple):
             summary = self.messages[0].partition("\n")[2]
         else:
             summary = "\n".join("- " + message.replace("\n", "\n  ") for message in self.messages)
-        summary = _cut(summary.strip(), _MAX_MESSAGE_BYTES)
+        summary = _truncate(summary.strip(), _MAX_MESSAGE_BYTES)
         with suppress(git.GitFailed):  # a partial clone may lack the template
-            return f"{summary}\n\n{_cut(self._template(templates), _MAX_TEMPLATE_BYTES)}".strip()
+            return f"{summary}\n\n{_truncate(self._template(templates), _MAX_TEMPLATE_BYTES)}".strip()
         return summary
 
     def _template(self, places: Sequence[str]) -> str:
+        """Return the first of the templates that ``base_commit`` has as a regular file, or ''."""
         for place in places:
             folder = os.path.dirname(place)
             paths = [f"{folder}/"] if folder else []
             for row in git.output(self.common_dir, "ls-tree", "-z", self.base_commit, "--", *paths).split("\0"):
-                facts, _, path = row.partition("\t")
-                if facts.startswith("100") and path.lower() in (place, f"{place}.md", f"{place}.txt"):
-                    words = ["-C", self.common_dir, "cat-file", "blob", facts.split()[2]]
+                mode_type_id, _, path = row.partition("\t")
+                if mode_type_id.startswith("100") and path.lower() in (place, f"{place}.md", f"{place}.txt"):
+                    words = ["-C", self.common_dir, "cat-file", "blob", mode_type_id.split()[2]]
                     return decode(git.run(words, git.scrubbed(os.environ)))
         return ""
 
 
 def messages(common_dir: str, *revisions: str) -> list[str]:
-    """The messages of the commits to merge, oldest first. There is at least one. Raises: CheckoutError."""
+    """Return the messages of the commits to merge, oldest first. The list is never empty. Raises: CheckoutError."""
     listed = commit_logs.messages(common_dir, *revisions, merges="none", oldest_first=True)
     return [message.text.strip() for message in listed] or [""]
 
 
 def decode(content: bytes) -> str:
-    """The text of a file as editors save it: UTF-8, UTF-16 with a byte order mark, or Windows-1252."""
+    """Decode a file as editors save it: in UTF-8, in UTF-16 with a byte order mark, or in Windows-1252."""
     try:
         text = content.decode("utf-16" if content[:2] in (b"\xff\xfe", b"\xfe\xff") else "utf-8-sig")
     except UnicodeDecodeError:
@@ -80,5 +85,5 @@ def decode(content: bytes) -> str:
     return text.replace("\r\n", "\n").replace("\0", "").strip("\n")
 
 
-def _cut(text: str, max_bytes: int) -> str:
+def _truncate(text: str, max_bytes: int) -> str:
     return text.encode("utf-8", "replace")[:max_bytes].decode("utf-8", "ignore")
