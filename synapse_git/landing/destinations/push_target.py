@@ -1,4 +1,4 @@
-"""Where a branch is pushed for its pull request."""
+"""Choose the remote to which a branch is pushed for its pull request."""
 
 from __future__ import annotations
 
@@ -9,10 +9,14 @@ from synapse_git.repo.remotes import RemoteBranch
 
 
 class Target(NamedTuple):
-    """The branch ``name`` on ``remote``, which is a remote's name or an address. ``url``: where a push goes.
+    """The remote branch that a push updates.
 
-    ``is_tracked``: the remote fetches from there too, so its remote-tracking refs tell what it has.
-    ``tip``: the branch's commit there, '' if it does not exist yet.
+    Attributes:
+        remote: the name of a remote, or an address.
+        url: the address to which a push goes.
+        is_tracked: Git also fetches from ``url``, so the remote-tracking refs show what is there.
+        name: the branch's name on the remote.
+        tip: the branch's commit on the remote, or '' if the branch does not exist there yet.
     """
 
     remote: str
@@ -23,7 +27,7 @@ class Target(NamedTuple):
 
     @property
     def short(self) -> str:
-        """Such as ``origin/cart``. An address is shown without the password that it may contain."""
+        """The name to show, such as ``origin/cart``. An address is shown without its password."""
         return f"{checkout.canonical(self.remote) if self.remote == self.url else self.remote}/{self.name}"
 
     @property
@@ -32,15 +36,18 @@ class Target(NamedTuple):
 
 
 def on_remote(common_dir: str, branch: str, name: str, fallback_remote: str) -> Target:
-    """The target for pushing the local ``branch`` as ``name``. Raises: CheckoutError."""
-    wanted = [remotes.setting(common_dir, key) for key in (f"branch.{branch}.pushRemote", "remote.pushDefault")]
+    """Return the target for pushing the local ``branch`` under the name ``name``. Raises: CheckoutError."""
+    preferred_remotes = [
+        remotes.setting(common_dir, key) for key in (f"branch.{branch}.pushRemote", "remote.pushDefault")
+    ]
     upstream = remotes.upstream(common_dir, branch)
     if upstream and upstream.name == name:
-        wanted.append(upstream.remote)
-    known = remotes.names(common_dir)
-    for remote in (*wanted, "origin"):
-        if remote in known:
+        preferred_remotes.append(upstream.remote)
+    remote_names = remotes.names(common_dir)
+    for remote in (*preferred_remotes, "origin"):
+        if remote in remote_names:
             return _on_named_remote(common_dir, remote, name)
+        # These settings may hold an address or a path in place of a remote's name.
         if ":" in remote or "/" in remote:
             return Target(remote, remote, False, name)
     return _on_named_remote(common_dir, fallback_remote, name)

@@ -18,11 +18,15 @@ from synapse_git.repo.checkout import Checkout
 
 
 def push(invocation: LandContext, candidate: Candidate, target: Target) -> list[str]:
-    """Push if the remote is still at ``target.tip``. Returns what hooks and the remote printed. Raises: NotLanded."""
+    """Push the candidate, provided that the remote branch is still at ``target.tip``.
+
+    Return the lines that the hooks and the remote printed. Raises: NotLanded.
+    """
     branch, shown = candidate.branch, repo_paths.show(target.short)
     invocation.reporter.message(f"pushing {shown}")
-    directory = _directory(invocation.checkout, branch)
-    # A hook reads the source's name. Only if a commit has arrived during the tests is the tested one named by its id.
+    directory = _directory_to_push_from(invocation.checkout, branch)
+    # A pre-push hook reads the name of the ref that is pushed, so push by name. If a new commit has arrived on the
+    # branch during the tests, the name would push untested work. Only then is the tested commit pushed by its id.
     source = "HEAD" if branch.is_detached else branch.ref
     if git.commit_id(directory, source) != candidate.commit:
         source = candidate.commit
@@ -37,15 +41,16 @@ def push(invocation: LandContext, candidate: Candidate, target: Target) -> list[
     raise network.failure(done._replace(errors=output), detail, "Fix that, then land again")
 
 
-def _directory(here: Checkout, branch: Branch) -> str:
-    """The branch's worktree, unless that lacks the hook which the caller's checkout has.
+def _directory_to_push_from(here: Checkout, branch: Branch) -> str:
+    """Return the checkout in which to run ``git push``. That is usually the branch's worktree.
 
-    Husky keeps its hooks in an ignored directory, which a new worktree does not have.
+    It is the caller's checkout if the worktree is temporary, or lacks a pre-push hook that the caller's checkout has.
+    For example, Husky keeps its hooks in an ignored directory, which a new worktree does not have.
     """
     if temporary_worktrees.is_at(branch.root):
         return here.root
     for folder in git.output(here.root, "config", "--get-all", "core.hooksPath", ok=(0, 1)).splitlines():
-        ours, theirs = (os.path.join(root, folder, "pre-push") for root in (here.root, branch.root))
-        if os.path.exists(ours) and not os.path.exists(theirs):
+        callers_hook, worktree_hook = (os.path.join(root, folder, "pre-push") for root in (here.root, branch.root))
+        if os.path.exists(callers_hook) and not os.path.exists(worktree_hook):
             return here.root
     return branch.root

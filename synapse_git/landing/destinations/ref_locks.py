@@ -1,7 +1,10 @@
-"""Remove the ref locks that a landing's Git has left because it was killed, and no others.
+"""Remove the ref locks that Git has left behind because it was killed during a landing.
 
-Git's locks do not name their owner. So a landing records which move it makes, and a lock must match that record.
-With reftable, nothing ties a lock to a move, and it stays.
+A leftover file such as ``refs/heads/main.lock`` blocks every later update of the branch. But a lock file does not name
+its owner, and the locks of other Git commands must stay. So a landing first records which ref it moves to which commit,
+and a lock is removed only if it matches that record.
+
+In a repository that uses reftable, nothing shows which update a lock belongs to, so the lock is never removed.
 """
 
 from __future__ import annotations
@@ -26,21 +29,25 @@ _MAX_REF_BYTES = 4096
 
 @contextmanager
 def recorded(root: str, ref: str, new: str) -> Iterator[None]:
-    """Record that Git moves ``ref`` to ``new`` during the block. Raises: CheckoutError, OSError."""
-    if not remove_abandoned(root, PATIENCE_S):  # a new record would make those locks permanent
+    """Record that Git moves ``ref`` to the commit ``new`` during the block. Raises: CheckoutError, OSError."""
+    # Clean up after the previous landing first. Once its record is overwritten, its locks could never be removed.
+    if not remove_abandoned(root, PATIENCE_S):
         raise CheckoutError("the branch is locked, and another Git command is still running")
     _FORMAT.write(f"{checkout.at(root)}/{LANDING_TRANSACTION}", {"ref": ref, "new": new}, sync=False)
     try:
         yield
     finally:
-        with suppress(OSError):  # the next command tries again
-            remove_abandoned(root)  # Git alone may have been killed
+        # Git may have been killed while this process lived on. If the cleanup fails, the next command tries again.
+        with suppress(OSError):
+            remove_abandoned(root)
 
 
 def remove_abandoned(root: str, patience_s: float = 0.0) -> bool:
-    """Remove the recorded move's locks and its record. The caller has the landing lock.
+    """Remove the locks of the recorded ref update, and then the record. The caller holds the landing lock.
 
-    Returns False if a running Git may still hold them after ``patience_s``. Raises: CheckoutError, OSError.
+    Return false if a running Git command may still hold the locks after ``patience_s`` seconds of waiting.
+
+    Raises: CheckoutError, OSError.
     """
     deadline = time.monotonic() + patience_s
     while not _try_to_remove(root):
@@ -58,7 +65,8 @@ def _try_to_remove(root: str) -> bool:
             for lock in _matching_locks(git_dir, ref, new, files.written_at(record)):
                 from synapse_git.repo import git_locks  # loads psutil
 
-                # Somebody's `git pull` may make the very same move. The record stays for a later attempt.
+                # Somebody's `git pull` may be moving the same ref to the same commit, and its lock would match too.
+                # Keep the lock, and keep the record for a later attempt.
                 if git_locks.may_be_held(lock, checkout.shared(git_dir), root):
                     return False
                 files.remove(lock)
@@ -67,18 +75,23 @@ def _try_to_remove(root: str) -> bool:
 
 
 def _matching_locks(git_dir: str, ref: str, new: str, began_at: float) -> list[str]:
-    """Git locks HEAD, then writes the new commit into the branch's lock, renames that, and unlocks HEAD."""
-    branch = f"{checkout.shared(git_dir)}/{ref}"
-    has_moved = _names_commit(branch, new)
-    written = branch if has_moved else f"{branch}.lock"
-    written_at = files.written_at(written)
-    if written_at < began_at or not _names_commit(written, new):
+    """List the lock files that match an update of ``ref`` to ``new`` which began at the time ``began_at``.
+
+    Git updates a branch in four steps. It locks HEAD, writes the new commit into the branch's lock file, renames that
+    file to the branch's ref, and unlocks HEAD. Git may have been killed before or after the rename.
+    """
+    ref_file = f"{checkout.shared(git_dir)}/{ref}"
+    has_moved = _names_commit(ref_file, new)
+    file_with_commit = ref_file if has_moved else f"{ref_file}.lock"
+    written_at = files.written_at(file_with_commit)
+    if written_at < began_at or not _names_commit(file_with_commit, new):
         return []
     locks = []
     if began_at <= files.written_at(f"{git_dir}/HEAD.lock") <= written_at:
         locks.append(f"{git_dir}/HEAD.lock")
     if not has_moved:
-        locks.append(written)  # last, since it is the evidence for both
+        # The branch's lock must be removed last, because it is the evidence that both locks belong to the landing.
+        locks.append(file_with_commit)
     return locks
 
 

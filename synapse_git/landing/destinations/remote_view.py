@@ -1,4 +1,8 @@
-"""What the remotes and the forge have. A landing asks them, and a plan goes by the last fetch."""
+"""Look up the branches of the remotes, and the open pull requests on the forge (such as GitHub).
+
+A real landing uses `LiveRemoteView`, which asks over the network. A plan, which changes nothing, uses `RemoteView`,
+which relies on the last fetch.
+"""
 
 from __future__ import annotations
 
@@ -15,34 +19,41 @@ from synapse_git.landing.model.steps import Done
 from synapse_git.repo import git, remotes
 from synapse_git.repo.remotes import RemoteBranch
 
+# Matches "ref: refs/heads/main<tab>HEAD" in the output of `git ls-remote --symref`.
 DEFAULT_BRANCH = re.compile(r"^ref: refs/heads/(\S+)\tHEAD$", re.MULTILINE)
 
 
 class RemoteView:
-    """As last fetched. It does not use the network. Methods may raise `CheckoutError`."""
+    """A view of the remotes as of the last fetch. It does not use the network. Methods may raise `CheckoutError`."""
 
     def __init__(self, common_dir: str) -> None:
         self._common_dir = common_dir
 
     def fetch(self, branch: RemoteBranch) -> str:
-        """The branch's commit, '' if it does not exist. A local branch stands in for one that was never fetched."""
+        """Return the branch's commit, or '' if the branch does not exist.
+
+        If the branch was never fetched, use the local branch of the same name.
+        """
         return self._fetched(branch) or git.commit_id(self._common_dir, f"refs/heads/{branch.name}")
 
     def tip(self, target: Target) -> str:
-        """The commit that a push to ``target`` would replace, '' for none."""
+        """Return the commit that a push to ``target`` would replace, or '' if there is none."""
         return self._fetched(target.branch)
 
     def default(self, remote: str) -> str:
-        """The name of the remote's default branch, '' if it has none."""
+        """Return the name of the remote's default branch, or '' if it has none."""
         return self.known_default(remote)
 
     def known_default(self, remote: str) -> str:
-        """`default`, as far as it is known without another request."""
+        """Return the name of the remote's default branch if it is known without a network request, or else ''."""
         is_named = remote in remotes.names(self._common_dir)
         return remotes.default_branch(self._common_dir, remote) if is_named else ""
 
     def open_bases(self, remote: str, target: Target) -> list[RemoteBranch] | None:  # noqa: ARG002
-        """The branches of ``remote`` into which ``target`` has an open pull request. None if the lookup fails."""
+        """List the branches of ``remote`` into which ``target`` has an open pull request.
+
+        Return None if the lookup fails. This offline view asks no forge, and so finds no pull requests.
+        """
         return []
 
     def _fetched(self, branch: RemoteBranch) -> str:
@@ -50,7 +61,7 @@ class RemoteView:
 
 
 class LiveRemoteView(RemoteView):
-    """Asks the remotes, and fetches each branch once. Methods may also raise `NotLanded`."""
+    """A view that asks the remotes, and fetches each branch once. Methods may also raise `NotLanded`."""
 
     def __init__(self, invocation: LandContext, env: Mapping[str, str]) -> None:
         super().__init__(invocation.checkout.common_dir)
@@ -71,13 +82,13 @@ class LiveRemoteView(RemoteView):
         if target.is_tracked:
             return self._update(target.branch)
         ref = f"refs/heads/{target.name}"
-        tip = self._list(target.remote, target.url, target.short, ref).get(ref, "")
+        tip = self._list_refs(target.remote, target.url, target.short, ref).get(ref, "")
         if tip and not git.commit_id(self._common_dir, tip):
-            self._check(self._network.fetch_commits(self._root, target.url, ref), target.short)
+            self._raise_if_failed(self._network.fetch_commits(self._root, target.url, ref), target.short)
         return tip
 
     def default(self, remote: str) -> str:
-        self._list(remote, remote, remote)
+        self._list_refs(remote, remote, remote)
         return self.known_default(remote)
 
     def known_default(self, remote: str) -> str:
@@ -89,29 +100,32 @@ class LiveRemoteView(RemoteView):
         return None if names is None else [RemoteBranch(remote, name) for name in names]
 
     def _update(self, branch: RemoteBranch) -> str:
-        """Bring one remote-tracking ref up to date, and return its commit.
-
-        The remote is asked first, since a fetch fails alike for a missing branch and for a remote out of reach.
-        """
+        """Bring one remote-tracking ref up to date, and return its commit."""
         ref = f"refs/heads/{branch.name}"
-        tip = self._list(branch.remote, branch.remote, branch.short, ref).get(ref, "")
+        # `git fetch` fails in the same way for a missing branch and for an unreachable remote. So first ask the remote
+        # whether it has the branch.
+        tip = self._list_refs(branch.remote, branch.remote, branch.short, ref).get(ref, "")
         if tip == self._fetched(branch):
             return tip
         update = self._network.fetch if tip else self._network.forget
-        self._check(update(self._root, branch), branch.short)
+        self._raise_if_failed(update(self._root, branch), branch.short)
         return self._fetched(branch)
 
-    def _list(self, remote: str, source: str, subject: str, *refs: str) -> dict[str, str]:
-        """The commits of ``refs`` at ``source``. The same request tells the default branch of ``remote``."""
+    def _list_refs(self, remote: str, source: str, subject: str, *refs: str) -> dict[str, str]:
+        """Ask ``source``, a remote's name or an address, for the commits of ``refs``. Return them by ref.
+
+        The same answer names the default branch, which is remembered for ``remote``. ``subject`` is what an error
+        message says could not be fetched.
+        """
         done = self._network.list_refs(self._root, source, "HEAD", *refs)
-        self._check(done, subject)
+        self._raise_if_failed(done, subject)
         printed = os.fsdecode(done.printed)
         if default := DEFAULT_BRANCH.search(printed):
             self._defaults[remote] = default[1]
         rows = (line.partition("\t") for line in printed.splitlines())
         return {ref: commit for commit, _, ref in rows}
 
-    def _check(self, done: Done, subject: str) -> None:
+    def _raise_if_failed(self, done: Done, subject: str) -> None:
         if not done.ok:
             detail = f"Git could not fetch {texts.safe(subject)}"
             raise self._network.failure(done, detail, "Land again once Git can reach the remote")

@@ -1,4 +1,7 @@
-"""Who is landing what, and when it last printed something. Waiting landings and the views read this."""
+"""Publish which landing is running in a repository, and when it last printed something.
+
+A landing that waits for its turn reads this, and so do the views that show the repository's state.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +21,13 @@ _FORMAT = Format(version=1, max_bytes=1 << 16)
 
 
 class RunningLanding(NamedTuple):
-    """Times are in Unix seconds. ``pid``: that of `land`, 0 if it runs in a sandbox with other numbers."""
+    """A landing that is in progress.
+
+    Attributes:
+        since: when the landing began, in Unix seconds.
+        printed_at: when it last printed something, in Unix seconds.
+        pid: the process id of `land`, or 0 if it runs in a sandbox that has its own process ids.
+    """
 
     agent: str
     branch: str
@@ -38,11 +47,15 @@ class RunningLanding(NamedTuple):
 
 @contextmanager
 def announced(common_dir: str, agent: str, branch: str, root: str) -> Iterator[None]:
-    """Publish a landing for the length of the block. The file counts only while it is locked, so a kill ends it."""
+    """Publish a landing for the duration of the block.
+
+    Readers trust the file only while it is locked. So a landing that is killed stops being shown.
+    """
     process = processes.look_up(os.getpid())
     fields = {"agent": agent, "branch": branch, "root": root, "since": time.time()}
     with ExitStack() as stack:
-        with suppress(OSError, NewerFile):  # it is only for display
+        # The file is only for display, so a failure to write it must not stop the landing.
+        with suppress(OSError, NewerFile):
             _FORMAT.write(_path(common_dir), fields | {"pid": os.getpid(), "start": process.start if process else ""})
             fcntl.flock(stack.enter_context(files.open_file(_path(common_dir))), fcntl.LOCK_EX)
         yield
@@ -55,7 +68,7 @@ def note_output(common_dir: str) -> None:
 
 
 def read(common_dir: str) -> RunningLanding | None:
-    """The landing that runs in this repository, if any."""
+    """Return the landing that is running in this repository, or None."""
     path = _path(common_dir)
     with suppress(OSError, NewerFile, LookupError, TypeError, ValueError):
         if files.is_locked(path):
@@ -67,7 +80,7 @@ def read(common_dir: str) -> RunningLanding | None:
 
 
 def stalled(common_dir: str) -> RunningLanding | None:
-    """The running landing, if it has printed nothing for `STALLED_AFTER_S`."""
+    """Return the running landing if it has printed nothing for `STALLED_AFTER_S` seconds, or else None."""
     running = read(common_dir)
     return running if running and time.time() - running.printed_at >= STALLED_AFTER_S else None
 

@@ -1,6 +1,7 @@
-"""Find a repository's first checkout. With ``--separate-git-dir``, Git does not record where that is.
+"""Find a repository's first checkout, which Git calls the main worktree.
 
-`land` then asks the hub, and leaves the answer in a file for all code that lists the branches.
+With ``--separate-git-dir``, Git does not record where that checkout is. `land` then calls `locate`, which asks the hub
+and stores the answer in a file. All code that lists the branches reads that file through `root`.
 """
 
 from __future__ import annotations
@@ -20,7 +21,10 @@ _MAX_BYTES = 16_384
 
 
 def root(common_dir: str) -> str:
-    """The top directory; ``common_dir`` itself if the repository is bare, or nobody knows. Raises: CheckoutError."""
+    """Return the top directory of the first checkout. Raises: CheckoutError.
+
+    Return ``common_dir`` itself if the repository is bare, or if the checkout's location is unknown.
+    """
     found = checkout.work_tree(common_dir, os.environ)
     if found != common_dir:
         return found
@@ -32,14 +36,14 @@ def root(common_dir: str) -> str:
 
 
 def is_bare(common_dir: str) -> bool:
-    """Raises: CheckoutError."""
+    """Return true if ``core.bare`` is set to true. Raises: CheckoutError."""
     return git.output(common_dir, "config", "--bool", "core.bare", ok=(0, 1)) == "true"
 
 
 def locate(caller: Caller) -> None:
-    """Let `root` find the checkout of a separate git dir, if the caller is in it or the hub knows it.
+    """Store the location of the first checkout of a repository with a separate git dir, for `root` to read.
 
-    Raises: SynapseError.
+    This works if the caller is in that checkout, or if the hub knows the checkout. Raises: SynapseError.
     """
     here = caller.checkout
     if root(here.common_dir) != here.common_dir or is_bare(here.common_dir):
@@ -48,7 +52,8 @@ def locate(caller: Caller) -> None:
     candidates = [here.root, *(repo_paths.from_wire(worktree["root"]) for worktree in registered)]
     for candidate in candidates:
         if _belongs_to(candidate, here.common_dir):
-            with suppress(OSError):  # then it stays unknown, and a landing that needs it says so
+            # If the write fails, the location stays unknown. A landing that needs the location then reports that.
+            with suppress(OSError):
                 os.makedirs(state.folder(here), mode=0o700, exist_ok=True)
                 files.write(state.first_checkout_file(here.common_dir), os.fsencode(candidate), 0o600)
             return

@@ -1,4 +1,4 @@
-"""What a landing is given by the command that starts it."""
+"""Define what the `land` command passes to the landing code: the caller, its settings, and a way to print."""
 
 from __future__ import annotations
 
@@ -18,39 +18,41 @@ if TYPE_CHECKING:
     from synapse_git.client.caller import Caller
 
 Progress = Callable[[float, str], None]
-"""Called now and then with the seconds so far and the last line of output."""
+"""A callback that is called periodically with the elapsed seconds and the last line of output."""
 
 Conflict = Mapping[str, Any]
-"""A claim that is in the way, as the hub reports it."""
+"""A claim (somebody's reservation of paths) that blocks the landing, as the hub reports it."""
 
 
 class Reporter(Protocol):
-    """How a landing reaches its user."""
+    """The interface through which a landing shows messages and results to its user."""
 
     def message(self, text: str) -> None:
         """Show a line at once."""
 
     def progress(self) -> AbstractContextManager[Progress]:
-        """Show one test run while the block lasts."""
+        """Show the progress of one test run for the duration of the block."""
 
     def outcome(self, outcome: LandResult) -> None:
-        """Show what became of a branch."""
+        """Show the result of landing one branch."""
 
     def spelled(self, conflicts: Sequence[Conflict]) -> Sequence[Conflict]:
-        """``conflicts`` with their paths spelled as the user knows them."""
+        """Return ``conflicts`` with their paths spelled as the user knows them."""
 
 
 def test_command_of(here: Checkout) -> str:
-    """Empty if none is set. A submodule without that setting has its superproject's."""
+    """Return the test command, or '' if none is set. A submodule without one uses its superproject's command."""
     return settings.LAND_TEST.get(here.outer.settings | here.settings)
 
 
 @dataclass(frozen=True)
 class LandContext:
-    """``agent_option``: the name that the user chose to act under, or ''. Git's hooks and the tests get it too.
+    """The surroundings of one run of `land`.
 
-    ``attended``: a person at a terminal can type a password.
-    ``is_elsewhere``: the checkout was named with ``-C``, so printed commands must name it too.
+    Attributes:
+        agent_option: the agent name that the user chose to act under, or ''. Git's hooks and the tests get it too.
+        attended: a user is at a terminal, and can type a password.
+        is_elsewhere: the checkout was named with ``-C``, so printed commands must name it too.
     """
 
     caller: Caller
@@ -66,7 +68,7 @@ class LandContext:
 
     @property
     def test_command(self) -> str:
-        """Empty if none is set."""
+        """The test command, or '' if none is set."""
         return test_command_of(self.checkout)
 
     @property
@@ -74,7 +76,10 @@ class LandContext:
         return bool(settings.LAND_TEST.get(self.checkout.settings))
 
     def test_timeout_s(self) -> float:
-        """How long one test run may take; infinite by default. Raises: UsageError, for an invalid setting."""
+        """Return how many seconds one test run may take. The default is infinite.
+
+        Raises: UsageError, for an invalid setting.
+        """
         key = settings.LAND_TIMEOUT.key
         try:
             return settings.limit_s(settings.LAND_TIMEOUT.given(self.checkout.settings))
@@ -82,12 +87,13 @@ class LandContext:
             raise UsageError(f"{key}: {error}. For example: git config {key} 20m") from error
 
     def command_start(self, program: str) -> str:
-        """Begin a printed command that acts on the caller's checkout, wherever its reader is."""
+        """Return the start of a printed command for the caller's checkout, such as ``git`` or ``git -C PATH``."""
         return f"{program} -C {texts.shell(self.checkout.root)}" if self.is_elsewhere else program
 
     def checkout_at(self, root: str) -> Checkout:
-        """Another worktree of the same repository."""
+        """Return the `Checkout` for the worktree of the same repository whose top directory is ``root``."""
         here, git_dir = self.checkout, checkout.at(root)
-        if here.outer is not here:  # a submodule
+        # The checkout is a submodule.
+        if here.outer is not here:
             return checkout.beside(here, git_dir, self.caller.env)
         return Checkout(root, git_dir, here.common_dir, here.settings)

@@ -1,4 +1,4 @@
-"""How the landing of one branch ends."""
+"""Define the result of landing one branch, and the exception that stops a landing."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
 
 class Status(StrEnum):
-    """The values are those of ``land --json``."""
+    """How the landing of a branch ended. The values appear in the output of ``land --json``."""
 
     LANDED = "landed"
     PUSHED = "pushed"
@@ -24,7 +24,7 @@ class Status(StrEnum):
 
 
 class Reason(StrEnum):
-    """Why a branch did not land. The values are those of ``land --json``."""
+    """Why a branch did not land. The values appear in the output of ``land --json``."""
 
     CONFLICT = "conflict"
     TESTS = "tests"
@@ -38,7 +38,13 @@ class Reason(StrEnum):
 
 
 class NotLanded(Exception):
-    """The branch cannot land. ``detail``: one line; ``fix``: what to do; ``output``: last lines of Git or the tests."""
+    """The error that stops a branch from landing.
+
+    Attributes:
+        detail: one line that says what is wrong.
+        fix: advice on what to do next.
+        output: the last lines that Git or the tests printed.
+    """
 
     def __init__(
         self, reason: Reason, detail: str, fix: str = "", *, paths: Sequence[str] = (), output: Sequence[str] = ()
@@ -51,18 +57,24 @@ class NotLanded(Exception):
         self.output = output
 
     def lines(self) -> list[str]:
-        """What follows ``detail`` in a report."""
+        """Return the lines that a report shows below ``detail``."""
         return [*(f"| {line}".rstrip() for line in self.output), *filter(None, [self.fix])]
 
 
 @dataclass
 class LandResult:
-    """``root``: the branch's worktree, '' if it has none. ``commit``: what main was moved to, or what was pushed.
+    """The result of landing one branch.
 
-    ``pushed_to``: such as ``origin/one``. ``pull_request``: its URL. ``opened``: it is new.
-    ``into``: the branch that it goes into, '' if that was not found out. ``set_aside``: what its removal has kept.
-    ``is_inferred``: nobody has stated ``into``; it follows from the branch's history.
-    ``commits``: those that land, as they were before the rebase.
+    Attributes:
+        root: the top directory of the branch's worktree, or '' if it has none.
+        commit: the commit that main was moved to, or that was pushed.
+        pushed_to: the remote branch that was pushed, such as ``origin/cart``.
+        pull_request: the URL of the pull request.
+        opened: the pull request is new.
+        into: the branch that this branch goes into, or '' if that was not determined.
+        is_inferred: nobody has stated ``into``. It was inferred from the branch's history.
+        commits: the commits that land, as they were before the rebase.
+        set_aside: the files that were saved when the worktree was removed.
     """
 
     branch: str

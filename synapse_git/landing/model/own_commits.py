@@ -1,4 +1,10 @@
-"""What only the reflogs tell of a branch: where it began, which commits were made on it, and where they went."""
+"""Read from the reflogs where a branch began, which commits were made on it, and where those were pushed.
+
+The commit graph cannot show this. For example, a merged branch and a branch that was only just created both have no
+commit that main lacks.
+
+A reflog here is a sequence of `RefMove` entries, newest first.
+"""
 
 from __future__ import annotations
 
@@ -12,30 +18,38 @@ from synapse_git.repo.bases import Bases
 from synapse_git.repo.reflogs import RefMove
 from synapse_git.repo.remotes import RemoteBranch
 
+# Reflog messages of the commands that move a ref to an existing commit.
 _JUMPS = ("reset:", "checkout:", "branch:")
 
 
 def having_any(common_dir: str, candidates: Collection[Branch]) -> set[str]:
-    """The names of those on which a commit was made, and that were not reset away from it. Raises: CheckoutError."""
+    """Return the names of the ``candidates`` on which a commit was made. Raises: CheckoutError.
+
+    A commit does not count if the branch was later reset away from it.
+    """
     if not candidates:
         return set()
-    # A branch that was created after its commits has them only in the reflog of its worktree.
+    # Somebody may commit first and create the branch afterwards. Those commits appear only in the reflog of the
+    # worktree's HEAD, so read that reflog too.
     heads = branches.head_refs(common_dir)
     head_of = {branch: heads.get(branch.root, branch.ref) for branch in candidates}
     logs = reflogs.read(common_dir, {*head_of.values(), *(branch.ref for branch in candidates)})
-    names, known = set(), None
+    names, known_bases = set(), None
     for branch, head in head_of.items():
         if _leads_to_commit(logs[branch.ref]):
             names.add(branch.name)
         elif _leads_to_commit(logs[head]):
-            known = known or bases.read(common_dir)
-            if not _began_on_base(known, branch, logs[branch.ref]):
+            known_bases = known_bases or bases.read(common_dir)
+            if not _began_on_base(known_bases, branch, logs[branch.ref]):
                 names.add(branch.name)
     return names
 
 
 def _began_on_base(known: Bases, branch: Branch, log: Sequence[RefMove]) -> bool:
-    """Was it created at a commit that its base had, and not reset since? Then earlier commits are not its own."""
+    """Return true if the branch was created at a commit that its base branch had, and was not reset since.
+
+    The commits from before its creation are then not the branch's own.
+    """
     if not reflogs.created_from(log) or any(move.message.startswith(_JUMPS) for move in log[:-1]):
         return False
     if known.origins.start(branch.ref):
@@ -49,12 +63,12 @@ def _began_on_base(known: Bases, branch: Branch, log: Sequence[RefMove]) -> bool
 
 
 def made_on(common_dir: str, branch: Branch) -> set[str]:
-    """The commits that were made on the branch, and not only reached by a reset or a pull. Raises: CheckoutError."""
+    """Return the commits that were made on the branch, not those it got by a reset or a pull. Raises: CheckoutError."""
     return {move.commit for move in reflogs.of(common_dir, branch.ref) if move.is_new_commit}
 
 
 def pushed_to(common_dir: str, branch: Branch) -> list[RemoteBranch]:
-    """The remote branches to which a commit that was made on ``branch`` has been pushed. Raises: CheckoutError."""
+    """List the remote branches to which a commit that was made on ``branch`` has been pushed. Raises: CheckoutError."""
     made = made_on(common_dir, branch)
     found = []
     for ref, commit in reflogs.pushes(common_dir):
@@ -64,29 +78,34 @@ def pushed_to(common_dir: str, branch: Branch) -> list[RemoteBranch]:
 
 
 def before_first_commit(log: Sequence[RefMove]) -> list[RefMove]:
-    """The entries of a branch's reflog from before any commit was made on it, oldest first."""
+    """Return the entries of a branch's reflog from before any commit was made on it, oldest first."""
     return [*takewhile(lambda move: not move.message.startswith(reflogs.COMMITTING), reversed(log))]
 
 
 def start_of_head(common_dir: str, branch: Branch) -> list[RefMove]:
-    """For a branch that was created from HEAD: the move of its worktree's HEAD before the commits that led there.
+    """Find where the work began, for a branch that was created from its worktree's HEAD.
 
-    Empty if the reflog does not show it. Raises: CheckoutError.
+    Go back in HEAD's reflog from the creation of the branch, and skip the commits that were made just before. Return
+    the next older entry as a list of one, or an empty list if the reflog does not show it. Raises: CheckoutError.
     """
     head = branches.head_refs(common_dir).get(branch.root)
     log = reflogs.of(common_dir, head) if head else []
-    switches = [at for at, move in enumerate(log) if move.message.startswith("checkout:")]
-    created_at = max((at for at in switches if log[at].message.endswith(f" to {branch.name}")), default=len(log))
-    return [move for move in log[created_at + 1 :] if not move.message.startswith(reflogs.COMMITTING)][:1]
+    switches = [index for index, move in enumerate(log) if move.message.startswith("checkout:")]
+    creation_index = max(
+        (index for index in switches if log[index].message.endswith(f" to {branch.name}")), default=len(log)
+    )
+    return [move for move in log[creation_index + 1 :] if not move.message.startswith(reflogs.COMMITTING)][:1]
 
 
 def _leads_to_commit(log: Sequence[RefMove]) -> bool:
-    """Walk back in time. After a reset or a switch, only the way by which that commit was reached earlier counts."""
-    sought = ""
+    """Return true if the reflog shows that a commit was made on the way to the ref's current position."""
+    # Walk back in time. After a reset or a switch to some commit, the entries just before it are about abandoned work.
+    # So skip back to the last time the ref was at that commit, and continue from there.
+    jumped_to = ""
     for entry in log:
-        if sought and entry.commit != sought:
+        if jumped_to and entry.commit != jumped_to:
             continue
         if entry.message.startswith(reflogs.COMMITTING):
             return True
-        sought = entry.commit if entry.message.startswith(_JUMPS) else ""
+        jumped_to = entry.commit if entry.message.startswith(_JUMPS) else ""
     return False

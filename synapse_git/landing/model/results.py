@@ -1,4 +1,4 @@
-"""How the latest landings ended, for `status` and `log`. They are kept in ``synapse/land/`` of the git dir."""
+"""Store how the latest landings ended, for `status` and `log`. The file is in ``synapse/land/`` of the git dir."""
 
 from __future__ import annotations
 
@@ -24,10 +24,15 @@ _MAX_DETAIL_CHARACTERS = 1000
 
 
 class Result(NamedTuple):
-    """``tip``: the branch's commit afterwards. ``failure``: why it did not land, '' if it did. ``at``: Unix seconds.
+    """The stored result of one attempt to land a branch.
 
-    ``by_pr``: it was pushed instead, or was to be. ``pull_request``: the URL, if it is known.
-    ``is_inferred``: see `LandResult`.
+    Attributes:
+        tip: the branch's commit after the attempt.
+        at: when the attempt ended, in Unix seconds.
+        failure: why the branch did not land, or '' if it did.
+        by_pr: the attempt was to push the branch for a pull request.
+        pull_request: the URL of the pull request, if it is known.
+        is_inferred: nobody has stated ``into``. It was inferred from the branch's history.
     """
 
     branch: str
@@ -45,7 +50,10 @@ def path(common_dir: str) -> str:
 
 
 def read(common_dir: str) -> list[Result]:
-    """Oldest first. A damaged or newer file counts as empty, since it is only for display."""
+    """Return the stored results, oldest first.
+
+    They are only for display, so a file that is damaged or has a newer format counts as empty.
+    """
     try:
         return [*map(_result, _FORMAT.read(path(common_dir))["results"])]
     except (CheckoutError, LookupError, TypeError, ValueError):
@@ -62,8 +70,11 @@ def _result(row: Mapping[str, Any]) -> Result:
 
 
 def record(common_dir: str, outcome: LandResult, *, by_pr: bool = False) -> None:
-    """Best effort: the landing is over, whatever fails here. The caller has the landing lock."""
-    from synapse_git.landing.model.outcome import Status  # readers start sooner without it
+    """Append ``outcome`` to the stored results. The caller holds the landing lock.
+
+    Errors are ignored, because the landing is already over.
+    """
+    from synapse_git.landing.model.outcome import Status  # commands that only read start faster without it
 
     if outcome.status in (Status.ALREADY, Status.SKIPPED):
         return
@@ -76,7 +87,10 @@ def record(common_dir: str, outcome: LandResult, *, by_pr: bool = False) -> None
 
 
 def unattended_failures(here: Checkout) -> dict[str, state.Failure]:
-    """By branch: those that have not changed since, with no agent left to mend them. Raises: CheckoutError."""
+    """Return the failed landings that no agent is left to fix, by branch name. Raises: CheckoutError.
+
+    A failure is included if the branch has not moved since, and every agent that was notified of it has ended.
+    """
     return {
         name: failure
         for name, failure in state.read(here).failures.items()

@@ -1,4 +1,8 @@
-"""Keep the doubtful files of a removed worktree for two weeks, in ``synapse/set-aside/`` of the git dir."""
+"""Keep files from a removed worktree for two weeks, in case somebody still needs them.
+
+When it is unclear whether a file can be deleted with its worktree, the file is moved to ``synapse/set-aside/`` of the
+git dir.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +24,14 @@ _FORMAT = Format(version=1, max_bytes=64 << 20)
 
 
 class SetAsideFiles(NamedTuple):
-    """``paths`` of the worktree ``root`` were moved into ``folder`` at ``at``, in Unix seconds."""
+    """The files that were set aside from one worktree.
+
+    Attributes:
+        folder: the directory that holds the files and the record of them.
+        root: the top directory of the worktree that they came from.
+        paths: their paths, relative to ``root``.
+        at: when they were moved, in Unix seconds.
+    """
 
     folder: str
     root: str
@@ -29,7 +40,7 @@ class SetAsideFiles(NamedTuple):
 
     @property
     def place(self) -> str:
-        """The directory that has ``paths`` now."""
+        """The directory that now contains ``paths``."""
         return f"{self.folder}/files"
 
     def describe(self) -> str:
@@ -52,13 +63,16 @@ def folder(common_dir: str) -> str:
 
 
 def move(common_dir: str, root: str, paths: Sequence[str]) -> SetAsideFiles:
-    """Move all of ``paths`` out of the worktree, or none. Raises: OSError, also if it is on another file system."""
+    """Move all of ``paths`` out of the worktree, or none of them.
+
+    Raises: OSError, for example if the worktree is on another file system than the git dir.
+    """
     os.makedirs(folder(common_dir), mode=0o700, exist_ok=True)
-    made = tempfile.mkdtemp(prefix=f"{os.path.basename(root)[:40]}-", dir=folder(common_dir))
-    entry = SetAsideFiles(made, root, sorted(paths), time.time())
+    new_folder = tempfile.mkdtemp(prefix=f"{os.path.basename(root)[:40]}-", dir=folder(common_dir))
+    entry = SetAsideFiles(new_folder, root, sorted(paths), time.time())
     try:
         # The record comes first, so that the files are listed even if this process is killed.
-        _FORMAT.write(f"{made}/entry.json", {"root": root, "paths": entry.paths, "at": entry.at})
+        _FORMAT.write(f"{new_folder}/entry.json", {"root": root, "paths": entry.paths, "at": entry.at})
         for path in entry.paths:
             _rename(f"{root}/{path}", f"{entry.place}/{path}")
     except OSError:
@@ -68,7 +82,7 @@ def move(common_dir: str, root: str, paths: Sequence[str]) -> SetAsideFiles:
 
 
 def move_back(entry: SetAsideFiles) -> bool:
-    """Undo `move`. False if some of the files have to stay where they are."""
+    """Undo `move`. Return false if some of the files could not be moved back."""
     moved = [path for path in entry.paths if os.path.lexists(f"{entry.place}/{path}")]
     if any(os.path.lexists(f"{entry.root}/{path}") for path in moved):
         return False
@@ -82,24 +96,28 @@ def move_back(entry: SetAsideFiles) -> bool:
 
 
 def entries(common_dir: str) -> list[SetAsideFiles]:
-    """Newest first. One whose record cannot be read is left out, and so is never deleted."""
-    found = []
+    """List what is set aside, newest first.
+
+    An entry whose record cannot be read is left out, and so is never deleted.
+    """
+    readable = []
     with suppress(OSError):
         for name in os.listdir(folder(common_dir)):
-            place = f"{folder(common_dir)}/{name}"
+            entry_folder = f"{folder(common_dir)}/{name}"
             with suppress(NewerFile, LookupError, TypeError, ValueError):
-                stored = _FORMAT.read(f"{place}/entry.json")
-                found.append(
-                    SetAsideFiles(place, str(stored["root"]), [*map(str, stored["paths"])], float(stored["at"]))
+                stored = _FORMAT.read(f"{entry_folder}/entry.json")
+                readable.append(
+                    SetAsideFiles(entry_folder, str(stored["root"]), [*map(str, stored["paths"])], float(stored["at"]))
                 )
-    return sorted(found, key=lambda entry: -entry.at)
+    return sorted(readable, key=lambda entry: -entry.at)
 
 
 def remove_expired(common_dir: str) -> None:
     for entry in entries(common_dir):
         if entry.at + _KEPT_S < time.time():
             with suppress(OSError):
-                mirror.remove(entry.place)  # before the record, so that a failure is tried again
+                # Delete the files before their record. If that fails, the entry is still listed, and is tried again.
+                mirror.remove(entry.place)
                 mirror.remove(entry.folder)
 
 

@@ -1,4 +1,7 @@
-"""What `land` remembers of a repository, in ``synapse/land/`` of its git dir, and the lock on that directory."""
+"""Store what `land` remembers about a repository between runs, in ``synapse/land/`` of the git dir.
+
+The lock on that directory is the "landing lock", which lets only one landing run at a time.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +23,10 @@ _MAX_BYTES = 64 << 20
 
 
 class Running(NamedTuple):
-    """Tests of the branch ``ref`` run in ``root``. ``detached_at``: only earlier releases set it."""
+    """A test run in progress, for the branch ``ref`` in the worktree ``root``.
+
+    Only earlier releases set ``detached_at``.
+    """
 
     root: str
     ref: str
@@ -28,9 +34,12 @@ class Running(NamedTuple):
 
 
 class Failure(NamedTuple):
-    """The branch did not land when it was at ``commit``. ``told``: the agents that got a message about it.
+    """A failed attempt to land a branch.
 
-    ``by_pr``: it was to be pushed for a pull request.
+    Attributes:
+        commit: the branch's commit at that time.
+        told: the agents that got a message about the failure.
+        by_pr: the attempt was to push the branch for a pull request.
     """
 
     commit: str
@@ -42,11 +51,16 @@ class Failure(NamedTuple):
 
 @dataclass
 class LandingState:
-    """``green``: the last commit of main known to pass, and the test command; ``failures``: by branch.
+    """The content of ``state.json``.
 
-    ``leftovers``: by worktree, the untracked files that appeared during tests, with their modification times in ns.
-    ``test_output``: the untracked files that the tests are known to make, because they did so in a private copy.
-    ``crashed``: by worktree, the ref of the branch whose merge died there and left HEAD detached.
+    Attributes:
+        green: two items: the last commit of main that is known to pass the tests, and the test command that was used.
+        failures: the failed landings, by branch name.
+        leftovers: for each worktree, the untracked files that appeared during tests, with their modification times in
+            nanoseconds.
+        test_output: the untracked files that the tests are known to create, because they did so in a private copy of
+            the checkout.
+        crashed: for each worktree that a crashed merge has left detached, the ref of the branch that was being merged.
     """
 
     running: Running | None = None
@@ -62,23 +76,30 @@ def folder(here: Checkout) -> str:
 
 
 def log_file(here: Checkout, *, in_copy: bool) -> str:
-    """The output of the last such test run. It is touched for as long as the tests are watched."""
+    """Return the path of the file with the output of the last test run.
+
+    With ``in_copy``, that is the run in a private copy of the checkout. The file's modification time is refreshed for
+    as long as a landing watches the tests.
+    """
     return f"{folder(here)}/{'main' if in_copy else 'tests'}.log"
 
 
 def merge_file(here: Checkout) -> str:
-    """It exists while a landing merges on a detached HEAD. Its two lines: the branch's ref, and the worktree's root."""
+    """Return the path of the file that exists while a landing merges on a detached HEAD.
+
+    Its first line is the branch's ref, and its second line is the worktree's top directory.
+    """
     return f"{folder(here)}/merging"
 
 
 def recorded_merge(here: Checkout) -> tuple[str, str]:
-    """Read `merge_file`: the branch's ref, and its worktree. Raises: OSError."""
+    """Read `merge_file`, and return the branch's ref and the worktree's top directory. Raises: OSError."""
     ref, _, root = os.fsdecode(files.read(merge_file(here), _MAX_BYTES)).partition("\n")
     return ref, root
 
 
 def first_checkout_file(common_dir: str) -> str:
-    """It has the path of the checkout of a separate git dir."""
+    """Return the path of the file that records where the checkout of a separate git dir is."""
     return f"{common_dir}/synapse/land/first-checkout"
 
 
@@ -87,7 +108,10 @@ def last_tested_at(here: Checkout) -> float:
 
 
 def read(here: Checkout) -> LandingState:
-    """A damaged file counts as empty: no work depends on it. Raises: CheckoutError, for a newer format."""
+    """Read the state. A damaged file counts as empty, because losing the state loses nobody's work.
+
+    Raises: CheckoutError, if the file has a newer format.
+    """
     path = f"{folder(here)}/state.json"
     try:
         stored = json.loads(files.read(path, _MAX_BYTES))
@@ -102,7 +126,7 @@ def read(here: Checkout) -> LandingState:
 
 
 def write(here: Checkout, state: LandingState) -> None:
-    """Raises: CheckoutError."""
+    """Replace the stored state. Raises: CheckoutError."""
     try:
         files.write(f"{folder(here)}/state.json", json.dumps({"format": _FORMAT, **asdict(state)}).encode(), 0o600)
     except OSError as error:
@@ -111,7 +135,11 @@ def write(here: Checkout, state: LandingState) -> None:
 
 @contextmanager
 def locked(here: Checkout, on_wait: Callable[[], None]) -> Iterator[int]:
-    """Exclude other landings even without the hub, and wait for the last Git step of one that was killed."""
+    """Hold the landing lock during the block, and yield its file descriptor.
+
+    This excludes other landings even without the hub. It also waits for the last Git step of a landing that was killed,
+    since that step still holds the lock. ``on_wait`` is called if the lock is not free within a second.
+    """
     with _folder_locked(folder(here), 0o700, on_wait) as descriptor:
         with suppress(OSError):
             _note_crash(here)
@@ -119,9 +147,9 @@ def locked(here: Checkout, on_wait: Callable[[], None]) -> Iterator[int]:
 
 
 def checkout_locked(git_dir: str, say: Callable[[str], None]) -> AbstractContextManager[int]:
-    """Keep a rebase in one checkout apart from another rebase, a pull and a landing there.
+    """Lock one checkout, so that a rebase there cannot overlap with another rebase, a pull or a landing.
 
-    Whoever also needs the landing lock takes that first. Raises: CheckoutError.
+    A caller that also needs the landing lock takes the landing lock first. Raises: CheckoutError.
     """
     waiting = "waiting for the landing or rebase in that worktree to end …"
     return _folder_locked(f"{git_dir}/{checkout_ids.FOLDER}", 0o777, partial(say, waiting))
@@ -144,9 +172,11 @@ def _folder_locked(path: str, mode: int, on_wait: Callable[[], None]) -> Iterato
 
 
 def _note_crash(here: Checkout) -> None:
-    """Move the record of a merge that died into the state, where no later merge overwrites it.
+    """Move the record of a crashed merge from `merge_file` into the state, where no later merge overwrites it.
 
-    Raises: OSError, if there is none; CheckoutError.
+    Raises:
+        OSError: if there is no such record.
+        CheckoutError: if the state cannot be read or written.
     """
     ref, root = recorded_merge(here)
     if ref and root:

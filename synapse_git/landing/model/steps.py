@@ -1,8 +1,10 @@
-"""Run the Git commands that change something so that they always finish.
+"""Run the Git commands that change the repository in such a way that they always finish.
 
-Each step is a shell script in a session of its own that undoes its work if it fails. Neither Ctrl-C nor the death of
-`land` interrupts it, so a worktree is never left in the middle of a rebase. The shell holds the landing lock as its
-standard input, so the next `land` waits for it.
+Each "step" is a shell script that undoes its own changes if it fails. It runs in its own process session, so neither
+Ctrl-C nor the death of `land` interrupts it. A worktree is therefore never left in the middle of a rebase.
+
+The shell gets the file descriptor of the landing lock as its standard input. It thereby keeps holding the lock, and the
+next `land` waits for the step to end.
 """
 
 from __future__ import annotations
@@ -16,18 +18,24 @@ from synapse_git.base import texts
 from synapse_git.base.interruptions import uninterrupted
 from synapse_git.repo import git, hook_forwarding
 
-# Set when `land` is started from a Git hook or alias. They would lead every command to the caller's worktree.
+# Git sets these variables when `land` is started from a Git hook or alias. They would make every command act on the
+# caller's worktree.
 _LOCATING = ("GIT_DIR", "GIT_WORK_TREE", "GIT_COMMON_DIR", "GIT_INDEX_FILE", "GIT_PREFIX")
-# No command inherits the lock: a hook may start a daemon.
+# Git reads from /dev/null, so that it does not inherit the lock. Otherwise a daemon that a hook starts would keep it.
 _PRELUDE = 'git() { "$program" -c maintenance.auto=false -c submodule.recurse=false "$@" </dev/null; }'
 _TAIL_BYTES = 16_384
-# Without blank lines, and with them.
+# An excerpt of output has at most `_TAIL_LINES` lines with text, and at most `_MAX_TAIL_LINES` including blank ones.
 _TAIL_LINES, _MAX_TAIL_LINES = 20, 40
 _MAX_LINE_CHARACTERS = 350
 
 
 class Done(NamedTuple):
-    """``printed``: the standard output; ``errors``: the last lines of the error output, safe to show."""
+    """The result of a command.
+
+    Attributes:
+        printed: the standard output.
+        errors: the last lines of the error output, made safe to show in a terminal.
+    """
 
     ok: bool
     printed: bytes
@@ -35,7 +43,12 @@ class Done(NamedTuple):
 
 
 class Steps:
-    """``env``: the user's environment, for identity, signing and hooks. ``lock``: the descriptor of the lock."""
+    """A runner for the shell scripts of one landing.
+
+    Args:
+        env: the user's environment, which Git needs for the user's identity, for signing and for hooks.
+        lock: the file descriptor of the landing lock.
+    """
 
     def __init__(self, env: Mapping[str, str], lock: int) -> None:
         self.env = without_location(env)
@@ -45,17 +58,17 @@ class Steps:
         return Steps({**self.env, "SYNAPSE_AGENT": agent}, self._lock)
 
     def with_settings(self, settings: Mapping[str, str]) -> Steps:
-        """Steps whose Git has these settings too."""
+        """Return a runner that also passes these configuration settings to Git."""
         return Steps(hook_forwarding.with_settings(self.env, settings), self._lock)
 
     def with_hooks(self, git_dir: str, folder: str, *, without: Collection[str]) -> Steps:
-        """Steps whose Git takes its hooks from ``folder``. See `hook_forwarding.redirected`."""
+        """Return a runner in which Git takes its hooks from ``folder``. See `hook_forwarding.redirected`."""
         return Steps(hook_forwarding.redirected(git_dir, self.env, folder, without=without), self._lock)
 
     def run(self, directory: str, script: str, **variables: str) -> Done:
-        """Run ``script`` with these shell variables, which are never parsed as code.
+        """Run ``script`` in ``directory``. ``variables`` become shell variables, and are never parsed as code.
 
-        A script that leaves a git dir must unset ``GIT_DIR``.
+        If ``directory`` is a git dir, ``GIT_DIR`` is set, and a script that changes to another directory must unset it.
         """
         variables["program"] = git.program(self.env)
         assignments = [f"{name}=${{{number}}}" for number, name in enumerate(variables, 1)]
@@ -74,7 +87,10 @@ class Steps:
             return Done(status == 0, printed.read(), last_lines(errors))
 
     def start_git(self, directory: str, arguments: Sequence[str], error_file: str) -> subprocess.Popen[bytes]:
-        """Start a Git with pipes for its input and output. The shell around it holds the lock as its error output."""
+        """Start a Git command with pipes for its input and output. Its error output goes to ``error_file``.
+
+        Standard input is taken by the pipe, so the shell around Git holds the lock as its standard error.
+        """
         script = 'errors=$1; shift; ("$@" 2>"$errors"); exit $?'
         return subprocess.Popen(
             ["/bin/sh", "-c", script, "sh", error_file, git.program(self.env), *arguments],
@@ -88,17 +104,17 @@ class Steps:
 
 
 def without_location(env: Mapping[str, str]) -> dict[str, str]:
-    """The user's environment for Git in any worktree."""
+    """Return ``env`` without variables such as ``GIT_DIR``, so that Git can use it in any worktree."""
     return {name: value for name, value in env.items() if name not in _LOCATING}
 
 
 def last_lines(file: IO[bytes]) -> list[str]:
-    """The end of a program's output, in its own layout, without colours or anything that a terminal would obey."""
+    """Return the last lines of a program's output. Keep the layout, but remove colours and terminal control codes."""
     from click import unstyle
 
     file.seek(max(0, file.seek(0, 2) - _TAIL_BYTES))
     lines = unstyle(file.read().decode("utf-8", "replace")).expandtabs().splitlines()
-    filled = [number for number, line in enumerate(lines) if line.strip()][-_TAIL_LINES:]
-    filled = [number for number in filled if number > filled[-1] - _MAX_TAIL_LINES]
-    shown = lines[filled[0] : filled[-1] + 1] if filled else []
+    non_blank = [number for number, line in enumerate(lines) if line.strip()][-_TAIL_LINES:]
+    non_blank = [number for number in non_blank if number > non_blank[-1] - _MAX_TAIL_LINES]
+    shown = lines[non_blank[0] : non_blank[-1] + 1] if non_blank else []
     return [texts.safe_indented(line, most=_MAX_LINE_CHARACTERS) for line in shown]

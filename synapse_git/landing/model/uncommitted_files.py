@@ -1,4 +1,4 @@
-"""Uncommitted files that a landing must not touch, and those that its tests leave behind."""
+"""List the uncommitted files that a landing must not touch, and the files that its tests leave behind."""
 
 from __future__ import annotations
 
@@ -15,14 +15,19 @@ _STATUS = ("status", "--porcelain", "-z", "--no-renames", "--untracked-files=all
 
 
 def changed_paths(root: str, leftovers: Mapping[str, int]) -> list[str]:
-    """Changed and untracked files, except compiled ones, and ``leftovers`` of tests that nobody has changed since."""
+    """List the changed and untracked files of a worktree, except for untracked files that are only by-products.
+
+    By-products are compiled files, and ``leftovers`` that nobody has changed since. ``leftovers`` maps each file that
+    tests have left behind to its modification time in nanoseconds.
+    """
 
     def is_work(path: str) -> bool:
         from synapse_git.history.storage import selection  # most worktrees have no untracked file
 
-        return not selection.is_compiled(path) and leftovers.get(path) != _written(root, path)
+        return not selection.is_compiled(path) and leftovers.get(path) != _mtime_ns(root, path)
 
-    return [one.path for one in worktree_changes.find(root) if one.mode is not None or is_work(one.path)]
+    # `mode` is None for an untracked file.
+    return [change.path for change in worktree_changes.find(root) if change.mode is not None or is_work(change.path)]
 
 
 def untracked(root: str, paths: Collection[str]) -> list[str]:
@@ -32,29 +37,31 @@ def untracked(root: str, paths: Collection[str]) -> list[str]:
 
 
 def untracked_until(root: str, moment: float) -> dict[str, int]:
-    """The untracked files that were last changed before ``moment``, each with its modification time in ns."""
-    found = {}
+    """Map each untracked file that was last changed by the time ``moment`` to its modification time in nanoseconds."""
+    mtimes = {}
     for path in git.output(root, "ls-files", "-z", "--others", "--exclude-standard").split("\0")[:-1]:
         with suppress(OSError):
-            about = os.lstat(f"{root}/{path}")
-            if about.st_ctime <= moment:
-                found[path] = about.st_mtime_ns
-    return found
+            status = os.lstat(f"{root}/{path}")
+            if status.st_ctime <= moment:
+                mtimes[path] = status.st_mtime_ns
+    return mtimes
 
 
 def blocking(root: str, paths: Collection[str]) -> list[str]:
-    """The uncommitted files, ignored ones too, that writing ``paths`` would overwrite or remove."""
-    above = {directory for path in paths for directory in repo_paths.upwards(os.path.dirname(path)) if directory}
-    blocking = [one for one in above if os.path.islink(f"{root}/{one}") or os.path.isfile(f"{root}/{one}")]
-    asked = sorted({*paths, *blocking})
-    found = set[str]()
-    for start in range(0, len(asked), _PATHS_PER_CALL):
-        batch = [f":(literal){path}" for path in asked[start : start + _PATHS_PER_CALL]]
-        found.update(entry[3:] for entry in git.output(root, *_STATUS, "--ignored", "--", *batch).split("\0")[:-1])
-    return sorted(found)
+    """List the uncommitted files, including ignored ones, that writing ``paths`` would overwrite or remove."""
+    parents = {directory for path in paths for directory in repo_paths.upwards(os.path.dirname(path)) if directory}
+    # Writing docs/a.md would also remove a file or symlink that is called "docs".
+    non_directories = [path for path in parents if os.path.islink(f"{root}/{path}") or os.path.isfile(f"{root}/{path}")]
+    to_check = sorted({*paths, *non_directories})
+    uncommitted = set[str]()
+    for start in range(0, len(to_check), _PATHS_PER_CALL):
+        batch = [f":(literal){path}" for path in to_check[start : start + _PATHS_PER_CALL]]
+        entries = git.output(root, *_STATUS, "--ignored", "--", *batch).split("\0")[:-1]
+        uncommitted.update(entry[3:] for entry in entries)
+    return sorted(uncommitted)
 
 
-def _written(root: str, path: str) -> int:
+def _mtime_ns(root: str, path: str) -> int:
     try:
         return os.lstat(f"{root}/{path}").st_mtime_ns
     except OSError:

@@ -1,1 +1,1 @@
-"""The stages of a landing before its delivery: check, combine and test."""
+"""The stages that come before main is moved or a branch is pushed: check, combine with main, and test."""

@@ -1,4 +1,11 @@
-"""Check that an agent's landing has the person's approval, where `permission` says that it needs one."""
+"""Check that the user has approved an agent's landing, in the cases where `permission` requires an approval.
+
+`land` runs inside an agent's tool call, and cannot ask the user itself. So it refuses, and stores a question. When the
+agent repeats the call, the user is asked that question.
+
+An approval consists of ids that name what the question showed, such as the last commit of each branch.
+`landing_question.ids` builds them.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +29,7 @@ from synapse_git.repo import commit_lists
 
 @contextmanager
 def applicant(invocation: LandContext) -> Iterator[permission.Applicant]:
-    """The caller, with the edit history open."""
+    """Yield the caller as a `permission.Applicant`, and keep the edit history open during the block."""
     from synapse_git.history import opening  # slow to load, and only agents need it
 
     caller, here = invocation.caller, invocation.checkout
@@ -36,7 +43,10 @@ def applicant(invocation: LandContext) -> Iterator[permission.Applicant]:
 
 
 def require_for_pull(invocation: LandContext, reason: str, ids: tuple[str, ...]) -> None:
-    """Raise Refused if an agent takes the upstream without an approval of ``ids``."""
+    """Raise Refused if the caller is an agent, and the user has not approved this pull.
+
+    ``reason`` says why an approval is needed, and ``ids`` are what the approval must cover.
+    """
     caller = invocation.caller
     if not agent_names.by_agent(caller.env):
         return
@@ -50,7 +60,10 @@ def require_for_pull(invocation: LandContext, reason: str, ids: tuple[str, ...])
 
 
 class LandingApproval:
-    """Belongs to one run of `land`. Methods raise `Refused` if an agent lacks an approval, and `CheckoutError`."""
+    """The approval checks for one run of `land`.
+
+    Methods raise `Refused` if an agent lacks an approval, and may raise `CheckoutError`.
+    """
 
     def __init__(self, invocation: LandContext, request: permission.LandRequest) -> None:
         self._invocation = invocation
@@ -60,25 +73,27 @@ class LandingApproval:
         self.is_needed = is_agent and not permission.is_unrestricted(self._here)
 
     def check_request(self, chosen: Sequence[Branch], destinations: Destinations) -> None:
-        """Ask one question about all branches, before any of them lands."""
+        """Check all chosen branches before any of them lands, so that the user gets a single question."""
         if not self.is_needed:
             return
         with applicant(self._invocation) as agent:
             reason = self._reason(chosen, agent)
             if not reason:
                 return
-            meant = permission.meant_branches(self._here, self._request, chosen)
-            of_inherited, inherited = permission.against_inherited(
-                self._here, meant, lambda branch: destinations.plan(branch).main(), agent
+            affected = permission.meant_branches(self._here, self._request, chosen)
+            inherited_reason, inherited = permission.against_inherited(
+                self._here, affected, lambda branch: destinations.plan(branch).main(), agent
             )
         if self._is_approved():
             return
-        if not any(self._may_land(branch, destinations) for branch in meant):
-            return  # the landing reports why, and `check_branch` asks if that has changed
-        raise self._refusal(permission.joined([reason, of_inherited]), meant, inherited)
+        # Do not ask if no branch could land anyway. The landing then reports why. If a branch turns out to be able to
+        # land after all, `check_branch` asks.
+        if not any(self._may_land(branch, destinations) for branch in affected):
+            return
+        raise self._refusal(permission.joined([reason, inherited_reason]), affected, inherited)
 
     def check_branch(self, branch: Branch, main: Branch) -> None:
-        """Check again with the very commit that will land. The branch may have grown since the question."""
+        """Check again with the exact commit that will land. The branch may have got new commits since the question."""
         if not self.is_needed:
             return
         with applicant(self._invocation) as agent:
@@ -89,17 +104,26 @@ class LandingApproval:
     def require(
         self, reason: str, branch: Branch, main: Branch, inherited: Sequence[UnmergedCommit] = (), other_way: str = ""
     ) -> None:
-        """For this ``reason``, landing ``branch`` and the ``inherited`` commits on ``main`` needs an approval."""
+        """Raise Refused unless the user has approved landing ``branch`` on ``main``.
+
+        If the branch could not land even with an approval, raise NotLanded instead.
+
+        Args:
+            reason: why an approval is needed.
+            inherited: commits of other branches that would land too, which the approval must also cover.
+            other_way: advice on an alternative, which is appended to the refusal.
+        """
         if not self._is_approved(inherited) or self._has_unseen_commits(branch, main):
             self._check_can_land(branch, main)
             raise self._refusal(reason, [branch], inherited, other_way)
 
     def _may_land(self, branch: Branch, destinations: Destinations) -> bool:
-        """Could an approval help? For a pull request, this goes by the last fetch."""
+        """Return true if the branch might land once it is approved. For a pull request, rely on the last fetch."""
         try:
             destination = destinations.plan(branch)
         except NotLanded:
-            return self._request.pull_request  # the remote may know its base
+            # The plan does not use the network. The real landing may still learn a pull request's base from the remote.
+            return self._request.pull_request
         main = destination.main()
         if self._request.everything and branches.is_merged(self._here, branch, main):
             return False
@@ -111,7 +135,7 @@ class LandingApproval:
         return True
 
     def _check_can_land(self, branch: Branch, main: Branch) -> None:
-        """Raise NotLanded if an approval would not help."""
+        """Raise NotLanded if the landing would fail even with an approval."""
         from synapse_git.landing.stages import certain_failures  # loads pygit2
 
         if self._request.pull_request:
@@ -120,6 +144,7 @@ class LandingApproval:
             certain_failures.check(self._invocation, branch, main)
 
     def _reason(self, chosen: Sequence[Branch], agent: permission.Applicant) -> str:
+        """Return why landing ``chosen`` needs an approval, or '' if it needs none."""
         here, request = self._here, self._request
         return permission.against_request(here, request) or permission.against_branches(here, request, chosen, agent)
 
@@ -127,7 +152,11 @@ class LandingApproval:
         return self._shown_ids().issuperset(landing_question.ids(self._request.way, inherited=inherited))
 
     def _has_unseen_commits(self, branch: Branch, main: Branch) -> bool:
-        """Would a commit land that the question did not show, and that the approved call has not made itself?"""
+        """Return true if a commit would land that the approval does not cover.
+
+        The approval covers the commits up to the tips that the question showed. It also covers commits that the
+        approved tool call has made itself, as in ``git commit … && synapse-git land``.
+        """
         caller = self._invocation.caller
         call = process_calls.own(caller.hub, caller.agent)
         if call is None:
@@ -140,22 +169,23 @@ class LandingApproval:
         return False
 
     def _shown_ids(self) -> set[str]:
+        """Return the ids of everything about branches that the user has approved for the running tool call."""
         caller = self._invocation.caller
         approved = pending_calls.approved(caller.hub, process_calls.own(caller.hub, caller.agent))
         return consent.shown_ids(approved, ApprovalItem("", Topic.BRANCH))
 
     def _refusal(
-        self, reason: str, meant: Sequence[Branch], inherited: Sequence[UnmergedCommit], other_way: str = ""
+        self, reason: str, affected: Sequence[Branch], inherited: Sequence[UnmergedCommit], other_way: str = ""
     ) -> Refused:
-        """Leave the question for the call's repeat."""
-        caller, tips = self._invocation.caller, {branch.name: branch.commit for branch in meant}
+        """Store the question, to be asked when the agent repeats the tool call. Return the error to raise now."""
+        caller, tips = self._invocation.caller, {branch.name: branch.commit for branch in affected}
         question = landing_question.text("synapse-git land", reason, landing_question.about_tips(self._here, tips))
         item = ApprovalItem(
             question, Topic.BRANCH, ids=landing_question.ids(self._request.way, tips.values(), inherited)
         )
-        how = pending_calls.refuse_running(caller.hub, process_calls.own(caller.hub, caller.agent), [item])
+        how_to_approve = pending_calls.refuse_running(caller.hub, process_calls.own(caller.hub, caller.agent), [item])
         detail = f"this landing needs the user's yes: {reason}"
-        fix = f"{how} They can also allow it permanently: git config synapse.land.agents allow"
+        fix = f"{how_to_approve} They can also allow it permanently: git config synapse.land.agents allow"
         if other_way:
             fix += f"    {other_way}"
         return Refused({"reason": "NOT_AUTHORISED", "detail": detail, "fix": fix})

@@ -1,4 +1,8 @@
-"""Advise a merge by hand, where uncommitted work on main stops a landing but would apply on top of it."""
+"""Suggest ``git merge --autostash`` when uncommitted changes in main's checkout have stopped a landing.
+
+That command stashes the changes, moves main, and applies the changes again. `advice` suggests it only if a trial merge
+shows that the changes apply cleanly, and the stash would lose nothing.
+"""
 
 from __future__ import annotations
 
@@ -20,15 +24,17 @@ from synapse_git.merging.worktree_changes import DirtyFile
 from synapse_git.repo import git
 
 _STATUS = ("status", "--porcelain", "-z", "--no-renames", "--untracked-files=no", "--ignore-submodules=none")
+# These are the two-letter states of `git status --porcelain`.
 _STAGED_EDITS = ("M ", "T ", "D ")
-# A stash does not bring back other states: partly staged, unmerged, or added with --intent-to-add.
+# A stash does not restore a file in any other state: partly staged, unmerged, or added with --intent-to-add.
 _STASHABLE = (*_STAGED_EDITS, "A ", " M", " T", " D")
 
 
 def advice(invocation: LandContext, candidate: Candidate, in_the_way: Collection[str], *, is_tested: bool) -> str:
-    """Sentences that end with the command which moves main to the candidate, and keeps the work ``in_the_way``.
+    """Return advice that ends with the command which moves main to the candidate and keeps the uncommitted changes.
 
-    Empty if that command might conflict, lose something or go against a claim.
+    ``in_the_way`` has the paths that stopped the landing. Return '' if the command might conflict, lose something, or
+    change a file that somebody has claimed.
     """
     main = candidate.main
     try:
@@ -40,7 +46,7 @@ def advice(invocation: LandContext, candidate: Candidate, in_the_way: Collection
             return ""
         claims.check_claims(invocation, main, [*candidate.changes], candidate.people)
         revision = _revision(candidate)
-    except (NotLanded, SynapseError):  # a claim, or a Git that is too old for a trial merge
+    except (NotLanded, SynapseError):  # a file is claimed, or Git is too old for a trial merge
         return ""
     sentences = ["That work applies cleanly on top, so you can also merge by hand."]
     if invocation.test_command and not is_tested:
@@ -53,7 +59,7 @@ def advice(invocation: LandContext, candidate: Candidate, in_the_way: Collection
 
 
 def _tracked_states(root: str) -> dict[str, str]:
-    """The two letters of `git status` for each changed file or submodule."""
+    """Map each changed tracked file or submodule to its two letters in `git status`."""
     entries = git.output(root, *_STATUS).split("\0")[:-1]
     return {entry[3:]: entry[:2] for entry in entries}
 
@@ -61,15 +67,21 @@ def _tracked_states(root: str) -> dict[str, str]:
 def _survives_stash(
     root: str, states: dict[str, str], changes: Sequence[DirtyFile], in_the_way: Collection[str]
 ) -> bool:
-    """Would a stash take away all that is in the way, and lose nothing? It resets every tracked file."""
+    """Return true if a stash would clear all paths ``in_the_way`` and lose nothing.
+
+    A stash resets every tracked file, so all changed files are checked.
+    """
     stashed = {change.path for change in changes}
-    if not stashed.issuperset(in_the_way):  # untracked and ignored files stay where they are
+    # A stash leaves untracked and ignored files where they are.
+    if not stashed.issuperset(in_the_way):
         return False
-    if states.keys() != stashed:  # a submodule has changes
+    # `states` includes submodules and `stashed` does not, so a difference means that a submodule has changes.
+    if states.keys() != stashed:
         return False
     if any(state not in _STASHABLE for state in states.values()):
         return False
-    # The reset would overwrite what has taken a deleted file's place, as after `git rm --cached`.
+    # After `git rm --cached a.py`, the file counts as deleted but is still on disk. The stash's reset would overwrite
+    # it, or anything else that now has a deleted file's path.
     deleted = [path for path, state in states.items() if "D" in state]
     if any(os.path.lexists(f"{root}/{path}") for path in deleted):
         return False
@@ -79,13 +91,16 @@ def _survives_stash(
 
 
 def _may_hide_edits(root: str) -> bool:
-    """Is a file marked --assume-unchanged? Neither the trial merge nor the stash would have its edits."""
+    """Return true if a file is marked --assume-unchanged. Both the trial merge and the stash would miss its edits."""
     entries = git.output(root, "ls-files", "-v", "-z").split("\0")
     return any(entry[:1].islower() for entry in entries)
 
 
 def _applies_cleanly(invocation: LandContext, main: Branch, changes: Sequence[DirtyFile], commit: str) -> bool:
-    """Merge the uncommitted changes with ``commit``, which contains main, outside of the repository."""
+    """Return true if the uncommitted changes merge without a conflict into ``commit``, which contains main.
+
+    This is a trial merge, which writes nothing to the repository.
+    """
     here = invocation.checkout
     with trial_merge.opened(main.root, here.common_dir, here.settings, drivers_as_text=True) as merger:
         entries = worktree_changes.entries(main.root, changes, Attributes(here.common_dir), merger.read_one)
@@ -95,7 +110,11 @@ def _applies_cleanly(invocation: LandContext, main: Branch, changes: Sequence[Di
 
 
 def _revision(candidate: Candidate) -> str:
-    """The branch's name, or else the id of its combination with main, since a failed landing puts the branch back."""
+    """Return the revision to name in the merge command: the branch's name if possible, or else a commit id.
+
+    If the landing has rebased or merged the branch, it resets the branch when it fails. Only the id then names the
+    combined commit.
+    """
     branch, root = candidate.branch, candidate.main.root
     if branch.commit == candidate.commit == git.commit_id(root, branch.name):
         return branch.name
