@@ -1,6 +1,10 @@
-"""Record on which tree `alone` ran, and how it ended.
+"""Record which tree a `synapse-git alone` command ran on, and how the command ended.
 
-A record lies beside its private copy, since a sandbox may allow writing nowhere else.
+`alone` runs a command, usually the tests, in a private copy of the checkout that has only the chosen writers' changes.
+A "writer" is an agent or the user. `commit --if-tested` reads the record to check that the commit matches the tested
+tree.
+
+A record is stored beside its private copy, since a sandbox may allow writing nowhere else.
 """
 
 from __future__ import annotations
@@ -20,16 +24,20 @@ from synapse_git.isolation.alone.planned_tree import PlannedTree
 from synapse_git.isolation.files import mirror
 
 _VERSION = 1
-# Beside the records: the start of the first run that a commit has overtaken since `--if-tested` last passed.
+# A marker file beside the records. A run is "overtaken" if another commit has moved HEAD since the run began. The file
+# holds the start time of the first overtaken run since `--if-tested` last passed.
 _OVERTAKEN = ".overtaken"
 
 
 class RunRecord(msgspec.Struct, frozen=True):
-    """One command under `alone`. Times are in Unix seconds.
+    """One run of a command under `alone`. Times are in Unix seconds.
 
-    ``tree``: what the copy had at the start. ``submodules``: those in which it had uncommitted changes too.
-    ``status``: None while the command runs, or if `alone` was killed.
-    ``written``: the files that it changed or created. ``changed``: those of them that the copy had at the start.
+    Attributes:
+        tree: the content of the copy when the command started.
+        submodules: the submodules in which the copy also had uncommitted changes.
+        status: the exit status. None while the command runs, or if `alone` was killed.
+        written: the files that the command changed or created.
+        changed: the files in ``written`` that already existed when the command started.
     """
 
     tree: PlannedTree
@@ -43,21 +51,30 @@ class RunRecord(msgspec.Struct, frozen=True):
 
 
 def save(folder: str, caller: str, record: RunRecord) -> None:
-    """Store a run in the copy at ``folder``. ``caller``: the agent that ran it, '' for the person. Raises: OSError."""
-    files.write(_file(folder, caller), msgspec.json.encode(record), 0o600)
+    """Store the record of a run in ``folder``, the folder of the private copy.
+
+    ``caller`` is the agent that started the run, or '' for the user. Raises: OSError.
+    """
+    files.write(_record_path(folder, caller), msgspec.json.encode(record), 0o600)
 
 
 def latest(env: Mapping[str, str], tree: WorkingTree, writers: Sequence[str], caller: str) -> RunRecord | None:
-    """Find the last run for ``writers`` that they or ``caller`` started. Raises: CheckoutError, if it is unreadable.
+    """Return the latest run on the changes of ``writers``, or None if there is none.
 
-    A third party's `alone --of` does not count: it may have run anything.
+    Only a run that ``caller`` or one of the writers started counts. Somebody else's `alone --of` may have run any
+    command.
+
+    Raises:
+        CheckoutError: if the record is unreadable.
     """
     folders = places.existing(env, tree.common_dir, tree.root, writers)
-    if caller in writers and len(writers) > 1:  # its plain `alone` includes those that it builds on
+    # When the caller runs a plain `alone`, the copy also includes the writers whose changes the caller builds on. So
+    # the run may be stored under the caller's name only.
+    if caller in writers and len(writers) > 1:
         folders += places.existing(env, tree.common_dir, tree.root, [caller])
     paths = []
     for folder in folders:
-        paths += [_file(folder, name) for name in {caller, *writers}]
+        paths += [_record_path(folder, name) for name in {caller, *writers}]
     path = max(filter(os.path.lexists, paths), key=files.written_at, default=None)
     if path is None:
         return None
@@ -71,9 +88,13 @@ def latest(env: Mapping[str, str], tree: WorkingTree, writers: Sequence[str], ca
 
 
 def note_overtaken(env: Mapping[str, str], tree: WorkingTree, writers: Sequence[str], run: RunRecord) -> bool:
-    """Remember that another commit has overtaken ``run``. Returns whether that happened to an earlier run too."""
+    """Record that another commit has moved HEAD since ``run`` began.
+
+    Return true if the same has happened to an earlier run.
+    """
     started = str(run.started_at).encode()
-    with suppress(OSError):  # it only serves advice
+    # Ignore errors, because the result only decides which advice is printed.
+    with suppress(OSError):
         for folder in places.existing(env, tree.common_dir, tree.root, writers):
             if os.path.exists(marker := f"{folder}/{_OVERTAKEN}"):
                 return mirror.read(marker) != started
@@ -82,11 +103,11 @@ def note_overtaken(env: Mapping[str, str], tree: WorkingTree, writers: Sequence[
 
 
 def forget_overtaken(env: Mapping[str, str], tree: WorkingTree, writers: Sequence[str]) -> None:
-    """Make `note_overtaken` start over."""
+    """Delete the marker that `note_overtaken` has written."""
     for folder in places.existing(env, tree.common_dir, tree.root, writers):
         with suppress(OSError):
             os.unlink(f"{folder}/{_OVERTAKEN}")
 
 
-def _file(folder: str, caller: str) -> str:
+def _record_path(folder: str, caller: str) -> str:
     return f"{folder}/.run-{hashlib.sha256(os.fsencode(caller)).hexdigest()[:16]}.json"

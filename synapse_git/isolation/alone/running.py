@@ -1,4 +1,4 @@
-"""Run a command so that its input, output, signals and exit status are as if we were not between."""
+"""Run a command so that its input, output, signals and exit status behave as if it were run directly."""
 
 from __future__ import annotations
 
@@ -16,16 +16,20 @@ _BY_SIGNAL = 128
 
 
 def run(launch: Launch, *, quiet: bool) -> int:
-    """Its exit status, as a shell gives it. ``quiet``: its output goes to standard error.
+    """Run the command, and return its exit status as a shell would: 128 + N if signal N killed it.
 
-    Only for the main thread. Raises: OSError, if it cannot be started.
+    With ``quiet``, the command's output goes to standard error. Call this only from the main thread.
+
+    Raises:
+        OSError: if the command cannot be started.
     """
     children: list[subprocess.Popen[bytes]] = []
-    early: list[int] = []
+    signals_before_start: list[int] = []
 
     def forward(number: int, _: FrameType | None) -> None:
         if not children:
-            early.append(number)
+            signals_before_start.append(number)
+        # In the foreground, the terminal sends Ctrl-C to the command too. A second SIGINT would cut its clean-up short.
         elif number != signal.SIGINT or not _is_in_foreground():
             children[0].send_signal(number)
 
@@ -35,14 +39,14 @@ def run(launch: Launch, *, quiet: bool) -> int:
         subprocess.Popen(launch.words, cwd=launch.directory, env=launch.env, stdout=stdout, close_fds=False) as child,
     ):
         children.append(child)
-        for number in early:
+        for number in signals_before_start:
             child.send_signal(number)
         status = child.wait()
     return status if status >= 0 else _BY_SIGNAL - status
 
 
 def _is_in_foreground() -> bool:
-    """Then the terminal has sent Ctrl-C to the command too, and a second one would cut its clean-up short."""
+    """Return true if this process is in the terminal's foreground process group."""
     with suppress(OSError), open("/dev/tty", "rb", buffering=0) as terminal:
         return os.tcgetpgrp(terminal.fileno()) == os.getpgrp()
     return False

@@ -1,1 +1,1 @@
-"""Carry a checkout's ignored files, such as dependencies and ``.env``, to another directory."""
+"""Copy a checkout's ignored files, such as dependencies and ``.env``, to another directory."""

@@ -1,4 +1,8 @@
-"""Copy a single ignored file, such as ``.env``, so that the paths in it lead into the copy."""
+"""Copy single ignored files, such as ``.env``, from a checkout to a copy of that checkout.
+
+Such a file may contain paths into the original checkout, and a command in the copy would then use the original's files.
+So these paths are rewritten to point into the copy. To "carry" a file means to copy it in this way.
+"""
 
 from __future__ import annotations
 
@@ -13,16 +17,20 @@ from synapse_git.history.storage import selection
 from synapse_git.isolation.files import databases, mirror
 from synapse_git.isolation.files.relocation import Relocation
 
-# A carried file may be build output after all. At this age, a build tool makes it again. ZIP files allow no older one.
+# The modification time that a copied file gets (a day in 1982). The file may be build output, and an old time makes a
+# build tool rebuild it. The time is not 0, because ZIP files cannot store dates before 1980.
 _LONG_AGO_S = 400_000_000
 _MAX_SEARCHED_BYTES = 1 << 20
 _NEEDS_QUOTES = re.compile(r"""[\s'"$#\\&;()]""")
 
 
 class FileCarrier:
-    """From the checkout ``original`` to the checkout ``root``, as ``relocation`` says.
+    """A copier of single files from the checkout ``original`` to the checkout ``root``.
 
-    ``rewritten``: the paths of the copies that are not equal to their sources.
+    ``relocation`` says how to rewrite the paths in the files. Problems are collected for `warnings`.
+
+    Attributes:
+        rewritten: the paths of the copies that differ from their sources.
     """
 
     def __init__(self, original: str, root: str, relocation: Relocation) -> None:
@@ -37,9 +45,13 @@ class FileCarrier:
         self._failures: list[str] = []
 
     def carry(self, path: str, target: str, *, keeps_time: bool) -> None:
-        """To the full path ``target``. A link becomes a file, so that nothing is written through it.
+        """Copy the original's file ``path`` to the full path ``target``.
 
-        The copy of a file that cannot be read any more would be outdated, so it is removed. Raises: OSError.
+        A symlink is copied as a regular file, so that nothing is written through the link. If the source can no longer
+        be read, an earlier copy would be out of date, and is removed. With ``keeps_time``, a copy that is not rewritten
+        keeps the source's modification time.
+
+        Raises: OSError.
         """
         try:
             self._copy(path, target, keeps_time)
@@ -52,7 +64,7 @@ class FileCarrier:
             self._failures.append(f"the database {repo_paths.show(path)} was not copied: {error}")
 
     def check(self, paths: Iterable[str]) -> None:
-        """Search files that ``root`` has of its own for paths into the original."""
+        """Search files that were not copied into ``root`` for paths into the original, and note them for `warnings`."""
         for path in paths:
             try:
                 content = _content_if_small(f"{self._root}/{path}")
@@ -93,17 +105,20 @@ class FileCarrier:
             os.utime(target, (_LONG_AGO_S, _LONG_AGO_S))
 
     def _is_agent_setting(self, path: str) -> bool:
-        """A coding agent's rules name the original on purpose, for example to keep the agent out of it."""
+        """Return true if ``path`` belongs to the settings of a coding agent.
+
+        Such settings name the original checkout on purpose, for example in a rule that keeps the agent out of it.
+        """
         return any(repo_paths.covers(settings, path) for settings in self._agent_settings)
 
     def _names_original(self, content: bytes) -> bool:
-        """Also in a binary file, and in UTF-16."""
-        readings = {content, content.replace(b"\0", b"\n"), content.replace(b"\0", b"")}
-        return any(self._relocation.text(text) != text for text in map(os.fsdecode, readings))
+        """Return true if ``content`` has a path into the original checkout. It may be binary or UTF-16."""
+        variants = {content, content.replace(b"\0", b"\n"), content.replace(b"\0", b"")}
+        return any(self._relocation.text(text) != text for text in map(os.fsdecode, variants))
 
 
 def _content_if_small(full: str) -> bytes:
-    """Empty for a large file. Raises: OSError."""
+    """Return the file's content, or b'' if the file is too large to search. Raises: OSError."""
     return mirror.read(full) if os.stat(full).st_size <= _MAX_SEARCHED_BYTES else b""
 
 

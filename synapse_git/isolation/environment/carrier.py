@@ -1,4 +1,9 @@
-"""Give a directory the environment of the original checkout, without a way back into the original."""
+"""Copy a checkout's environment to another directory, so that nothing in it points back to the original.
+
+The "environment" is the ignored files that commands need: virtualenvs, dependencies such as ``node_modules``, and
+single files such as ``.env``. To "carry" them means to copy them and to rewrite the paths in them. Start at
+`Carrier.carry`.
+"""
 
 from __future__ import annotations
 
@@ -17,9 +22,14 @@ from synapse_git.isolation.toolchains import editable_installs, virtualenvs, yar
 
 
 class Carrier:
-    """Carries ``environment`` from the checkout ``original`` to ``root``. Methods may raise `OSError`.
+    """A copier of ``environment`` from the checkout ``original`` to the checkout ``root``. Methods may raise `OSError`.
 
-    ``relocation``: from the one to the other. ``progress`` is told of steps that can take long.
+    Args:
+        relocation: maps paths in ``original`` to paths in ``root``.
+        progress: receives status lines about steps that can take long.
+
+    Attributes:
+        sources: maps the paths of the original's source code to the paths that the copy should use.
     """
 
     def __init__(
@@ -30,30 +40,32 @@ class Carrier:
         self._environment = environment
         self._relocation = relocation
         self._progress = progress
-        everything = of_sources(relocation, original)
-        self._files = FileCarrier(original, root, everything)
+        full_relocation = of_sources(relocation, original)
+        self._files = FileCarrier(original, root, full_relocation)
         # Sources that exist only in the original, such as an ignored clone of a library, stay in use there.
-        left = environment.ignored.difference(environment.dependencies)
-        staying = {f"{original}/{path}": f"{original}/{path}" for path in left}
+        not_carried = environment.ignored.difference(environment.dependencies)
+        staying = {f"{original}/{path}": f"{original}/{path}" for path in not_carried}
         carried = {f"{original}/{path}": f"{root}/{path}" for path in environment.dependencies}
-        self.sources = everything.with_moves(staying | carried)
+        self.sources = full_relocation.with_moves(staying | carried)
 
     @property
     def rewritten(self) -> list[str]:
-        """The single files that `carry` has written, and that are not equal to their sources."""
+        """The single files that `carry` has written, and that differ from their sources."""
         return self._files.rewritten
 
     def carry(self, into: str, kept: Container[str] = ()) -> list[str]:
-        """Write all but the paths ``kept`` below ``into``, and return warnings.
+        """Copy the environment into the directory ``into``, and return warnings.
 
-        ``into``: ``root``, or a directory from which the caller moves it all there.
+        Args:
+            into: ``root``, or a staging directory from which the caller moves everything to ``root``.
+            kept: paths to skip.
         """
         environment = self._environment
         warnings: list[str] = []
         for path, source in environment.virtualenvs.items():
             if path not in kept:
-                place = virtualenvs.Venv(f"{self._root}/{path}", mirror.make_parents(into, path))
-                virtualenvs.make(source, place, self.sources, self._counter(path, place.built_at))
+                new_venv = virtualenvs.Venv(f"{self._root}/{path}", mirror.make_parents(into, path))
+                virtualenvs.make(source, new_venv, self.sources, self._counter(path, new_venv.built_at))
                 warnings += self._imports_left_behind(source)
         for path in environment.dependencies:
             if path not in kept:
@@ -71,16 +83,19 @@ class Carrier:
         return [*warnings, *self._files.warnings()]
 
     def _own_settings(self, kept: Container[str]) -> list[str]:
-        """Those that ``root`` has not got from us. Of the tracked ones, only those at its top."""
+        """List the settings files in ``root`` that `carry` has not copied there.
+
+        Tracked files are listed only if they are in the top directory.
+        """
         carried = {*self._environment.files}
         at_top = [name for name in os.listdir(self._root) if name not in carried]
         return sorted(filter(selection.is_settings, [*at_top, *(path for path in carried if path in kept)]))
 
     def _imports_left_behind(self, virtualenv: str) -> Iterator[str]:
-        """Warnings for what the new virtualenv still has of the original's sources."""
+        """Yield a warning for each way in which the new virtualenv still uses the original's sources."""
         for path in dict.fromkeys(editable_installs.paths_in(virtualenv)):
-            is_left = self.sources.path(path) == path != self._relocation.path(path)
-            if is_left and not repo_paths.covers(os.path.realpath(virtualenv), os.path.realpath(path)):
+            stays_in_original = self.sources.path(path) == path != self._relocation.path(path)
+            if stays_in_original and not repo_paths.covers(os.path.realpath(virtualenv), os.path.realpath(path)):
                 yield f"Python still imports from {repo_paths.show(path)}, which Git ignores and the copy lacks"
         for name, directory in editable_installs.snapshots(virtualenv).items():
             if self.sources.path(directory) != directory:
@@ -104,13 +119,14 @@ class Carrier:
             mirror.copy_file(source, target)
 
     def _counter(self, path: str, target: str) -> FileCounter:
-        """To refresh an earlier copy is quick."""
+        """Return a progress counter for ``path``. It is silent if an earlier copy exists, since a refresh is quick."""
         return FileCounter(path, silent if os.path.lexists(target) else self._progress)
 
     def _retarget(self, link: str, target: str) -> str:
-        """A relative link that stays in the checkout leads into the copy as it is."""
+        """Return the target for the copy of the symlink ``link``, which points to ``target`` in the original."""
         if not os.path.isabs(target):
             full = os.path.normpath(f"{os.path.dirname(link)}/{target}")
+            # A relative link that stays inside the checkout needs no change: in the copy, it points into the copy.
             if repo_paths.covers(self._original, full):
                 return target
             target = full

@@ -1,4 +1,9 @@
-"""Which of a checkout's ignored files are its environment. The rest, such as build output, stays where it is."""
+"""Decide which of a checkout's ignored files a copy of the checkout needs.
+
+A new worktree or private copy starts without the files that Git ignores, but tests need some of them: virtualenvs,
+``node_modules``, ``.env``. These are the checkout's "environment", and are "carried" (copied) over. Other ignored
+files, such as build output, are not copied. Start at `environment`.
+"""
 
 from __future__ import annotations
 
@@ -22,12 +27,12 @@ _DEPENDENCIES = (
     "node_modules bower_components vendor Pods .bundle .yarn .pnp.* *.egg-info "
     "uv.lock poetry.lock yarn.lock Cargo.lock Gemfile.lock composer.lock"
 )
-# Nobody misses these in a copy.
+# Caches, logs and editor state. A copy does not need them.
 _UNIMPORTANT = (
     "__pycache__ .*cache *.cache .turbo .nx .tox .nox .hypothesis coverage htmlcov .nyc_output log logs *.log *.log.* "
     "*-wal *-shm *-journal .idea .vscode .jj"
 )
-# Tests write these, and do not load them.
+# Reports and similar files that tests write but do not load.
 _REPORTS = ".coverage* coverage.* junit*.xml test-results *-report *.tsbuildinfo tmp"
 _MOST_NAMED = 8
 _SAMPLED_ENTRIES = 20
@@ -36,10 +41,15 @@ _SNIFFED_BYTES = 512
 
 
 class Environment(NamedTuple):
-    """Paths relative to the root, as the system spells them. ``ignored``: all that Git ignores, by its top.
+    """The ignored files to copy from a checkout. Paths are relative to its root, and spelled as the OS spells them.
 
-    ``virtualenvs``: by the path of each thin one, the full path of its original, which may lie outside the checkout.
-    ``included``: the files that `INCLUDE_FILE` lists.
+    Attributes:
+        ignored: everything that Git ignores. An ignored directory is listed without its contents.
+        virtualenvs: maps the path of each virtualenv to create in the copy to the full path of its original. The
+            original may be outside the checkout.
+        dependencies: installed packages such as ``node_modules``, and ignored lock files.
+        small_files: small single files, such as ``.env``.
+        included: the files that `INCLUDE_FILE` lists.
     """
 
     ignored: frozenset[str]
@@ -58,58 +68,70 @@ class Environment(NamedTuple):
 
 
 def start_listing(root: str) -> git.GitProcess:
-    """Git reads every directory for `environment`, so a caller with other work to do starts that first."""
+    """Start the Git process that lists the ignored files for `environment`.
+
+    Git has to read every directory, so a caller with other work to do should start the listing first.
+    """
     return _untracked(root, "--exclude-standard", "--directory")
 
 
 def environment(root: str, env: Mapping[str, str], listing: git.GitProcess | None = None) -> Environment:
-    """``listing``: from `start_listing`. Raises: CheckoutError."""
-    of_poetry = poetry.outside_virtualenvs(root, env)
+    """Find the environment of the checkout at ``root``.
+
+    ``listing`` is the result of an earlier `start_listing`, if there is one. Raises: CheckoutError.
+    """
+    poetry_venvs = poetry.outside_virtualenvs(root, env)
     listed = _paths(listing or start_listing(root))
-    # A virtualenv may ignore itself by a file of its own, and Git then lists what is in it.
+    # A virtualenv may contain a .gitignore that ignores everything. Git then lists the virtualenv's entries, so the
+    # parents of the listed paths are candidates too.
     candidates = {*virtualenvs.USUAL_NAMES, *listed, *map(os.path.dirname, listed)} - {""}
     venvs = sorted(path for path in candidates if virtualenvs.is_virtualenv(f"{root}/{path}"))
-    # Git also lists a directory that is not ignored itself, if all that is in it is.
+    # Git also lists a directory that is not ignored itself, if everything in it is ignored. Drop such directories.
     parents = {above for path in listed for above in repo_paths.upwards(os.path.dirname(path))}
     ignored = [path for path in listed if path not in parents and not is_within(path, venvs)]
     is_dependency = Patterns.of(_DEPENDENCIES.split()).covers
     dependencies = [*filter(is_dependency, ignored), *_link_trees(root, ignored)]
     others = [path for path in ignored if not is_dependency(path) and not os.path.lexists(f"{root}/{path}/.git")]
-    everything = frozenset({*ignored, *venvs})
-    whole = {*venvs, *dependencies}
-    wanted = (path for path in listed_for_copies(root) if is_within(path, everything) and not is_within(path, whole))
+    all_ignored = frozenset({*ignored, *venvs})
+    copied_whole = {*venvs, *dependencies}
+    wanted = (
+        path for path in listed_for_copies(root) if is_within(path, all_ignored) and not is_within(path, copied_whole)
+    )
     included = [path for path in wanted if _may_be_copied(f"{root}/{path}")]
     small_files = sorted({*_small_files(root, others)}.difference(included)) if others else []
-    originals = of_poetry | {path: f"{root}/{path}" for path in venvs}
-    return Environment(everything, originals, dependencies, small_files, included)
+    originals = poetry_venvs | {path: f"{root}/{path}" for path in venvs}
+    return Environment(all_ignored, originals, dependencies, small_files, included)
 
 
 def left_out(original: str, root: str, environment: Environment, *, with_caches: bool = False) -> list[str]:
     """List the ignored directories and large files of ``original`` that ``root`` lacks.
 
-    Caches and logs are listed only ``with_caches``. Python's bytecode never is, since nothing fails without it.
+    Caches and logs are listed only if ``with_caches`` is true. Python's bytecode is never listed, since nothing fails
+    without it.
     """
     carried = {*environment.carried}
     partly_carried = {above for path in carried for above in repo_paths.upwards(os.path.dirname(path))}
     is_unimportant = (Patterns.of(["__pycache__"]) if with_caches else _unimportant()).covers
-    missing, waiting = [], [*environment.ignored]
-    while waiting:
-        path = waiting.pop()
+    missing, pending = [], [*environment.ignored]
+    while pending:
+        path = pending.pop()
         full = f"{original}/{path}"
         if path in carried or is_unimportant(path) or selection.is_compiled(path) or selection.is_temporary(path):
             continue
         with suppress(OSError):
             if path in partly_carried:
-                waiting += [f"{path}/{name}" for name in os.listdir(full)]
+                pending += [f"{path}/{name}" for name in os.listdir(full)]
             elif not os.path.lexists(f"{root}/{path}") and not repo_paths.covers(full, root) and _is_worth_naming(full):
                 missing.append(path)
     return sorted(missing)
 
 
 def build_output(carried: Collection[str], listing: git.GitProcess) -> list[str]:
-    """List the ignored paths in a copy that a build there may have made. ``listing``: `start_listing` of that copy.
+    """List the ignored paths in a copy that a build in that copy may have created. Raises: CheckoutError.
 
-    Raises: CheckoutError.
+    Args:
+        carried: the paths that were copied from the original.
+        listing: the result of `start_listing` for the copy.
     """
     listed = _paths(listing)
     parents = {above for path in listed for above in repo_paths.upwards(os.path.dirname(path))}
@@ -132,14 +154,14 @@ def left_out_note(paths: Sequence[str]) -> str:
 
 
 def not_ignored_in(root: str, paths: Collection[str]) -> list[str]:
-    """Those of ``paths`` that `git add` would take in the checkout at ``root``. Raises: CheckoutError."""
+    """Return the ``paths`` that `git add` would stage in the checkout at ``root``. Raises: CheckoutError."""
     listed = git.output(root, "ls-files", "-z", "--others", "--exclude-standard").split("\0")
-    above = {parent for path in listed for parent in repo_paths.upwards(path)}
-    return [path for path in paths if path in above]
+    addable = {parent for path in listed for parent in repo_paths.upwards(path)}
+    return [path for path in paths if path in addable]
 
 
 def is_within(path: str, tops: Container[str]) -> bool:
-    """Is ``path`` one of ``tops``, or below one?"""
+    """Return true if ``path`` is one of ``tops``, or is below one of them."""
     return any(above in tops for above in repo_paths.upwards(path))
 
 
@@ -152,15 +174,22 @@ def _may_be_copied(full: str) -> bool:
 
 
 def _is_worth_naming(full: str) -> bool:
-    """Not an empty directory, and no place of worktrees. Raises: OSError."""
+    """Return true if the user should be told that a copy lacks this ignored path. Raises: OSError.
+
+    That holds for a shared library, a compiled program, a large file and most directories. It does not hold for a
+    directory that is empty, is a worktree or contains worktrees.
+    """
     if not os.path.isdir(full):
         return full.endswith((".so", ".dylib")) or not _is_small_file(full)
-    places = [f"{full}/{name}" for name in os.listdir(full)]
-    return bool(places) and not any(map(layout.is_linked_worktree, [full, *places[:_SAMPLED_ENTRIES]]))
+    children = [f"{full}/{name}" for name in os.listdir(full)]
+    return bool(children) and not any(map(layout.is_linked_worktree, [full, *children[:_SAMPLED_ENTRIES]]))
 
 
 def _link_trees(root: str, ignored: Iterable[str]) -> Iterator[str]:
-    """For a strict editable install, setuptools makes a tree of links to the sources in its build directory."""
+    """Yield the ``build/__editable__.*`` directories.
+
+    For a strict editable install, setuptools creates such a directory and fills it with links to the sources.
+    """
     for build in (path for path in ignored if os.path.basename(path) == "build"):
         with suppress(OSError):
             yield from [f"{build}/{name}" for name in os.listdir(f"{root}/{build}") if name.startswith("__editable__.")]
@@ -173,7 +202,7 @@ def listed_for_copies(root: str) -> list[str]:
 
 
 def _small_files(root: str, ignored: Iterable[str]) -> Iterator[str]:
-    """Of an ignored directory, only the settings that lie directly in it."""
+    """Yield the small files to copy. From an ignored directory, take only the settings files directly inside it."""
     rules = RecordingRules.read(root)
     for path in ignored:
         full = f"{root}/{path}"
@@ -193,17 +222,21 @@ def _is_output(path: str) -> bool:
 
 
 def _is_small_file(full: str) -> bool:
-    """Not a compiled program. One that may not be read counts, so that the user hears that it is missing."""
+    """Return true if the file is small, and is not a compiled program.
+
+    A file without read permission counts too, so that the attempt to copy it warns the user that it is missing.
+    """
     try:
         status = os.stat(full)
         start = files.read(full, _SNIFFED_BYTES)
     except OSError as error:
         return isinstance(error, PermissionError)
-    return status.st_size <= _MAX_SMALL_FILE_BYTES and not (status.st_mode & stat.S_IXUSR and b"\0" in start)
+    is_program = status.st_mode & stat.S_IXUSR and b"\0" in start
+    return status.st_size <= _MAX_SMALL_FILE_BYTES and not is_program
 
 
 def _untracked(root: str, *rules: str) -> git.GitProcess:
-    """Those that match the ignore rules which the options ``rules`` name."""
+    """Start listing the untracked files that match the ignore rules selected by the Git options ``rules``."""
     return git.GitProcess(["-C", root, "ls-files", "-z", "--others", "--ignored", *rules], git.scrubbed(os.environ))
 
 

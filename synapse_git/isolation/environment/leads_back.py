@@ -1,4 +1,11 @@
-"""Find what makes commands in a worktree use the sources of another checkout, which tests do without a word."""
+"""Detect setups in which commands in a worktree use the source code of another checkout.
+
+Say the active virtualenv has an editable install of the main checkout. Tests that run in a worktree then import the
+main checkout's code, and nothing shows that they test the wrong files. `warnings` checks for such problems with Python,
+Node and Cargo. `repointed` finds the reverse case, in which the main checkout imports from a worktree.
+
+Throughout, ``root`` is the worktree and ``original`` is the checkout whose sources it should not use.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +21,10 @@ from synapse_git.repo import checkout, git
 
 
 class Repointed(NamedTuple):
-    """A virtualenv of the main checkout that imports from ``worktree``. ``projects``: the folders to install again."""
+    """A virtualenv of the main checkout that imports from ``worktree``.
+
+    ``projects`` are the folders to install again in order to repair the virtualenv.
+    """
 
     virtualenv: str
     worktree: str
@@ -35,18 +45,22 @@ class Repointed(NamedTuple):
 
 
 def warnings(original: str, root: str, env: Mapping[str, str]) -> Iterator[str]:
-    """For commands with ``env`` in the worktree ``root``. Both paths have no links in them. Raises: CheckoutError."""
-    yield from _of_python(original, root, env)
+    """Yield a warning for each way in which commands in ``root``, run with ``env``, would use another checkout.
+
+    ``original`` and ``root`` must be paths without symlinks. Raises: CheckoutError.
+    """
+    yield from _python_warnings(original, root, env)
     if links := [link for link in _package_links(root) if _is_source(link, original, root)]:
         link, shown = repo_paths.show(links[0]), repo_paths.show(original)
         yield f"{link} points to the sources in {shown}. Install the dependencies in the worktree"
-    yield from _of_cargo(root, env)
+    yield from _cargo_warnings(root, env)
 
 
 def repointed(common_dir: str) -> list[Repointed]:
-    """Find what an editable install in a linked worktree has done to the virtualenvs at the main checkout's top.
+    """Find the main checkout's virtualenvs that an editable install has pointed at a linked worktree.
 
-    One that lies elsewhere may be meant for that worktree. Raises: CheckoutError.
+    Only the virtualenvs in the main checkout's top directory are checked. A virtualenv elsewhere may be meant for that
+    worktree. Raises: CheckoutError.
     """
     if not os.path.isdir(f"{common_dir}/worktrees"):
         return []
@@ -79,16 +93,19 @@ def own_virtualenvs(root: str) -> list[str]:
 
 
 def borrowed_packages(original: str, root: str) -> list[str]:
-    """The original's links to its own sources that Node falls back to from the worktree ``root`` inside it."""
+    """List the links in the original's ``node_modules`` through which the worktree would load the original's sources.
+
+    The worktree ``root`` is inside ``original``, so Node falls back to the original's packages.
+    """
     borrowed = []
     for link in _package_links(original):
-        own = os.path.join(root, os.path.relpath(link, original))
-        if _is_source(own if os.path.exists(own) else link, original, root):
+        worktree_link = os.path.join(root, os.path.relpath(link, original))
+        if _is_source(worktree_link if os.path.exists(worktree_link) else link, original, root):
             borrowed.append(link)
     return borrowed
 
 
-def _of_cargo(root: str, env: Mapping[str, str]) -> Iterator[str]:
+def _cargo_warnings(root: str, env: Mapping[str, str]) -> Iterator[str]:
     shared = cargo.shared_directories(root, root, env)
     if shared and git.output(root, "ls-files", "--", ":(glob)**/Cargo.toml"):
         shown = repo_paths.show(next(iter(shared.values())))
@@ -96,13 +113,13 @@ def _of_cargo(root: str, env: Mapping[str, str]) -> Iterator[str]:
         yield f"Cargo builds in {shown}, and may use what another checkout has built. Run there: export {settings}"
 
 
-def _of_python(original: str, root: str, env: Mapping[str, str]) -> Iterator[str]:
+def _python_warnings(original: str, root: str, env: Mapping[str, str]) -> Iterator[str]:
     shown = repo_paths.show(original)
-    owns = own_virtualenvs(root)
-    for own in owns:
-        if _imports_from(own, original, root, env):
-            yield f"{repo_paths.show(own)} imports the project from {shown}. Create a virtualenv in the worktree"
-    usable = [own for own in owns if not _imports_from(own, original, root, env)]
+    worktree_venvs = own_virtualenvs(root)
+    for venv in worktree_venvs:
+        if _imports_from(venv, original, root, env):
+            yield f"{repo_paths.show(venv)} imports the project from {shown}. Create a virtualenv in the worktree"
+    usable = [venv for venv in worktree_venvs if not _imports_from(venv, original, root, env)]
     for prefix in pythons_into(original, root, env):
         fix = "Use a separate virtualenv for the worktree"
         if usable:
@@ -113,25 +130,30 @@ def _of_python(original: str, root: str, env: Mapping[str, str]) -> Iterator[str
 
 
 def pythons_into(original: str, root: str, env: Mapping[str, str]) -> list[str]:
-    """The prefixes of the active Python environments outside of ``root`` that import from ``original``."""
+    """Return the prefixes of the active Python environments that are outside ``root`` and import from ``original``."""
     outside = (prefix for prefix in editable_installs.prefixes_in_use(env) if not repo_paths.covers(root, prefix))
     return [prefix for prefix in outside if _imports_from(prefix, original, root, env)]
 
 
 def _imports_from(prefix: str, original: str, root: str, env: Mapping[str, str]) -> bool:
-    """Python searches PYTHONPATH first. An editable install names a package, or the directory that has it."""
+    """Return true if the Python environment at ``prefix`` imports sources from ``original`` rather than ``root``."""
     searched = {os.path.normpath(os.path.join(root, path)) for path in env.get("PYTHONPATH", "").split(":") if path}
     for path in editable_installs.paths_in(prefix):
         if _is_source(path, original, root):
-            own = os.path.normpath(os.path.join(root, os.path.relpath(os.path.realpath(path), original)))
-            is_package = os.path.exists(f"{own}/__init__.py") or os.path.isfile(own)
-            if (os.path.dirname(own) if is_package else own) not in searched:
+            in_worktree = os.path.normpath(os.path.join(root, os.path.relpath(os.path.realpath(path), original)))
+            # Python searches PYTHONPATH first, so the editable install does no harm if PYTHONPATH finds the worktree's
+            # version. The install names either a package or the directory that contains the package.
+            is_package = os.path.exists(f"{in_worktree}/__init__.py") or os.path.isfile(in_worktree)
+            if (os.path.dirname(in_worktree) if is_package else in_worktree) not in searched:
                 return True
     return False
 
 
 def _is_source(path: str, original: str, root: str) -> bool:
-    """Does it lead to something of the original's that is no installed package, and that the worktree has too?"""
+    """Return true if the absolute ``path`` resolves to source code in ``original`` that ``root`` has too.
+
+    An installed package does not count as source code.
+    """
     real = os.path.realpath(path)
     if not path.startswith("/") or layout.root_around(real) != original:
         return False
@@ -140,7 +162,10 @@ def _is_source(path: str, original: str, root: str) -> bool:
 
 
 def _package_links(root: str) -> Iterator[str]:
-    """Those in the ``node_modules`` that Node finds from ``root``, which may be that of a checkout around it."""
+    """Yield the symlinks in the nearest ``node_modules`` at or above ``root``.
+
+    That directory may belong to a checkout that contains ``root``.
+    """
     folders = (f"{above}/node_modules" for above in layout.upwards(root))
     if modules := next(filter(os.path.isdir, folders), ""):
         with suppress(OSError):

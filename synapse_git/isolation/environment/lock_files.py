@@ -1,4 +1,4 @@
-"""Lock files: what each one installs, by which command, and whether that install is out of date."""
+"""Check whether installed dependencies match their lock files, and build the command that installs them."""
 
 from __future__ import annotations
 
@@ -10,25 +10,26 @@ from fnmatch import fnmatchcase
 from synapse_git.base import files, package_managers, repo_paths, texts
 from synapse_git.isolation.environment.ignored_files import Environment
 
-# What an install touches in its directory. Caches such as node_modules/.vite change without one.
+# The entries that an install touches in its directory. Their times show when it ran. Caches such as node_modules/.vite
+# are not listed, because they change without an install.
 _INSTALLED = ("*", ".bin", ".package-lock.json", ".modules.yaml", ".yarn-*", "lib/*/site-packages")
-# Some installers write the lock file last.
+# Some installers write the lock file last. A lock file that is at most this much newer belongs to the same install.
 _SAME_INSTALL_S = 0.5
-# A lock file there is the input of a test, or belongs to a copy of another project.
+# A lock file at such a path is the input of a test, or belongs to a copy of another project.
 _NEVER_INSTALLED = ("*fixture*/*", "*/test*data/*", "*/vendor/*", "*/node_modules/*")
 
 
 def needs_install(path: str) -> bool:
-    """Has the file an `install_command`, and is it no test's fixture?"""
+    """Return true if `install_command` knows this file, and the file is not a test fixture or vendored."""
     if package_managers.installing_from(path) is None:
         return False
     return not any(fnmatchcase(f"/{path.lower()}", pattern) for pattern in _NEVER_INSTALLED)
 
 
 def install_command(root: str, lock: str, *, is_shared: bool = False) -> str:
-    """The command that installs from ``lock``, to be typed in the checkout's top directory ``root``.
+    """Return the shell command that installs from ``lock``, to be run in the checkout's top directory ``root``.
 
-    ``is_shared``: other agents may be using the installed packages.
+    Pass ``is_shared`` if other agents may be using the installed packages.
     """
     project, name = os.path.split(lock)
     manager = package_managers.installing_from(lock)
@@ -37,7 +38,7 @@ def install_command(root: str, lock: str, *, is_shared: bool = False) -> str:
     command = manager.install.format(file=name)
     if is_shared:
         command = manager.shared_install or command
-    # Go would empty a `vendor` directory that another tool has filled.
+    # Use Go's vendoring command only if Go has created `vendor`. It would empty a directory that another tool filled.
     if os.path.isfile(os.path.join(root, project, "vendor/modules.txt")):
         command = manager.vendored_install or command
     return f"(cd {texts.shell(f'./{project}')} && {command})" if project else command
@@ -46,9 +47,11 @@ def install_command(root: str, lock: str, *, is_shared: bool = False) -> str:
 def notes(
     original: str, environment: Environment, arrived: Collection[str], differing: Collection[str]
 ) -> Iterator[str]:
-    """Name the dependencies and virtualenvs in ``arrived`` that may not match the copy's lock file.
+    """Yield a note for each copied dependency or virtualenv that may not match the lock file in the checkout's copy.
 
-    ``differing``: the files that ``original`` has in another version than the copy.
+    Args:
+        arrived: the paths that were copied from ``original``.
+        differing: the files whose versions differ between ``original`` and the copy.
     """
     for path in (*environment.virtualenvs, *environment.dependencies):
         if path not in arrived:
@@ -65,7 +68,7 @@ def notes(
 
 
 def note_after_pull(root: str, changed: Collection[str]) -> str:
-    """Say what to install after new commits have changed these files; '' if none is a lock file."""
+    """Return a note on what to install after new commits have changed these files, or '' if none is a lock file."""
     locks = [path for path in sorted(changed) if needs_install(path) and os.path.exists(f"{root}/{path}")]
     if not locks:
         return ""
@@ -75,13 +78,13 @@ def note_after_pull(root: str, changed: Collection[str]) -> str:
 
 
 def of_installed(environment: Environment) -> set[str]:
-    """List the lock files from which the dependencies and virtualenvs may come. They need not exist."""
+    """List the lock files from which the dependencies and virtualenvs may come. The files need not exist."""
     installed = (*environment.virtualenvs, *environment.dependencies)
     return {lock for path in installed for lock in _locks_of(environment, path)}
 
 
 def newer_than_installed(root: str, environment: Environment) -> Iterator[str]:
-    """The lock files of a checkout that were written after their last install."""
+    """Yield the lock files of a checkout that were written after their last install."""
     for path in (*environment.virtualenvs, *environment.dependencies):
         for lock in _locks_of(environment, path):
             if _is_older(root, environment, path, lock):
@@ -89,7 +92,7 @@ def newer_than_installed(root: str, environment: Environment) -> Iterator[str]:
 
 
 def _locks_of(environment: Environment, path: str) -> list[str]:
-    """The lock files from which ``path`` may be installed. They need not exist."""
+    """List the lock files from which ``path`` may have been installed. The files need not exist."""
     project, name = os.path.split(path)
     if project.endswith("vendor"):  # as in vendor/bundle
         project, name = os.path.split(project)
@@ -103,6 +106,7 @@ def _locks_of(environment: Environment, path: str) -> list[str]:
 
 
 def _is_older(root: str, environment: Environment, path: str, lock: str) -> bool:
+    """Return true if the packages at ``path`` were installed before ``lock`` was last written."""
     locked_at = files.written_at(f"{root}/{lock}")
     if not locked_at:
         return False

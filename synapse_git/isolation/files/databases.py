@@ -1,4 +1,7 @@
-"""Copy SQLite databases by their backup call. A copy of the file would lack what is still in the log, or be torn."""
+"""Copy SQLite databases with SQLite's backup API.
+
+A plain copy of the file would lack the data that is still in the write-ahead log, or could catch a write halfway.
+"""
 
 from __future__ import annotations
 
@@ -13,22 +16,25 @@ from synapse_git.base import files
 from synapse_git.base.sqlite_files import SIDECARS, is_database
 from synapse_git.isolation.files import mirror
 
-# The header has a 2 there for a database with a write-ahead log.
+# This byte of the file header is 2 if the database uses a write-ahead log.
 _WRITE_VERSION = slice(18, 19)
 _PATIENCE_S = 2.0
 
 
 class NotCopied(Exception):
-    """The database is locked or damaged. The text says which."""
+    """The error for a database that is locked or damaged. The message says which."""
 
 
 def is_sidecar(path: str) -> bool:
-    """Is it a log or an index that SQLite keeps beside a database?"""
+    """Return true if ``path`` is a log or index file that SQLite keeps beside a database, such as ``app.db-wal``."""
     return path.endswith(SIDECARS) and is_database(path.rpartition("-")[0])
 
 
 def copy(source: str, target: str) -> None:
-    """Does nothing if neither has changed since the last call. Raises: NotCopied, OSError."""
+    """Copy the database ``source`` to ``target``, unless neither has changed since the last call.
+
+    Raises: NotCopied, OSError.
+    """
     source = os.path.realpath(source)
     written_ns = _last_written_ns(source)
     with suppress(FileNotFoundError):
@@ -46,8 +52,9 @@ def copy(source: str, target: str) -> None:
 
 
 def _back_up(source: str, target: str) -> None:
-    """A reader would leave log files beside a database that nobody has open, so that one is read without locks."""
     uses_log = files.read(source, _WRITE_VERSION.stop)[_WRITE_VERSION] == b"\2"
+    # If a database uses a write-ahead log and has no log files, nobody has it open. A normal reader would leave log
+    # files beside it. So read it without locks, and read it again normally if it has changed meanwhile.
     if uses_log and not _has_sidecars(source):
         before = files.stamp(source)
         _read_into(source, "immutable=1", target)
@@ -60,7 +67,7 @@ def _read_into(source: str, option: str, target: str) -> None:
     deadline = time.monotonic() + _PATIENCE_S
 
     def check_deadline(status: int, *_: int) -> None:
-        """Python would retry for ever."""
+        """Give up on a locked database after the deadline. Python's `backup` would retry for ever."""
         if status in (sqlite3.SQLITE_BUSY, sqlite3.SQLITE_LOCKED) and time.monotonic() > deadline:
             raise NotCopied("it is locked")
 
@@ -87,6 +94,6 @@ def _has_sidecars(database: str) -> bool:
 
 
 def _remove(database: str) -> None:
-    """SQLite would apply an old log to the new copy."""
+    """Remove a database and its log files. SQLite would otherwise apply an old log to the new copy."""
     for suffix in ("", *SIDECARS):
         mirror.remove(database + suffix)

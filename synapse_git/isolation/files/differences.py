@@ -1,4 +1,4 @@
-"""Which files two checkouts of one project have in different versions, committed or not."""
+"""Find the files whose versions differ between two checkouts of one project, committed or not."""
 
 from __future__ import annotations
 
@@ -14,28 +14,35 @@ _TIMEOUT_S = 600.0
 
 
 def between(original: str, root: str) -> set[str]:
-    """Without ignored files. The two may be different clones. Raises: CheckoutError."""
+    """Return the files that differ between the checkouts ``original`` and ``root``. Ignored files are not compared.
+
+    The checkouts may be different clones. Raises: CheckoutError.
+    """
     env = git.scrubbed(os.environ)
     commands = [["-C", top, *words] for words in (_STATUS, ("ls-files", "--stage", "-z")) for top in (original, root)]
-    questions = [git.GitProcess(words, env) for words in commands]
+    processes = [git.GitProcess(words, env) for words in commands]
     try:
         with git.deadline(_TIMEOUT_S):
-            answers = [os.fsdecode(question.result()).split("\0")[:-1] for question in questions]
+            outputs = [os.fsdecode(process.result()).split("\0")[:-1] for process in processes]
     finally:
-        for question in questions:
-            question.cancel()
-    our_status, their_status, our_index, their_index = answers
-    changed = {row[3:] for row in (*our_status, *their_status) if not row.endswith("/")}
-    in_index = {row.partition("\t")[2] for row in {*our_index} ^ {*their_index}}
-    return (in_index - changed) | {path for path in changed if not _are_equal(f"{original}/{path}", f"{root}/{path}")}
+        for process in processes:
+            process.cancel()
+    original_status, root_status, original_index, root_index = outputs
+    changed = {row[3:] for row in (*original_status, *root_status) if not row.endswith("/")}
+    differing_in_index = {row.partition("\t")[2] for row in {*original_index} ^ {*root_index}}
+    # Compare a file on disk only if it has uncommitted changes. For all other files, the index entries decide.
+    return (differing_in_index - changed) | {
+        path for path in changed if not _are_equal(f"{original}/{path}", f"{root}/{path}")
+    }
 
 
 def of_commits(root: str, old: str, new: str) -> set[str]:
-    """Raises: CheckoutError."""
+    """Return the files that differ between the commits ``old`` and ``new``. Raises: CheckoutError."""
     return {*git.output(root, "diff-tree", "-r", "-z", "--name-only", "--no-renames", old, new, "--").split("\0")[:-1]}
 
 
 def _are_equal(first: str, second: str) -> bool:
+    """Return true if the files are equal apart from line endings, or both missing. Huge files never count as equal."""
     try:
         if max(os.path.getsize(first), os.path.getsize(second)) > _MAX_COMPARED_BYTES:
             return False

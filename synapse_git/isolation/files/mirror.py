@@ -1,7 +1,8 @@
-"""Make files in a directory of ours equal to others, and touch only those that differ.
+"""Make files in a target directory equal to their sources, and touch only the files that differ.
 
-A command may have left anything in that directory, also links into the original. So nothing here follows a link in
-the target, or writes into an existing file. Every function may raise `OSError`.
+The target is a directory that we manage, such as a private copy of a checkout. A command that ran there may have left
+anything behind, including links into the original checkout. So no function here follows a link in the target, or writes
+into an existing file. Every function may raise `OSError`.
 """
 
 from __future__ import annotations
@@ -14,16 +15,20 @@ from typing import NamedTuple
 
 from synapse_git.base import file_system, files
 
-# What tools keep among the dependencies for one checkout. Each checkout has its own.
+# Caches that tools keep among the dependencies. They are valid for one checkout only, so each checkout has its own.
 CACHES = frozenset((".cache", ".vite", ".vite-temp", ".vitest", ".tmp", "__pycache__"))
 
 
 class Rules(NamedTuple):
-    """How `copy_tree` treats what it finds.
+    """The options of `copy_tree`.
 
-    ``retarget``: from the path of a link in the source and its target there, the target that it gets.
-    ``rewrite``: for the files that name absolute paths. ``on_entry`` is called for each entry. ``skipped``: names.
-    ``keeps_hard_links``: a file that has several names gets one more instead of a copy.
+    Attributes:
+        retarget: takes the path of a symlink in the source and the link's target. Returns the target for the copied
+            link.
+        rewrite: transforms the content of the files that contain absolute paths, such as the scripts in ``.bin``.
+        on_entry: is called for each directory entry that is copied or checked.
+        skipped: the names of entries that are neither copied nor removed.
+        keeps_hard_links: if true, a file that already has several hard links is linked once more instead of copied.
     """
 
     retarget: Callable[[str, str], str]
@@ -40,7 +45,7 @@ def copy_tree(source: str, target: str, rules: Rules) -> None:
         present = {entry.name: entry for entry in listing}
     with os.scandir(source) as listing:
         entries = [entry for entry in listing if entry.name not in rules.skipped]
-    names_paths = source.endswith(("/.bin", "/.bundle"))
+    files_contain_paths = source.endswith(("/.bin", "/.bundle"))
     for entry in entries:
         rules.on_entry()
         path, existing = f"{target}/{entry.name}", present.pop(entry.name, None)
@@ -51,7 +56,7 @@ def copy_tree(source: str, target: str, rules: Rules) -> None:
                 copy_tree(entry.path, path, rules)
             elif not entry.is_file():
                 remove(path)
-            elif names_paths or entry.name.startswith(".pnpm-workspace-state"):
+            elif files_contain_paths or entry.name.startswith(".pnpm-workspace-state"):
                 put_file(path, rules.rewrite(read(entry.path)), stat.S_IMODE(entry.stat().st_mode))
             elif not existing or _stamp(existing.stat(follow_symlinks=False)) != _stamp(entry.stat()):
                 if existing:
@@ -65,7 +70,7 @@ def copy_tree(source: str, target: str, rules: Rules) -> None:
 
 
 def is_copy(source: str, target: str) -> bool:
-    """Is ``target`` as `copy_file` has made it, and ``source`` unchanged since?"""
+    """Return true if `copy_file` has copied ``source`` to ``target``, and neither file has changed since."""
     status = os.stat(source)
     try:
         return _stamp(os.lstat(target)) == _stamp(status)
@@ -74,14 +79,17 @@ def is_copy(source: str, target: str) -> bool:
 
 
 def copy_file(source: str, target: str) -> None:
-    """It keeps its modification time, by which the next call knows it."""
+    """Copy a file, unless the copy is up to date.
+
+    The copy gets the source's modification time, by which the next call recognises it.
+    """
     if not is_copy(source, target):
         remove(target)
         _copy(source, target, os.stat(source))
 
 
 def put_file(target: str, content: bytes, permissions: int) -> bool:
-    """Returns whether it had to be written."""
+    """Make ``target`` a file with this content and these permissions. Return true if it had to be written."""
     with suppress(OSError):
         if files.holds(target, content, permissions):
             return False
@@ -101,7 +109,10 @@ def put_link(path: str, target: str) -> None:
 
 
 def put_hard_link(path: str, source: str) -> None:
-    """Both are in our directory. Where the file system has no hard links, it is a copy."""
+    """Make ``path`` a hard link to ``source``, or a copy if the file system has no hard links.
+
+    Both paths must be in the target directory.
+    """
     remove(path)
     try:
         os.link(source, path)
@@ -110,7 +121,7 @@ def put_hard_link(path: str, source: str) -> None:
 
 
 def read(path: str) -> bytes:
-    """All of a regular file."""
+    """Return the whole content of a regular file."""
     return files.read(path, os.stat(path).st_size + 1)
 
 
@@ -121,7 +132,7 @@ def make_directory(path: str) -> None:
 
 
 def make_empty(path: str) -> None:
-    """Have an empty directory there."""
+    """Make ``path`` an empty directory, whatever is there now."""
     make_directory(path)
     os.chmod(path, stat.S_IRWXU)
     for name in os.listdir(path):
@@ -129,7 +140,7 @@ def make_empty(path: str) -> None:
 
 
 def make_parents(root: str, path: str) -> str:
-    """Have real directories above the relative ``path``. Returns its full path."""
+    """Make each parent of the relative ``path`` a real directory, not a symlink. Return the full path."""
     for name in path.split("/")[:-1]:
         root = f"{root}/{name}"
         make_directory(root)
@@ -144,7 +155,7 @@ def is_directory(path: str) -> bool:
 
 
 def remove(path: str) -> None:
-    """Have nothing there. Read-only directories, such as Go's modules, go too."""
+    """Remove whatever is at ``path``, even read-only directories such as Go's modules."""
     if not is_directory(path):
         with suppress(FileNotFoundError):
             os.unlink(path)
@@ -154,7 +165,7 @@ def remove(path: str) -> None:
 
 
 def remove_below(root: str, path: str) -> None:
-    """`remove` for a relative path. Like Git, it also removes the directories that this leaves empty."""
+    """Remove the relative ``path`` below ``root``. Like Git, also remove the directories that this leaves empty."""
     names = path.split("/")
     parents = ["/".join([root, *names[:depth]]) for depth in range(1, len(names))]
     if all(map(is_directory, parents)):
@@ -169,7 +180,10 @@ def _stamp(status: os.stat_result) -> tuple[int, int, int]:
 
 
 def _link_again(entry: os.DirEntry[str], target: str) -> bool:
-    """False for a file with a single name, and across mounts."""
+    """Hard-link ``target`` to a file that already has several links, and return true on success.
+
+    Return false if the file has a single link, or if linking fails, as it does across mounts.
+    """
     if entry.stat().st_nlink < 2:
         return False
     try:

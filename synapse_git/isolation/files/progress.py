@@ -1,4 +1,4 @@
-"""Say what is being copied, and how far that is."""
+"""Report which directory is being copied, and how many files are done."""
 
 from __future__ import annotations
 
@@ -7,13 +7,13 @@ from collections.abc import Callable
 from synapse_git.base import repo_paths
 
 Progress = Callable[[str], None]
-"""Gets a line that replaces the one before."""
+"""A callback that shows a status line in place of the previous line."""
 
 _FILES_PER_REPORT = 500
 
 
 class FileCounter:
-    """Call it for each file below ``path``."""
+    """A callable that counts the files copied below ``path`` and reports progress. Call it once for each file."""
 
     def __init__(self, path: str, progress: Progress) -> None:
         self._path = path
@@ -28,4 +28,4 @@ class FileCounter:
 
 
 def silent(_: str) -> None:
-    """A `Progress` for work that is quick."""
+    """Show nothing. Use this as the `Progress` of a quick task."""

@@ -1,4 +1,4 @@
-"""Turn paths that lead into the original checkout into those of its copy."""
+"""Rewrite paths into a checkout (the "original") so that they point into a copy of that checkout."""
 
 from __future__ import annotations
 
@@ -8,14 +8,18 @@ from collections.abc import Iterator, Mapping
 
 from synapse_git.base import hub_process, layout, repo_paths
 
-# What may stand before and after a path in a text: it is no part of a longer name.
+# The characters around a path in a text must show that it is not part of a longer name. So `/src/app` matches in
+# `/src/app/x`, but not in `/src/app2` or `/usr/src/app`.
 _BEFORE, _AFTER = r"(?<![\w.~-])", r"(?![^/\s:;,'\"`?)\]}<>])"
 
 _HOME_SPELLINGS = ("~", "$HOME", "${HOME}")
 
 
 class Relocation:
-    """``moves``: absolute directories, each with the one that takes its place. The longest that fits counts."""
+    """A mapping from old directories to new directories, which can be applied to paths and texts.
+
+    ``moves`` maps each absolute directory to its replacement. If several directories match, the longest wins.
+    """
 
     def __init__(self, moves: Mapping[str, str]) -> None:
         self.moves = dict(sorted(moves.items(), key=lambda move: -len(move[0])))
@@ -25,7 +29,10 @@ class Relocation:
         return Relocation({**self.moves, **more})
 
     def path(self, path: str) -> str:
-        """An absolute path, which may also get there through links. Any other stays as it is."""
+        """Return the new location of an absolute path that leads into a moved directory, directly or through symlinks.
+
+        Any other path is returned unchanged.
+        """
         if path.startswith("/"):
             for spelling in _spellings(path):
                 for old, new in self.moves.items():
@@ -34,7 +41,10 @@ class Relocation:
         return path
 
     def path_if_there(self, path: str) -> str:
-        """A program that only the original has, such as an ignored toolchain, stays in use."""
+        """Return the new location of ``path`` if something exists there, and otherwise ``path``.
+
+        A program that only the original has, such as an ignored toolchain, thus stays in use.
+        """
         moved = self.path(path)
         return moved if os.path.exists(moved) else path
 
@@ -44,31 +54,40 @@ class Relocation:
         return self._pattern.sub(lambda match: self.moves[match[1]], text)
 
     def content(self, content: bytes) -> bytes:
-        """A binary file stays as it is."""
+        """Rewrite the paths in a file's content. Binary content is returned unchanged."""
         return content if b"\0" in content else os.fsencode(self.text(os.fsdecode(content)))
 
 
 def _spellings(path: str) -> Iterator[str]:
+    """Yield ``path`` normalised, then with the symlinks in its parents resolved, then with all symlinks resolved."""
     yield os.path.normpath(path)
     yield os.path.normpath(os.path.join(os.path.realpath(os.path.dirname(path)), os.path.basename(path)))
     yield os.path.realpath(path)
 
 
 def of_sources(relocation: Relocation, original: str) -> Relocation:
-    """A linked worktree often uses the main checkout's environment, whose sources are then the wrong ones too."""
+    """Extend ``relocation`` so that paths into the main checkout also move to the copy of ``original``.
+
+    If ``original`` is a linked worktree, it often uses the main checkout's virtualenv or dependencies. Those point to
+    the main checkout's sources, which the copy must not use either.
+    """
     common_dir = layout.common_dir(layout.git_dir_of(original))
     main_root = os.path.realpath(common_dir).removesuffix("/.git")
     return relocation.with_moves({main_root: relocation.path(original)})
 
 
 def between(original: str, copy: str, env: Mapping[str, str]) -> Relocation:
-    """``original`` has no links in it. The shell may know it by another name, which then moves too."""
+    """Return the relocation from ``original``, a path without symlinks, to ``copy``.
+
+    The shell may know the original by another name, through a symlink in ``$PWD`` or as ``~/project``. Those names are
+    relocated too.
+    """
     spellings = (above for above in repo_paths.upwards(env.get("PWD", "")) if above.startswith("/"))
     aliases = [above for above in spellings if os.path.realpath(above) == original]
     names = [original, *aliases]
     home = hub_process.home(env).rstrip("/")
     in_home = [name.removeprefix(home) for name in names if name.startswith(f"{home}/")]
     names += [start + rest for rest in in_home for start in _HOME_SPELLINGS]
-    # A worktree may lie inside the original. Paths that lead into it already must stay as they are.
+    # The copy may be a worktree inside the original. A path that already leads into the copy must not be moved again.
     names += [name + copy.removeprefix(original) for name in names if repo_paths.covers(original, copy)]
     return Relocation(dict.fromkeys(names, copy))

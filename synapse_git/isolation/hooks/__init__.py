@@ -1,1 +1,1 @@
-"""Run the project's pre-commit hook in a private copy, where it finds no other writer's lines."""
+"""Run the project's pre-commit hook in a private copy that lacks everybody else's uncommitted changes."""

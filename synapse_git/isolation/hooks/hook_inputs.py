@@ -1,4 +1,9 @@
-"""Choose the files outside the commit that a hook may read: the person's untracked files, and build output."""
+"""Choose the files outside the commit that the pre-commit hook may need to read.
+
+The hook runs in a private copy of the checkout. That copy has the commit's files and the usual "carried" (copied)
+files, such as dependencies and ``.env``. A hook may also read the user's untracked files or ignored build output.
+`HookInputs.widen` adds those, up to a size limit.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +23,7 @@ from synapse_git.isolation.environment import foreign_output, ignored_files
 from synapse_git.isolation.environment.ignored_files import Environment
 from synapse_git.languages import parsers
 
-# Tools take such files as settings, although they are code: `.prettierrc.js`, `eslint.config.mjs`.
+# Files such as `.prettierrc.js` and `eslint.config.mjs` are code, but tools read them as settings.
 _TOOL_SETTINGS = re.compile(r"\..*|.*\.config\.\w+")
 
 
@@ -27,17 +32,19 @@ class _Size(NamedTuple):
     size_bytes: int
 
 
-# One file or folder may take half of each, so that a huge one leaves room for the others.
+# Limits on the added files. One file or folder may use only half of a limit, so that a huge one leaves room for others.
 _MOST_UNTRACKED = _Size(2_000, 50 << 20)
 _MOST_IGNORED = _Size(10_000, 200 << 20)
 
 
 class HookInputs:
-    """What the copy gets besides the commit. ``present``: the paths that it has already.
+    """The extra files that the copy gets besides the commit. Methods may raise `CheckoutError`.
 
-    After `widen`, ``compiled`` lists the chosen files that were built from others' changes, for the caller to remove.
-    ``left_out`` lists the person's untracked code, and the other untracked files beyond the limit.
-    Methods may raise `CheckoutError`.
+    ``present`` lists the paths that the copy already has. `widen` fills in the attributes.
+
+    Attributes:
+        compiled: the chosen files that were built from others' changes. The caller must remove them from the copy.
+        left_out: the user's untracked code, and the other untracked files that exceed the limit.
     """
 
     def __init__(self, commit: StagedCommit, present: Collection[str]) -> None:
@@ -49,7 +56,7 @@ class HookInputs:
         self._present = present
 
     def widen(self, environment: Environment) -> Environment:
-        """Add the files to those that every private copy has."""
+        """Return ``environment``, the files that every private copy gets, with the hook's inputs added."""
         carried = {*environment.carried}
         chosen = [*self._choose_untracked(carried), *self._choose_output(environment.ignored - carried, carried)]
         folders = {path for path in chosen if os.path.isdir(f"{self._root}/{path}")}
@@ -63,7 +70,7 @@ class HookInputs:
         if not untracked:
             return []
         requested = {*untracked}.intersection(ignored_files.listed_for_copies(self._root))
-        # Code stays out, since the commit must work without it.
+        # Leave out untracked code, since the commit must work without it.
         data = [path for path in untracked if path not in requested and not _is_code(path)]
         fitting = _within_limit(self._root, data, _MOST_UNTRACKED)
         self.left_out = [path for path in untracked if path not in requested and path not in fitting]
@@ -77,39 +84,42 @@ class HookInputs:
         return [*fitting]
 
     def _untracked(self) -> Iterator[str]:
-        """List the person's files that the commit lacks."""
-        of_agents = set()
+        """Yield the untracked files that the commit lacks, except those that certainly only agents have written."""
+        written_by_agents = set()
         for file in self._changed:
             if all(owner.agents and not owner.is_doubtful for owner in file.owners):
-                of_agents.add(index.argument(file.path))
+                written_by_agents.add(index.argument(file.path))
         listed = self._commit.private.git("ls-files", "-z", "--others", "--exclude-standard")
         for path in os.fsdecode(listed).split("\0")[:-1]:
-            if path not in of_agents and path not in self._present:
+            if path not in written_by_agents and path not in self._present:
                 yield path.rstrip("/")
 
     def _compiled_from_others(self, built: Mapping[str, Iterable[str]]) -> Iterator[str]:
-        """Select the files that are named after a source with others' changes, and were written since those began.
+        """Yield the files in ``built`` that were probably compiled from changes that are not part of the commit.
 
-        ``built``: the files in each ignored folder. A file that is ignored by itself is its own key.
+        Such a file is named after a source that somebody else has changed, and was written after those changes began.
+
+        ``built`` maps each ignored folder to the files in it. A single ignored file is its own key.
         """
-        sources = defaultdict[str, dict[str, float]](dict)
+        sources_by_stem = defaultdict[str, dict[str, float]](dict)
         for file in self._changed:
             source = index.argument(file.path)
             if file.others(self._commit.chosen) and not source.endswith(foreign_output.PROSE):
                 stem = os.path.splitext(os.path.basename(source))[0]
-                sources[stem][source] = file.state.since
+                sources_by_stem[stem][source] = file.state.since
         for top, paths in built.items():
             for path in paths:
-                stems = sources.keys() & foreign_output.stems(os.path.basename(path))
-                namesakes = (entry for stem in stems for entry in sources[stem].items())
+                stems = sources_by_stem.keys() & foreign_output.stems(os.path.basename(path))
+                namesakes = (entry for stem in stems for entry in sources_by_stem[stem].items())
                 changed_at = [since for source, since in namesakes if self._is_same_package(source, top, path)]
                 if changed_at and files.written_at(f"{self._root}/{path}") >= min(changed_at):
                     yield path
 
     def _is_same_package(self, source: str, top: str, output: str) -> bool:
-        """Can ``output``, which lies in the ignored ``top``, be built from the package of ``source``?
+        """Return true if ``output``, which is in the ignored path ``top``, may be built from the package of ``source``.
 
-        Each package of a monorepo has an `index.ts`, and `core/dist/index.js` says nothing about the one in `web`.
+        Equal names are not enough. In a monorepo, each package has an `index.ts`, and `core/dist/index.js` is not built
+        from `web/index.ts`.
         """
         beside_output = os.path.dirname(top)
         if not repo_paths.covers(beside_output, source):
@@ -126,7 +136,8 @@ class HookInputs:
 def _has_manifest(folder: str) -> bool:
     try:
         return any(map(package_managers.is_manifest, os.listdir(folder)))
-    except OSError:  # the others may have deleted the folder
+    except OSError:
+        # Somebody else's changes may have deleted the folder.
         return False
 
 
@@ -136,7 +147,10 @@ def _is_code(path: str) -> bool:
 
 
 def _within_limit(root: str, paths: Iterable[str], limit: _Size) -> dict[str, list[str]]:
-    """Select the files and whole folders that fit, those near the root first. Each comes with the files in it."""
+    """Select the files and whole folders that fit into ``limit``, starting with those nearest to the root.
+
+    Return a mapping from each selected path to the files that it contains.
+    """
     chosen = {}
     entries_left, bytes_left = limit
     for path in sorted(paths, key=lambda path: (path.count("/"), path)):
@@ -152,22 +166,25 @@ def _within_limit(root: str, paths: Iterable[str], limit: _Size) -> dict[str, li
 
 
 def _measure(root: str, top: str, room: _Size) -> tuple[list[str], _Size] | None:
-    """List the files at ``top``. None as soon as they exceed ``room``, or for another repository. Raises: OSError."""
-    found, waiting = [], [top]
+    """Return the files at or below ``top``, and their total size. Raises: OSError.
+
+    Return None as soon as they exceed ``room``, or if ``top`` contains another repository.
+    """
+    file_paths, pending = [], [top]
     entries, size_bytes = 1, 0
-    while waiting:
-        path = waiting.pop()
-        # A link at the top is copied as what it leads to.
+    while pending:
+        path = pending.pop()
+        # If `top` itself is a symlink, its target is copied, so measure the target.
         status = os.stat(f"{root}/{path}", follow_symlinks=path == top)
         if stat.S_ISDIR(status.st_mode):
             names = os.listdir(f"{root}/{path}")
             entries += len(names)
             if ".git" in names or entries > room.entries:
                 return None
-            waiting += [f"{path}/{name}" for name in names]
+            pending += [f"{path}/{name}" for name in names]
         else:
-            found.append(path)
+            file_paths.append(path)
             size_bytes += status.st_size
             if size_bytes > room.size_bytes:
                 return None
-    return found, _Size(entries, size_bytes)
+    return file_paths, _Size(entries, size_bytes)

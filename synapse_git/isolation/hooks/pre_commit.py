@@ -1,6 +1,7 @@
-"""Run the pre-commit hook in the private copy, and take over its fixes.
+"""Run the pre-commit hook in a private copy of the checkout, and apply its fixes to the checkout and commit.
 
-In the checkout, hook managers would hide the other writers' lines meanwhile. Some put them back in the wrong place.
+If the hook ran in the shared checkout, a hook manager would hide the other agents' uncommitted lines while it runs.
+Some managers then put those lines back in the wrong place.
 """
 
 from __future__ import annotations
@@ -32,9 +33,9 @@ _IDENTITY = re.compile(r"(.*) <(.*)> (.*)")
 def run(
     here: Checkout, commit: StagedCommit, progress: AbstractContextManager[Progress], say: Callable[[str], None]
 ) -> HookResult | None:
-    """Run the hook. Its verdict is final. None if no copy can be made. ``say`` shows a note.
+    """Run the hook and return its result, which is final. Return None if no private copy can be made.
 
-    Only for the main thread. Raises: CheckoutError.
+    ``say`` shows a note to the user. Call this only from the main thread. Raises: CheckoutError.
     """
     with ExitStack() as stack:
         stack.callback(places.remove_old, commit.env)
@@ -53,13 +54,14 @@ def run(
 
 
 def _run_in(copy: HookCopy, commit: StagedCommit, say: Callable[[str], None], *, may_repeat: bool = True) -> HookResult:
+    """Run the hook in the copy and apply its fixes. With ``may_repeat``, a failed hook may be run once more."""
     status = _execute(copy.command, _variables_from_git(commit))
     all_staged = copy.staged_entries()
     staged = {path: entry for path, entry in all_staged.items() if copy.may_commit(path)}
     fixes = copy.fixes(staged)
     if cleared := [fix.path for fix in fixes if _is_cleared(fix, status)]:
         return HookResult(status or 1, cleared=cleared, left_out=copy.left_out())
-    # A hook that fails may still write a report, which is no fix.
+    # A failing hook may create a file, such as a report. If it has changed no existing file, it has fixed nothing.
     if status and not any(fix.before for fix in fixes):
         return HookResult(status, left_out=copy.left_out())
     merged = write_back.apply(commit, fixes, staged)
@@ -68,7 +70,9 @@ def _run_in(copy: HookCopy, commit: StagedCommit, say: Callable[[str], None], *,
         fixed_parts = {part.file.path for part in commit.parts}.intersection(fix.path for fix in fixes)
         if written or not fixed_parts or not may_repeat:
             return HookResult(status, written, left_out=copy.left_out())
-        # The checkout cannot take these fixes, so each repeat of the command would fail in the same way.
+        # The hook has fixed committed files and failed, but none of the fixes could be written to the checkout. If the
+        # user repeated the commit, it would fail in the same way. So stage the fixes in the copy and run the hook
+        # again.
         say("the pre-commit hook runs again, with its fixes staged")
         copy.stage(fixed_parts - copy.unstaged)
         return _run_in(copy, commit, say, may_repeat=False)
@@ -79,7 +83,11 @@ def _run_in(copy: HookCopy, commit: StagedCommit, say: Callable[[str], None], *,
 
 
 def _is_cleared(fix: Fix, status: int) -> bool:
-    """A generator clears its output first, and a script may go on after its failure."""
+    """Return true if the hook has emptied the file, or has deleted it and failed.
+
+    That is damage and not a fix: a generator clears its output first, and may then fail. An emptied file counts even if
+    the hook succeeds, because a script may continue after the generator's failure.
+    """
     return fix.empties_file or bool(status and not fix.after)
 
 
@@ -91,7 +99,7 @@ def _mention_omissions(merged: Sequence[MergedFix], dropped: Collection[str], sa
 
 
 def _variables_from_git(commit: StagedCommit) -> dict[str, str]:
-    """What `git commit` sets for its hooks."""
+    """Return the environment variables that `git commit` sets for its hooks."""
     variables = {"GIT_INDEX_FILE": ".git/index", "GIT_PREFIX": "", "GIT_EDITOR": ":"}
     printed = git.run(["-C", commit.work.tree.root, "var", "GIT_AUTHOR_IDENT"], commit.env)
     if author := _IDENTITY.match(os.fsdecode(printed)):
@@ -101,7 +109,12 @@ def _variables_from_git(commit: StagedCommit) -> dict[str, str]:
 
 
 def _execute(command: Launch, variables: dict[str, str]) -> int:
-    """Return the hook's exit status. Raises: OSError; KeyboardInterrupt, also if the hook has caught the signal."""
+    """Run the hook and return its exit status.
+
+    Raises:
+        OSError: if the hook cannot be started.
+        KeyboardInterrupt: after a signal, even if the hook has caught that signal.
+    """
     env = command.env | variables
     with forwarded() as signals:
         child = subprocess.Popen(

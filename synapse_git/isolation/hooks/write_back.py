@@ -1,4 +1,9 @@
-"""Bring a hook's fixes from the private copy into the checkout, around everybody else's lines."""
+"""Merge a pre-commit hook's fixes from the private copy into the checkout, keeping everybody else's changes.
+
+The hook has run in a copy that lacks the other agents' uncommitted lines, so its version of a file cannot simply
+replace the checkout's. Each fix is also announced to the edit history, which credits it to the "writers" (agents or the
+user) whose changes are being committed.
+"""
 
 from __future__ import annotations
 
@@ -28,7 +33,12 @@ _ATTEMPTS = 3
 
 
 class MergedFix(NamedTuple):
-    """``is_written``: the file has changed. ``is_complete``: it has all of the fix."""
+    """The outcome of merging one fix into the checkout.
+
+    Attributes:
+        is_written: the file in the checkout has changed.
+        is_complete: the file now has all of the fix.
+    """
 
     path: str
     is_written: bool
@@ -36,14 +46,22 @@ class MergedFix(NamedTuple):
 
 
 class _Credit(NamedTuple):
-    """``writers``: whose fix it is. ``staged``: the id of the version that the hook has staged, if any."""
+    """What the edit history needs to know about a fix.
+
+    Attributes:
+        writers: who is credited with the fix.
+        staged: the blob id of the version that the hook has staged, or ''.
+    """
 
     writers: tuple[Writer, ...]
     staged: str
 
 
 def apply(commit: StagedCommit, fixes: Sequence[Fix], staged: Mapping[str, TreeEntry | None]) -> list[MergedFix]:
-    """Merge each fix into its file, which is replaced in one step. ``staged``: by the hook. Raises: CheckoutError."""
+    """Merge each fix into its file in the checkout. Each file is replaced atomically.
+
+    ``staged`` has the index entries that the hook has staged. Raises: CheckoutError.
+    """
     tree = commit.work.tree
     writers = {part.file.path: _committed_writers(commit, [part]) for part in commit.parts}
     all_writers = _committed_writers(commit, commit.parts)
@@ -58,7 +76,8 @@ def apply(commit: StagedCommit, fixes: Sequence[Fix], staged: Mapping[str, TreeE
 
 
 def _committed_writers(commit: StagedCommit, parts: Sequence[Part]) -> tuple[Writer, ...]:
-    if isinstance(commit.work, TurnWork):  # there, the owners stand for turns
+    # When single turns (an agent's work on one prompt) are committed, a file's `owners` are turns and not writers.
+    if isinstance(commit.work, TurnWork):
         return ()
     owners = {owner for part in parts for owner in part.file.owners if commit.chosen(owner)}
     return tuple(sorted(owners, key=lambda owner: (owner.is_uncertain, owner.name)))
@@ -70,7 +89,8 @@ def _apply_with_retries(replacer: Replacer, tree: WorkingTree, fix: Fix, credit:
         try:
             return _apply(replacer, tree, fix, credit)
         except OSError as error:
-            # A retry would hide the message about a save that was kept under another name.
+            # Retry if somebody saved the file at the same time. But `Rescued` means that a competing save was kept
+            # under another name, and a retry would hide the message about that.
             may_retry = isinstance(error, replacing.ConcurrentWrite) and not isinstance(error, replacing.Rescued)
             if attempt == _ATTEMPTS or not may_retry:
                 raise CheckoutError(
@@ -84,30 +104,31 @@ def _apply(replacer: Replacer, tree: WorkingTree, fix: Fix, credit: _Credit) -> 
     if tree.is_beyond_link(fix.path):
         return MergedFix(fix.path, is_written=False, is_complete=False)
     full = tree.full(fix.path)
-    standing = replacing.snapshot(full)
+    snapshot = replacing.snapshot(full)
     current = hook_copy.read(full)
     merged, is_complete = _merged(fix, current)
     new_blob = blob_id(merged.content) if merged else ""
     unmerged = "" if is_complete else credit.staged
-    announced = AnnouncedFix(repo_paths.to_bytes(fix.path), credit.writers, standing.blob, new_blob, unmerged)
+    announced = AnnouncedFix(repo_paths.to_bytes(fix.path), credit.writers, snapshot.blob, new_blob, unmerged)
     hook_fixes.announce(tree.git_dir, announced)
     if merged == current:
         return MergedFix(fix.path, is_written=False, is_complete=is_complete)
-    if merged and stat.S_ISREG(merged.mode) and stat.S_ISREG(standing.mode):
-        merged = merged._replace(mode=_with_executable_bit(standing.mode, merged.mode))
+    if merged and stat.S_ISREG(merged.mode) and stat.S_ISREG(snapshot.mode):
+        merged = merged._replace(mode=_with_executable_bit(snapshot.mode, merged.mode))
     os.makedirs(os.path.dirname(full), exist_ok=True)
-    replacer.replace(full, standing, merged)
+    replacer.replace(full, snapshot, merged)
     return MergedFix(fix.path, is_written=True, is_complete=is_complete)
 
 
 def _merged(fix: Fix, current: NewFile | None) -> tuple[NewFile | None, bool]:
-    """The file with the fix, and whether that is all of it."""
+    """Return the ``current`` file with the fix merged in, and whether the whole fix could be merged."""
     before, after = fix.before, fix.after
     if current in (before, after):
         return after, True
     if not (before and after and current) or any(stat.S_ISLNK(file.mode) for file in (before, after, current)):
         return current, False
     text = fix_merge.merge(base=before.content, current=current.content, fixed=after.content)
+    # Drop the fix if merging it would give the file a syntax error.
     if not parsers.source(fix.path, text.content).is_valid and parsers.source(fix.path, current.content).is_valid:
         return current, False
     mode = current.mode if before.mode == after.mode else after.mode
@@ -115,9 +136,13 @@ def _merged(fix: Fix, current: NewFile | None) -> tuple[NewFile | None, bool]:
 
 
 def _with_executable_bit(mode: int, model: int) -> int:
-    """Keep a file's permissions, unless the hook has made it executable or the reverse."""
+    """Return ``mode``, changed only as needed to be executable exactly if ``model`` is.
+
+    A file thus keeps its permissions, unless the hook has set or cleared its executable bit.
+    """
     if mode & stat.S_IXUSR == model & stat.S_IXUSR:
         return mode
     if model & stat.S_IXUSR:
+        # Let everybody who may read the file execute it.
         return mode | (mode & 0o444) >> 2
     return mode & ~0o111

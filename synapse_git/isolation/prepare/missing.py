@@ -1,4 +1,8 @@
-"""What a linked worktree lacks of its original's environment. This only reads, so the hub may ask."""
+"""Find what a linked worktree lacks before tests can run there, such as dependencies or ``.env``.
+
+`synapse-git prepare` copies these files (the "environment") from another checkout (the "original"). This module only
+reads, so the hub (the background server) may call it too.
+"""
 
 from __future__ import annotations
 
@@ -18,9 +22,9 @@ from synapse_git.repo.settings import PREPARE_RUN
 
 
 def original_of(root: str, env: Mapping[str, str]) -> str:
-    """The real root of the checkout whose environment the one at ``root`` gets. Raises: CheckoutError.
+    """Return the real path of the checkout from which the worktree at ``root`` gets its environment, or '' if none.
 
-    It is the main checkout, or in a bare repository the worktree of the default branch. '' if there is none.
+    That is the main checkout or, in a bare repository, the worktree of the default branch. Raises: CheckoutError.
     """
     common_dir = layout.common_dir(layout.git_dir_of(root))
     main_root = checkout.work_tree(common_dir, env)
@@ -35,9 +39,10 @@ def original_of(root: str, env: Mapping[str, str]) -> str:
 
 
 def in_worktree(root: str, env: Mapping[str, str]) -> list[str]:
-    """In words, the most important first. Empty for a checkout that is no linked worktree. Raises: CheckoutError.
+    """List what the worktree at ``root`` lacks, as phrases for the user, with the most important first.
 
-    Files that `prepare` would copy but tests do not need, such as notes and editors' settings, do not count.
+    The list is empty if ``root`` is not a linked worktree. Files that `prepare` would copy but tests do not need, such
+    as notes and editors' settings, do not count. Raises: CheckoutError.
     """
     root = os.path.realpath(root)
     original = original_of(root, env)
@@ -52,29 +57,36 @@ def in_worktree(root: str, env: Mapping[str, str]) -> list[str]:
             needed.append(submodule.path)
     needed += environment.included
     lacking = [repo_paths.show(path) for path in dict.fromkeys(needed) if staging.is_free(root, path)]
-    with suppress(CheckoutError):  # `prepare` says why it does not run the step
+    # Ignore an error about the project's setup step. `prepare` itself explains why it does not run the step.
+    with suppress(CheckoutError):
         if (step := project_step.command(root)) and not prepared_state.has_run(root, step):
             lacking.append(f"what {PREPARE_RUN.key} makes")
     return lacking
 
 
 def with_active_virtualenv(environment: Environment, original: str, root: str, env: Mapping[str, str]) -> Environment:
-    """Add ``.venv`` for an active virtualenv outside the checkout that imports from the original."""
-    in_any_shell = {**env, "PYTHONPATH": ""}
-    outside = [*filter(virtualenvs.is_virtualenv, leads_back.pythons_into(original, root, in_any_shell))]
+    """Return ``environment``, with a ``.venv`` added if it has no virtualenv but needs one.
+
+    It needs one if an active virtualenv outside the worktree imports from the original.
+    """
+    without_pythonpath = {**env, "PYTHONPATH": ""}
+    outside = [*filter(virtualenvs.is_virtualenv, leads_back.pythons_into(original, root, without_pythonpath))]
     if outside and not environment.virtualenvs:
         return environment._replace(virtualenvs={".venv": outside[0]})
     return environment
 
 
 def advice(root: str, env: Mapping[str, str]) -> str:
-    """A sentence with the command to run from anywhere, '' if the worktree lacks nothing. Raises: CheckoutError."""
+    """Return a sentence that says what the worktree lacks, or '' if it lacks nothing. Raises: CheckoutError.
+
+    The sentence ends with a `prepare` command that works from any directory.
+    """
     if lacking := in_worktree(root, env):
         return f"its worktree lacks {texts.few(lacking)}. Run: synapse-git prepare {texts.shell(root)}"
     return ""
 
 
 def _is_project_setting(path: str) -> bool:
-    """Tools keep their own in hidden directories."""
+    """Return true for a settings file of the project. Files in hidden directories belong to tools, and do not count."""
     is_of_tool = any(name.startswith(".") for name in path.split("/")[:-1])
     return selection.is_settings(path) and not is_of_tool and not path.endswith(".md")

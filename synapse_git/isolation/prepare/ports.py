@@ -1,6 +1,7 @@
-"""Give each worktree TCP ports of its own. One file in the state directory lists those of all repositories.
+"""Give each worktree its own TCP ports.
 
-They are not in the journal, because ``$(synapse-git port)`` must work without a hub.
+One file in the state directory lists the assigned ports of all repositories. They are not stored in the journal of the
+hub (the background server), because ``$(synapse-git port)`` must work without a hub.
 """
 
 from __future__ import annotations
@@ -25,14 +26,22 @@ _PATIENCE_S = 10.0
 
 
 class _Owner(NamedTuple):
-    """A worktree is known by its git dir, which stays when it is moved. ``name``: '' for its default port."""
+    """The worktree and purpose to which a port is assigned.
+
+    Attributes:
+        git_dir: identifies the worktree, because the git dir stays in place when the worktree is moved.
+        name: the port's name, or '' for the worktree's default port.
+    """
 
     git_dir: str
     name: str
 
 
 def port_of(git_dir: str, name: str, env: Mapping[str, str]) -> int:
-    """One that was given before needs no write, so a sandbox can ask for it. Raises: CheckoutError, OSError."""
+    """Return the worktree's port with this name, and assign one if there is none yet.
+
+    Looking up an assigned port writes nothing, so it also works in a sandbox. Raises: CheckoutError, OSError.
+    """
     owner = _Owner(os.path.realpath(git_dir), name)
     folder = f"{hub_process.state_dir(env)}/ports"
     path = f"{folder}/given.json"
@@ -41,26 +50,29 @@ def port_of(git_dir: str, name: str, env: Mapping[str, str]) -> int:
     os.makedirs(os.path.dirname(folder), 0o700, exist_ok=True)
     files.make_folder(folder)
     with files.locked(folder, _PATIENCE_S):
-        given = {known: port for known, port in _read(path).items() if _exists(known.git_dir)}
-        if owner not in given:
-            given[owner] = _free_port(owner, {*given.values()})
-            _FORMAT.write(path, {"ports": [[*known, port] for known, port in given.items()]})
-        return given[owner]
+        assigned = {known: port for known, port in _read(path).items() if _exists(known.git_dir)}
+        if owner not in assigned:
+            assigned[owner] = _free_port(owner, {*assigned.values()})
+            _FORMAT.write(path, {"ports": [[*known, port] for known, port in assigned.items()]})
+        return assigned[owner]
 
 
 def _read(path: str) -> dict[_Owner, int]:
-    """Raises: NewerFormat."""
-    given = {}
+    """Read the assigned ports. Raises: NewerFormat."""
+    assigned = {}
     rows = _FORMAT.read(path).get("ports")
     for row in rows if isinstance(rows, list) else ():
         match row:
             case [str(git_dir), str(name), int(port)]:
-                given[_Owner(git_dir, name)] = port
-    return given
+                assigned[_Owner(git_dir, name)] = port
+    return assigned
 
 
 def _exists(git_dir: str) -> bool:
-    """A worktree that was deleted without Git is gone too, unless it is locked, as on a removable disk."""
+    """Return true if the worktree with this git dir still exists.
+
+    A worktree whose directory was deleted without Git counts as gone, unless it is locked, as on a removable disk.
+    """
     if not os.path.exists(f"{git_dir}/locked"):
         with suppress(OSError):
             return os.path.isdir(checkout.linked(git_dir))
@@ -75,14 +87,17 @@ def _free_port(owner: _Owner, taken: set[int]) -> int:
 
 
 def _candidates(owner: _Owner) -> Iterator[int]:
-    """The start depends on the owner, so that other users' worktrees are unlikely to get the same ports."""
+    """Yield all ports in `RANGE`, starting at a position that depends on ``owner``.
+
+    Other users' worktrees are thus unlikely to get the same ports.
+    """
     start = int.from_bytes(digests.of("sha256", os.fsencode("\0".join(owner)))[:4]) % len(RANGE)
     yield from RANGE[start:]
     yield from RANGE[:start]
 
 
 def _is_in_use(port: int) -> bool:
-    """On any address. The socket is bound for a moment, and never listens."""
+    """Return true if the port is in use on any address. The probe binds a socket for a moment, and never listens."""
     for family in (socket.AF_INET, socket.AF_INET6):
         try:
             with socket.socket(family) as probe:
