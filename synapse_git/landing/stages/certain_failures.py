@@ -1,6 +1,7 @@
-"""Foresee that a landing must fail, so that nobody is asked to approve it. Importing this loads pygit2.
+"""Predict that a landing is bound to fail, so that the user is not asked to approve it in vain.
 
-A failure that is missed here only costs a needless question.
+The prediction need not be complete: a failure that is missed here only costs a needless question. Importing this module
+loads pygit2.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ from synapse_git.repo.checkout import Checkout
 
 
 def check(invocation: LandContext, branch: Branch, main: Branch) -> None:
-    """Raise the NotLanded at which moving ``main`` to ``branch`` would end. This changes nothing."""
+    """Raise the NotLanded error with which landing ``branch`` on ``main`` would fail. This changes nothing."""
     here = invocation.checkout
     checks.check_finished(invocation, branch, state.read(here), by_pr=False)
     base = _plain_base(here, branch, main)
@@ -30,24 +31,29 @@ def check(invocation: LandContext, branch: Branch, main: Branch) -> None:
     if paths := _conflicts(here, branch, main):
         has_merges = branches.divergence(here, branch, main).has_merges
         raise combine.conflict(here, branch, main, combine.Method.MERGE if has_merges else combine.Method.REBASE, paths)
-    with suppress(claims.UnderPersonsClaim):  # an approval lifts that
+    # A claim by the user is no certain failure, because the user's approval overrides it.
+    with suppress(claims.UnderPersonsClaim):
         incoming = incoming_paths(here, branch, main)
         checks.check_main(invocation, main, incoming, people_in(invocation, branch.root), branch.commit, base)
 
 
 def check_pull_request(invocation: LandContext, branch: Branch, main: Branch) -> None:
-    """Raise the NotLanded at which proposing ``branch`` for the remote's ``main`` would end. This changes nothing."""
+    """Raise the NotLanded error with which a pull request of ``branch`` into the remote's ``main`` would fail.
+
+    This changes nothing.
+    """
     here = invocation.checkout
     checks.check_finished(invocation, branch, state.read(here), by_pr=True)
     if _plain_base(here, branch, main) and (paths := _conflicts(here, branch, main)):
-        # The branch may be somebody else's and pushed, so the advice must not rewrite it.
+        # Advise a merge. The branch may be somebody else's and already pushed, so it must not be rebased.
         raise combine.conflict(here, branch, main, combine.Method.MERGE_MAIN, paths)
 
 
 def is_blocked(there: Checkout, branch: Branch, main: Branch) -> bool:
-    """Do files or commits stop the landing? This is `check` for the hub, which knows the claims by itself.
+    """Return true if uncommitted files, an unfinished Git operation or a conflict would stop the landing.
 
-    ``there``: the checkout of ``main``, if that has one. Raises: CheckoutError.
+    This is the hub's version of `check`. It ignores claims, which the hub checks by itself. ``there`` is the checkout
+    of ``main``, if ``main`` is checked out anywhere. Raises: CheckoutError.
     """
     for root in filter(None, (branch.root, main.root)):
         if not os.path.isdir(root) or operations.unfinished(checkout.at(root)):
@@ -62,7 +68,10 @@ def is_blocked(there: Checkout, branch: Branch, main: Branch) -> bool:
 
 
 def incoming_paths(here: Checkout, branch: Branch, main: Branch) -> list[str]:
-    """List the files that the branch would change on ``main``; none if that is not clear. Raises: CheckoutError."""
+    """List the files that landing the branch would change on ``main``. Raises: CheckoutError.
+
+    The list is empty if a plain merge cannot predict the result.
+    """
     base = _plain_base(here, branch, main)
     if not base:
         return []
@@ -71,7 +80,10 @@ def incoming_paths(here: Checkout, branch: Branch, main: Branch) -> list[str]:
 
 
 def _plain_base(here: Checkout, branch: Branch, main: Branch) -> str:
-    """The merge base; '' if a plain merge does not predict the result, as after a squash."""
+    """Return the merge base, or '' if a plain merge would not predict the result of the landing.
+
+    That is the case if main already has some of the branch's commits in rewritten form, as after a squash merge.
+    """
     part = merged_branches.merged_part(here.common_dir, branch.commit, main.commit)
     return "" if part.is_rewritten else part.base
 

@@ -1,4 +1,10 @@
-"""Keep both entries where a branch and main have only added entries to a changelog. Importing this loads pygit2."""
+"""Resolve a changelog conflict by keeping the new entries of both sides.
+
+If a branch and main each add a line at the top of CHANGELOG.md, Git reports a conflict. `mergeable` finds the
+changelogs in which both sides have only added entries, and `merging` makes Git merge those with our merge driver.
+
+Importing this module loads pygit2.
+"""
 
 from __future__ import annotations
 
@@ -22,12 +28,12 @@ _MAX_ATTRIBUTES_BYTES = 1 << 20
 
 
 def mergeable(here: Checkout, branch: Branch, main: Branch) -> dict[str, bytes]:
-    """The changelogs that conflict only by new entries, each with its merged content. Raises: CheckoutError."""
+    """Map each changelog that conflicts only because of new entries to its merged content. Raises: CheckoutError."""
     base = merged_branches.merged_part(here.common_dir, branch.commit, main.commit).last
-    of_main, of_branch = (branches.changes(here, base, tip) for tip in (main.commit, branch.commit))
+    main_changes, branch_changes = (branches.changes(here, base, tip) for tip in (main.commit, branch.commit))
     merged = {}
-    for path in filter(sharing.is_changelog, of_branch):
-        if of_branch[path] == of_main.get(path) == "M":
+    for path in filter(sharing.is_changelog, branch_changes):
+        if branch_changes[path] == main_changes.get(path) == "M":
             versions = [_content(here, commit, path) for commit in (base, main.commit, branch.commit)]
             if hunks.clashes(*versions) and (content := changelogs.with_both_entries(*versions)) is not None:
                 merged[path] = content
@@ -35,29 +41,38 @@ def mergeable(here: Checkout, branch: Branch, main: Branch) -> dict[str, bytes]:
 
 
 def mergeable_by_commit(here: Checkout, branch: Branch, main: Branch) -> list[str]:
-    """Select the `mergeable` changelogs for which a rebase gives the same entries. Raises: CheckoutError.
+    """Select the `mergeable` changelogs for which a rebase, commit by commit, gives the same entries.
 
-    A rebase in the user's worktree cannot be tried and put back, so its merges are made in memory first.
+    A rebase in the user's worktree cannot simply be tried and undone. So this simulates the rebase's merges in memory
+    first. Raises: CheckoutError.
     """
-    found = []
-    last = merged_branches.merged_part(here.common_dir, branch.commit, main.commit).last
+    selected = []
+    last_merged = merged_branches.merged_part(here.common_dir, branch.commit, main.commit).last
     for path, expected in mergeable(here, branch, main).items():
         with suppress(git.GitFailed):  # one of the commits lacks the file
             content: bytes | None = _content(here, main.commit, path)
-            for commit in commit_lists.ids(here.root, f"{last}..{branch.commit}", merges="none", oldest_first=True):
+            for commit in commit_lists.ids(
+                here.root, f"{last_merged}..{branch.commit}", merges="none", oldest_first=True
+            ):
                 before, after = _content(here, f"{commit}^", path), _content(here, commit, path)
                 if content is not None and before != after:
                     content = changelogs.merge(before, content, after)
-            if content is not None and _lines(content) == _lines(expected):
-                found.append(path)
-    return found
+            if content is not None and _sorted_lines(content) == _sorted_lines(expected):
+                selected.append(path)
+    return selected
 
 
 @contextmanager
 def merging(here: Checkout, steps: Steps, *, checked: Iterable[str], strict: Iterable[str] = ()) -> Iterator[Steps]:
-    """Yield steps in which Git merges these changelogs with `changelog_driver`, which explains the two modes.
+    """Yield a variant of ``steps`` in which Git merges the given changelogs with `changelog_driver`.
 
-    The driver is named in a copy of the user's own attributes file, so a driver that the repository names still wins.
+    The driver is assigned in a temporary copy of the user's global attributes file. That file has a low priority, so a
+    driver that the repository assigns still wins.
+
+    Args:
+        checked: changelogs to which the branch as a whole is known to only add entries. A single commit may do more,
+            such as reword an entry.
+        strict: changelogs whose conflicts are resolved only if both sides do nothing but add entries.
     """
     python = texts.shell(sys.executable).replace("%", "%%")
     with tempfile.NamedTemporaryFile(prefix="synapse-git-") as attributes:
@@ -72,11 +87,18 @@ def merging(here: Checkout, steps: Steps, *, checked: Iterable[str], strict: Ite
 
 
 def differing(here: Checkout, commit: str, expected: Mapping[str, bytes]) -> list[str]:
-    """Where ``commit`` lacks an ``expected`` line, or has another. A rebase may order them differently."""
-    return [path for path, content in expected.items() if _lines(_content(here, commit, path)) != _lines(content)]
+    """List the ``expected`` changelogs in which ``commit`` lacks an expected line, or has an extra line.
+
+    The order of the lines is ignored, because a rebase may order the entries differently.
+    """
+    return [
+        path
+        for path, content in expected.items()
+        if _sorted_lines(_content(here, commit, path)) != _sorted_lines(content)
+    ]
 
 
-def _lines(content: bytes) -> list[bytes]:
+def _sorted_lines(content: bytes) -> list[bytes]:
     return sorted(filter(bytes.strip, content.splitlines()))
 
 
@@ -85,15 +107,16 @@ def _content(here: Checkout, commit: str, path: str) -> bytes:
 
 
 def _pattern(path: str) -> bytes:
-    """For exactly this file: wildcards are escaped, and the whole is quoted as in C."""
+    """Return a gitattributes pattern that matches only ``path``: with escaped wildcards, and quoted as a C string."""
     literal = re.sub(rb"[*?[\\]", rb"\\\g<0>", repo_paths.to_bytes(path))
     return b'"/%s"' % re.sub(rb'["\\\x00-\x1f]', lambda match: b"\\%03o" % ord(match[0]), literal)
 
 
 def _user_attributes(here: Checkout, env: Mapping[str, str]) -> bytes:
-    named = git.output(here.root, "config", "--path", "core.attributesFile", ok=(0, 1))
+    """Return the content of the user's global attributes file, or b'' if it cannot be read."""
+    configured = git.output(here.root, "config", "--path", "core.attributesFile", ok=(0, 1))
     config_home = env.get("XDG_CONFIG_HOME") or f"{env.get('HOME', '')}/.config"
     with suppress(OSError):
-        path = os.path.join(here.root, named or f"{config_home}/git/attributes")
+        path = os.path.join(here.root, configured or f"{config_home}/git/attributes")
         return files.read(os.path.realpath(path), _MAX_ATTRIBUTES_BYTES)
     return b""

@@ -18,7 +18,7 @@ UNMERGED = {
     "AU": "added or renamed by the base",
     "UA": "added or renamed by your commit",
 }
-"""What the letters of ``git status`` mean in a rebase."""
+"""The meaning, during a rebase, of the two letters that ``git status`` shows for an unmerged file."""
 
 _CONTEXT_LINES = 3
 _MAX_LINES = 300
@@ -27,7 +27,10 @@ _MAX_FILE_BYTES = 8 << 20
 
 
 def of_files(here: Checkout, states: Mapping[str, str]) -> list[str]:
-    """List each file with its numbered conflicting lines, safe to show. ``states``: its letters in ``git status``."""
+    """Return report lines that name each file and show its conflicts with line numbers. They are safe to print.
+
+    ``states`` maps each path to its two letters in ``git status``.
+    """
     attributes = Attributes(here.common_dir)
     shown = []
     for path, state in states.items():
@@ -44,20 +47,21 @@ def of_files(here: Checkout, states: Mapping[str, str]) -> list[str]:
 
 
 def _marked_lines(path: str) -> Iterator[str]:
+    """Yield the numbered lines of each conflict in the file, with its markers and a few lines of context."""
     try:
         lines = files.read(path, _MAX_FILE_BYTES).decode("utf-8", "replace").removesuffix("\n").split("\n")
-    except OSError:  # deleted, or a submodule
+    except OSError:  # the file is deleted, or the path is a submodule
         return
-    wanted = set[int]()
-    is_inside = False
+    numbers_to_show = set[int]()
+    is_in_conflict = False
     for number, line in enumerate(lines, 1):
-        is_last = line.startswith(">>>>>>>")
-        is_inside = is_inside or line.startswith("<<<<<<<")
-        if is_inside or is_last:
-            wanted.update(range(number - _CONTEXT_LINES, number + _CONTEXT_LINES + 1))
-        if is_last:
-            is_inside = False
+        is_end_marker = line.startswith(">>>>>>>")
+        is_in_conflict = is_in_conflict or line.startswith("<<<<<<<")
+        if is_in_conflict or is_end_marker:
+            numbers_to_show.update(range(number - _CONTEXT_LINES, number + _CONTEXT_LINES + 1))
+        if is_end_marker:
+            is_in_conflict = False
     for number, line in enumerate(lines, 1):
-        if number in wanted:
+        if number in numbers_to_show:
             text = texts.source_line(line.removesuffix("\r"), most=_MAX_LINE_CHARACTERS)
             yield f"{number:>4}: {text}"

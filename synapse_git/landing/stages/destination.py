@@ -1,4 +1,7 @@
-"""Where a tested branch goes: onto the local main, or into a pull request."""
+"""Define the interfaces for where a tested branch goes: onto the local main, or into a pull request.
+
+"Main" stands for whichever branch the branch goes into. To "combine" a branch with main is to rebase or merge it.
+"""
 
 from __future__ import annotations
 
@@ -12,9 +15,14 @@ from synapse_git.landing.stages.combine import Method
 
 
 class Candidate(NamedTuple):
-    """``branch``, as it was before, has been combined with ``main`` into ``commit``.
+    """A branch that has been combined with main, and may now be delivered.
 
-    ``changes``: see `branches.changes`. ``people``: who works in its worktree. ``own_steps``: how to run Git there.
+    Attributes:
+        branch: the branch as it was before it was combined.
+        commit: the result of combining ``branch`` with ``main``.
+        changes: each changed path with Git's status letter, as `branches.changes` returns them.
+        people: the agents that work in the branch's worktree.
+        own_steps: the runner for Git commands in that worktree.
     """
 
     branch: Branch
@@ -26,55 +34,64 @@ class Candidate(NamedTuple):
 
 
 class Destinations(Protocol):
-    """Gives each branch its `Destination`. Methods may raise `NotLanded` and `CheckoutError`."""
+    """A source of the `Destination` for each branch. Methods may raise `NotLanded` and `CheckoutError`."""
 
     @property
     def local_name(self) -> str:
-        """The name of `main` as a local branch, which may not exist."""
+        """The name that `main` has as a local branch. That local branch need not exist."""
 
     @property
     def by_pr(self) -> bool: ...
 
     def main(self) -> Branch:
-        """Where a branch goes unless it has a base of its own, as this repository has it now."""
+        """Return the default branch to land on, as this repository has it now. A branch may have another base."""
 
     def plan(self, branch: Branch) -> Destination:
-        """Where the branch would go. This changes nothing, and does not use the network."""
+        """Return where the branch would go. This changes nothing, and does not use the network."""
 
     def fetch(self, branch: Branch, steps: Steps) -> Destination:
-        """Where the branch goes, with all that this depends on brought up to date."""
+        """Return where the branch goes, after fetching everything that the answer depends on."""
 
 
 class Destination(Protocol):
-    """Where one branch goes. Methods may raise `NotLanded` and `CheckoutError`."""
+    """The destination of one branch. Methods may raise `NotLanded` and `CheckoutError`."""
 
     @property
     def notes(self) -> Sequence[str]:
-        """What the user should know about this choice."""
+        """Lines that tell the user about the choice of this destination."""
 
     @property
     def is_inferred(self) -> bool:
-        """Does `main` only follow from the branch's history?"""
+        """True if nobody has stated `main`, and it was inferred from the branch's history."""
 
     def main(self) -> Branch:
-        """The branch to combine with, such as ``main`` or ``origin/main``."""
+        """Return the branch to combine with, such as ``main`` or ``origin/main``."""
 
     def why_only_by_name(self, branch: Branch) -> NotLanded | None:
-        """Why ``--all`` skips the branch, which may be a release or a colleague's. None if it does not."""
+        """Return why ``--all`` skips the branch, or None if it does not.
+
+        For example, the branch may be a release branch, or belong to a colleague.
+        """
 
     def check_branch(self, branch: Branch) -> None:
-        """Refuse a branch that may not go there, before anything is changed."""
+        """Raise NotLanded if the branch may not go to this destination. This runs before anything is changed."""
 
     def method(self, branch: Branch, main: Branch, wanted: Method, notes: list[str]) -> Method | None:
-        """How to combine them; None if there is no need. For another method than ``wanted``, add a note."""
+        """Return how to combine ``branch`` with ``main``, or None if there is no need to.
+
+        If the result is another method than ``wanted``, append the reason to ``notes``.
+        """
 
     def check_paths(
         self, main: Branch, paths: Sequence[str], people: Sequence[str], commit: str, base: str = ""
     ) -> None:
-        """Refuse if the changes of ``commit`` in ``paths`` would hurt somebody there.
+        """Raise NotLanded if the changes of ``commit`` in ``paths`` would harm somebody's work at the destination.
 
-        ``base``: the merge base, if ``commit`` is not combined with ``main`` yet.
+        ``base`` is the merge base, if ``commit`` is not combined with ``main`` yet.
         """
 
     def deliver(self, candidate: Candidate, steps: Steps, outcome: LandResult) -> bool:
-        """Fill in ``outcome`` on success. False if main has moved, so that the branch must be combined again."""
+        """Move main to the candidate or push the candidate, and record a success in ``outcome``.
+
+        Return false if main has moved meanwhile. The branch must then be combined again.
+        """

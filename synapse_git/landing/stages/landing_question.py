@@ -1,4 +1,8 @@
-"""What the person is asked about an agent's landing, and which commits their approval covers."""
+"""Build the question that asks the user to approve an agent's landing, and the ids that the approval covers.
+
+An id is a short text for one thing that the question shows, such as "land up to COMMIT". The approval stores these ids,
+so that the landing can later check that it does no more than the user saw.
+"""
 
 from __future__ import annotations
 
@@ -16,12 +20,15 @@ _MAX_SUBJECT_CHARACTERS = 60
 
 
 def text(command: str, reason: str, tips: str = "") -> str:
-    """The question. ``tips``: from `about_tips`."""
+    """Return the text of the question. ``tips`` is the sentence from `about_tips`."""
     return f"{command} would land a branch, and {reason}. {tips}".rstrip()
 
 
 def about_tips(here: Checkout, tips: Mapping[str, str]) -> str:
-    """Name the last commit of each branch. ``tips``: by the branch's name. Raises: CheckoutError."""
+    """Return a sentence that names the last commit of each branch. Raises: CheckoutError.
+
+    ``tips`` maps each branch's name to its commit.
+    """
     named = []
     for name, commit in [*tips.items()][:_MAX_NAMED_BRANCHES]:
         subject = commit_lists.describe(here.common_dir, commit, limit=1)[0].subject
@@ -30,11 +37,14 @@ def about_tips(here: Checkout, tips: Mapping[str, str]) -> str:
 
 
 def ids(way: str, tips: Iterable[str] = (), inherited: Sequence[UnmergedCommit] = ()) -> tuple[str, ...]:
-    """List what the question shows: how the branches land, their last commits, and whose commits they bring along."""
+    """Return the ids for what the question shows.
+
+    They name the way of landing, the last commit of each branch, and the other branches whose commits would land too.
+    """
     sources = inherited_commits.by_source(inherited)
     return (f"land by {way}", *(_TIP + commit for commit in tips), *(f"land commits of {name}" for name in sources))
 
 
 def approved_tips(shown_ids: Collection[str]) -> list[str]:
-    """The commits up to which a landing was approved."""
+    """Return the commits up to which the user has approved a landing, given the approval's ids."""
     return [shown.removeprefix(_TIP) for shown in shown_ids if shown.startswith(_TIP)]

@@ -1,7 +1,10 @@
-"""Decide whether ``land --rebase`` may rewrite pushed commits, and spell the forced push that must follow.
+"""Decide whether ``land --rebase`` may rewrite pushed commits, and build the forced push that must follow.
 
-It may if they are the branch's own, as in a pull request that nobody else has pushed to or built on.
-Everything here goes by the last fetch. So does the push, which fails if the remote branch has moved since.
+The rebase may rewrite commits that belong to the branch alone, as in a pull request that nobody else has pushed to or
+built on.
+
+The decision relies on the last fetch. That is safe because the push uses ``--force-with-lease``, and so fails if the
+remote branch has moved since.
 """
 
 from __future__ import annotations
@@ -22,17 +25,17 @@ from synapse_git.repo.remotes import RemoteBranch
 
 
 class NotOwn(Exception):
-    """The commits may not be rewritten. The text names one of them, and says why."""
+    """The error when pushed commits may not be rewritten. Its message names one commit, and gives the reason."""
 
 
 class ForcedPush(NamedTuple):
-    """The push that replaces the remote branch ``target``, as long as that is still at the commit ``tip``."""
+    """A push that replaces the remote branch ``target``, provided that it is still at the commit ``tip``."""
 
     target: RemoteBranch
     tip: str
 
     def arguments(self, source: str) -> str:
-        """Spell the arguments of the Git command that pushes the branch or commit ``source``."""
+        """Return the shell-quoted arguments of the Git command that pushes the branch or commit ``source``."""
         name = self.target.name
         words = [f"--force-with-lease={name}:{self.tip}", self.target.remote, f"{source}:{name}"]
         return " ".join(["push", *map(texts.shell, words)])
@@ -40,22 +43,26 @@ class ForcedPush(NamedTuple):
 
 def forced_push(here: Checkout, branch: Branch, pushed: Sequence[str], caller: Applicant) -> ForcedPush:
     """Return the push that replaces the ``pushed`` commits. Raises: NotOwn, CheckoutError."""
-    found = ref_lists.tips(here.root, FETCHED, containing=pushed)
-    holders = {ref: tip for ref, tip in found.items() if not ref.endswith("/HEAD")} or found
-    ref, tip = next(iter(holders.items()))
+    containing = ref_lists.tips(here.root, FETCHED, containing=pushed)
+    # `origin/HEAD` is only an alias of another branch. Ignore it, unless no other ref has the commits.
+    remote_tips = {ref: tip for ref, tip in containing.items() if not ref.endswith("/HEAD")} or containing
+    ref, tip = next(iter(remote_tips.items()))
     target = remotes.parse(here.common_dir, ref)
-    if target is None or len(holders) > 1 or not _is_own_remote_branch(here, branch, target):
+    if target is None or len(remote_tips) > 1 or not _is_own_remote_branch(here, branch, target):
         why = "others may build on that"
     elif not ancestry.contains(here.common_dir, branch.commit, tip):
         why = f"that has commits which {branch.shown} lacks"
     elif not (why := _why_not_own(here, branch, pushed, caller)):
         return ForcedPush(target, tip)
-    names = texts.few([repo_paths.show(ref.removeprefix(FETCHED)) for ref in holders])
+    names = texts.few([repo_paths.show(ref.removeprefix(FETCHED)) for ref in remote_tips])
     raise NotOwn(f"that would rewrite {pushed[0][:10]}, which is pushed to {names}, and {why}")
 
 
 def _is_own_remote_branch(here: Checkout, branch: Branch, target: RemoteBranch) -> bool:
-    """Has it the name of the short-lived ``branch``, or was ``branch`` pushed there under another name?"""
+    """Return true if ``target`` is the remote copy of ``branch``, and is not long-lived.
+
+    Either it has the same name, or ``branch`` was pushed there and no other local branch has that name.
+    """
     if mainlines.read(here.common_dir).is_long_lived(target.name) or mainlines.is_permanent(target.name):
         return False
     if target.name == branch.name:
@@ -65,7 +72,10 @@ def _is_own_remote_branch(here: Checkout, branch: Branch, target: RemoteBranch) 
 
 
 def _why_not_own(here: Checkout, branch: Branch, pushed: Sequence[str], caller: Applicant) -> str:
-    """Find a reason against rewriting these commits; '' if there is none. All agents commit under one address."""
+    """Return a reason not to rewrite the ``pushed`` commits, or '' if there is none.
+
+    All agents commit under the same email address. So the reflog and the edit history must show who made a commit.
+    """
     for commit in set(pushed) - own_commits.made_on(here.common_dir, branch):
         if not (caller.history and makers.of(caller.history, "commit", commit)):
             return f"{commit[:10]} is not known to have been made in this clone"

@@ -1,4 +1,9 @@
-"""Make sure that a worktree's tests load its own code, and not that of the main checkout."""
+"""Make sure that the tests in a worktree load that worktree's code, and not the main checkout's.
+
+For example, the active virtualenv may have an editable install of the main checkout. Or Node may find no node_modules
+in a worktree that lies inside the main checkout, and use the main checkout's. The tests could then pass without ever
+running the branch's code.
+"""
 
 from __future__ import annotations
 
@@ -20,13 +25,13 @@ _WORKING_DIRECTORY = re.compile(r"\$PWD\b|\$\{PWD\}|\$\(pwd\)")
 
 
 def check(invocation: LandContext, root: str) -> None:
-    """Refuse a worktree inside the main checkout that would use dependencies which link back to main's code."""
+    """Raise NotLanded if the worktree lies inside the main checkout, and would load its code through dependencies."""
     main_root, root = _main_root(invocation), os.path.realpath(root)
     if root == main_root or not repo_paths.covers(main_root, root):
         return
     fix = f"Copy the dependencies, then land again: synapse-git prepare {texts.shell(root)}"
     borrowed = leads_back.borrowed_packages(main_root, root)
-    if borrowed and os.path.lexists(f"{root}/node_modules"):  # `prepare` overwrites nothing
+    if borrowed and os.path.lexists(f"{root}/node_modules"):  # `prepare` would not overwrite that directory
         fix = f"Remove its incomplete node_modules, and run: synapse-git prepare {texts.shell(root)}"
     if not leads_back.own_virtualenvs(root):
         active = leads_back.pythons_into(main_root, root, _as_the_tests_see(invocation, invocation.caller.env))
@@ -38,18 +43,18 @@ def check(invocation: LandContext, root: str) -> None:
 
 
 def environment(invocation: LandContext, root: str, env: Mapping[str, str]) -> dict[str, str]:
-    """``env`` with the worktree's virtualenv in place of an active one that imports from the main checkout."""
+    """Return ``env``, with the worktree's own virtualenv replacing an active one that imports the main checkout."""
     main_root, root = _main_root(invocation), os.path.realpath(root)
-    own = leads_back.own_virtualenvs(root)
-    if root == main_root or not own:
+    own_virtualenvs = leads_back.own_virtualenvs(root)
+    if root == main_root or not own_virtualenvs:
         return dict(env)
     active = leads_back.pythons_into(main_root, root, _as_the_tests_see(invocation, env))
-    moves = dict.fromkeys(filter(virtualenvs.is_virtualenv, active), own[0])
+    moves = dict.fromkeys(filter(virtualenvs.is_virtualenv, active), own_virtualenvs[0])
     return variables.relocated(env, Relocation(moves)) if moves else dict(env)
 
 
 def warnings(invocation: LandContext, outcome: LandResult) -> Iterator[str]:
-    """Name any other way by which the tests may have reached the main checkout's code."""
+    """Yield a warning if the tests may still have loaded the main checkout's code in some other way."""
     main_root = _main_root(invocation)
     if outcome.root and (root := os.path.realpath(outcome.root)) != main_root:
         env = _as_the_tests_see(invocation, environment(invocation, root, invocation.caller.env))
@@ -58,7 +63,7 @@ def warnings(invocation: LandContext, outcome: LandResult) -> Iterator[str]:
 
 
 def _as_the_tests_see(invocation: LandContext, env: Mapping[str, str]) -> Mapping[str, str]:
-    """``env`` with the PYTHONPATH that the test command sets."""
+    """Return ``env`` with the PYTHONPATH that the test command sets, as in ``PYTHONPATH=src pytest``."""
     if search_paths := _PYTHONPATH.findall(invocation.test_command):
         return {**env, "PYTHONPATH": _WORKING_DIRECTORY.sub(".", ":".join(search_paths))}
     return env

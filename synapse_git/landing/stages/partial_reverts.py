@@ -1,4 +1,8 @@
-"""Stop at a merged branch of which main has taken some changes back. Only the user knows if they should return."""
+"""Handle a branch that was merged into main, after which main reverted some of its changes.
+
+Only the user knows whether the reverted changes should come back. So a landing of later commits on that branch stops
+and offers both choices, and the branch is not removed.
+"""
 
 from __future__ import annotations
 
@@ -12,11 +16,15 @@ from synapse_git.repo.checkout import Checkout
 
 
 def check(here: Checkout, branch: Branch, main: Branch) -> None:
-    """Refuse to land later commits, which would drop those changes from the branch. Raises: NotLanded."""
+    """Raise NotLanded if main has reverted part of the branch's merged changes.
+
+    Landing the branch's later commits would drop the reverted changes from the branch too.
+    """
     part = merged_branches.merged_part(here.common_dir, branch.commit, main.commit)
     if not part.taken_back:
         return
-    # Git's merge base is older than the squash, so a merge sees the reverted hunks as the branch's own.
+    # The branch was squashed into main, and Git's merge base is older than that squash. A plain merge therefore treats
+    # the reverted hunks as new changes of the branch, and brings them back.
     merge = combine.on_branch(here, branch, f"git merge --no-edit {texts.shell_operand(main.name)}")
     rebase = combine.on_branch(here, branch, f"git rebase --onto {texts.shell(main.name)} {part.last[:10]}")
     warning = combine.merge_warning(here, branch, main, part.last)
@@ -25,13 +33,13 @@ def check(here: Checkout, branch: Branch, main: Branch) -> None:
 
 
 def notes(here: Checkout, branch: Branch, main: Branch) -> list[str]:
-    """What to say of a branch that has landed already. Raises: CheckoutError."""
+    """Return a note if main has partly reverted a branch that has already landed. Raises: CheckoutError."""
     part = merged_branches.merged_part(here.common_dir, branch.commit, main.commit)
     return [describe(part, main.name)] if part.taken_back else []
 
 
 def why_kept(here: Checkout, branch: Branch, part: MergedPart, main: str) -> str:
-    """Say why the branch is not removed, and how to let it go. ``main``: the name of its base."""
+    """Return why the branch is not removed, and how to remove it anyway. ``main`` is the name of its base branch."""
     if branch.root:
         rebase = combine.on_branch(here, branch, f"git rebase --onto {texts.shell(main)} {branch.commit[:10]}")
         return f"{describe(part, main)}. To give those changes up, so that it can be removed: {rebase}"
@@ -39,7 +47,7 @@ def why_kept(here: Checkout, branch: Branch, part: MergedPart, main: str) -> str
 
 
 def describe(part: MergedPart, main: str) -> str:
-    """Name the commits of ``main`` that took changes back, and the files."""
+    """Return a sentence that names the reverting commits on ``main``, and the affected files."""
     commits = texts.few([*dict.fromkeys(commit[:10] for _, commit in part.taken_back)])
     paths = texts.few([repo_paths.show(path) for path, _ in part.taken_back])
     return f"it is merged, partly taken back: {commits} of {repo_paths.show(main)} undid changes in {paths}"

@@ -1,4 +1,4 @@
-"""Describe a pull or a rebase in its outcome: what comes in, what is left out, and what has failed."""
+"""Fill in the report of a pull or a rebase: which commits come in, which are left out, and what has failed."""
 
 from __future__ import annotations
 
@@ -19,12 +19,13 @@ from synapse_git.merging.inherited_commits import UnmergedCommit
 from synapse_git.repo import ancestry, commit_lists
 from synapse_git.repo.checkout import Checkout
 
+# If the last fetch is older than this, a report of "nothing new" advises fetching first.
 _FRESH_FETCH_S = 60.0
 
 
 @contextmanager
 def failures_in(outcome: LandResult) -> Iterator[None]:
-    """Catch the failure of the block, and store it in ``outcome``."""
+    """Catch a landing error or file error that the block raises, and store it in ``outcome``."""
     try:
         yield
     except NotLanded as failure:
@@ -35,7 +36,8 @@ def failures_in(outcome: LandResult) -> Iterator[None]:
         detail = f"a file operation has failed: {error.strerror}"
         outcome.failure = NotLanded(Reason.GIT, detail, "Is the disk full? Mend that, then land again")
     if outcome.failure:
-        # The notes still hold for a rebase that has stopped, and for an earlier one that this command has finished.
+        # The notes describe a plan that has now failed, so clear them. They are still true if a rebase has only stopped
+        # halfway, or if this command has already finished an earlier rebase.
         if not isinstance(outcome.failure, stopped_rebase.Stopped) and outcome.status is not Status.LANDED:
             outcome.notes, outcome.commits = [], ()
         outcome.status = Status.FAILED
@@ -44,13 +46,17 @@ def failures_in(outcome: LandResult) -> Iterator[None]:
 def describe(
     invocation: LandContext, pull: Pull, plan: PullPlan | None, outcome: LandResult, *, is_in_place: bool = False
 ) -> None:
-    """Say what ``plan`` does. This replaces the notes of an earlier attempt, but not those of a finished rebase."""
+    """Write into ``outcome`` what ``plan`` does. A plan of None means that nothing would change.
+
+    This replaces the notes of an earlier attempt. It keeps them if they describe a stopped rebase that this command has
+    finished. ``is_in_place`` says that Git rebases in the caller's own checkout, and not in a temporary worktree.
+    """
     here = invocation.checkout
-    has_gone_on = outcome.status is Status.LANDED
-    if not has_gone_on:
+    has_finished_rebase = outcome.status is Status.LANDED
+    if not has_finished_rebase:
         outcome.notes, outcome.commits = [], ()
     if plan is None:
-        if not has_gone_on:
+        if not has_finished_rebase:
             _report_nothing_new(here, pull, outcome)
         return
     if pull.is_rebase:
@@ -73,7 +79,7 @@ def incoming(here: Checkout, local: str, base: str) -> list[UnmergedCommit]:
 
 
 def on_pushing(invocation: LandContext, plan: PullPlan | None) -> list[str]:
-    """Advise the forced push, if the rebase has rewritten pushed commits."""
+    """Return a note with the forced push to run, if the rebase has rewritten pushed commits."""
     if not plan or not plan.push:
         return []
     push = plan.push.arguments("HEAD" if plan.local.is_detached else plan.local.name)
@@ -81,34 +87,42 @@ def on_pushing(invocation: LandContext, plan: PullPlan | None) -> list[str]:
 
 
 def on_withdrawn(here: Checkout, pull: Pull, outcome: LandResult) -> list[str]:
-    """Name what a forced push has removed, if a merge or a failed pull has left it on the branch."""
+    """Return a warning if the branch still has commits that a forced push has removed from its upstream.
+
+    A merge or a failed pull leaves such commits on the branch.
+    """
     if isinstance(outcome.failure, stopped_rebase.Stopped):
         return []
     with suppress(CheckoutError):
         # After a merge, Git finds no fork point. So ask about the branch as it was before the pull.
         withdrawn = pull_plan.withdrawn_commits(here, pull.local, pull.ref)
-        if withdrawn and ancestry.contains(
-            here.common_dir, branches.tip(here.common_dir, pull.local.name), withdrawn[0]
-        ):
+        if not withdrawn:
+            return []
+        current_tip = branches.tip(here.common_dir, pull.local.name)
+        if ancestry.contains(here.common_dir, current_tip, withdrawn[0]):
             removal = f"a forced push has removed {_short_ids(withdrawn)} from {repo_paths.show(pull.name)}"
             return [f"warning: {removal}. A push of {pull.local.shown} would publish that again"]
     return []
 
 
 def dropped(here: Checkout, plan: PullPlan) -> str:
-    """Name the commits that the rebase leaves out because a forced push has removed them; '' for none."""
+    """Return the short ids of the commits that the rebase drops because a forced push removed them, or ''."""
     return _short_ids(pull_plan.withdrawn_commits(here, plan.local, plan.fetched.ref)) if plan.drops_commits else ""
 
 
 def announce_dropped(invocation: LandContext, plan: PullPlan, names: str) -> None:
-    """Tell the checkout's agents what was `dropped`, since a colleague's forced push may have removed it by mistake."""
+    """Tell the agents in the checkout which commits the pull has dropped. ``names`` is the result of `dropped`.
+
+    A colleague's forced push may have removed those commits by mistake.
+    """
     if not names:
         return
     text = (
         f"A pull has dropped {names} from {plan.local.shown}\n"
         f"A forced push had removed that from {plan.fetched.shown}. If work of yours is missing, tell the user."
     )
-    with suppress(SynapseError):  # it has landed, whatever fails now
+    # The pull has already succeeded, so a failure to send the message must not fail it.
+    with suppress(SynapseError):
         people.notify(invocation, people.people_in(invocation, plan.local.root), text)
 
 

@@ -1,6 +1,7 @@
-"""Find what keeps ``land --rebase`` from running Git's rebase in the checkout itself.
+"""Find what keeps ``land --rebase`` from running ``git rebase`` directly in the caller's checkout.
 
-Each obstacle is a clause that can follow "because", or '' if there is none. Functions may raise `CheckoutError`.
+An obstacle is returned as text that can follow the word "because", such as "Ben is working here". '' means that there
+is no obstacle. Functions may raise `CheckoutError`.
 """
 
 from __future__ import annotations
@@ -18,26 +19,27 @@ from synapse_git.repo import checkout, commit_logs, git
 from synapse_git.repo.checkout import Checkout
 
 _PATHS_PER_CALL = 500
-# Matches "h 100644 BLOB 0<tab>PATH", a regular file with that mark.
+# Matches "h 100644 BLOB 0<tab>PATH" in the output of `git ls-files -v --stage`: a regular file that is marked
+# assume-unchanged.
 _ASSUMED_UNCHANGED = re.compile(r"\0h 100\d+ (\w+) 0\t([^\0]+)")
 
 
 def in_checkout(invocation: LandContext) -> str:
-    """Find another agent or an uncommitted change."""
+    """Return the obstacle if another agent works in the checkout, or if it has uncommitted edits."""
     return _other_agent(invocation) or _edits(invocation.checkout)
 
 
 def claimed(invocation: LandContext, plan: PullPlan) -> str:
-    """Find a claim for which our Git hook would refuse one of the rebased commits."""
+    """Return the obstacle if our Git hook would refuse one of the rebased commits because of somebody's claim."""
     here = invocation.checkout
-    own = set(commit_logs.paths(here.common_dir, f"{plan.base}..{plan.local.commit}"))
-    merged = own.intersection(branches.changes(here, plan.base, plan.fetched.commit))
-    held = claims.against_rebase(invocation, sorted(own), sorted(merged))
+    changed_by_branch = set(commit_logs.paths(here.common_dir, f"{plan.base}..{plan.local.commit}"))
+    changed_by_both = changed_by_branch.intersection(branches.changes(here, plan.base, plan.fetched.commit))
+    held = claims.against_rebase(invocation, sorted(changed_by_branch), sorted(changed_by_both))
     return f"of a claim: {texts.conflict(invocation.reporter.spelled(held)[0])}" if held else ""
 
 
 def advice_at_conflict(invocation: LandContext, pull: Pull, plan: PullPlan) -> str:
-    """Say how to get at a conflict that a pull has met in its temporary worktree."""
+    """Return advice on where to resolve a conflict that a pull has met in its temporary worktree."""
     here = invocation.checkout
     if checkout.is_linked_worktree(here.root):
         command = stopped_rebase.command(invocation, pull)
@@ -54,7 +56,7 @@ def advice_at_conflict(invocation: LandContext, pull: Pull, plan: PullPlan) -> s
 
 
 def _other_agent(invocation: LandContext) -> str:
-    """Find an agent that works here. An idle one counts only if it has claims or new files."""
+    """Return the obstacle if another agent works here. An idle agent counts only if it has claims or new files."""
     root = invocation.checkout.root
     if working := people.others_at_work(invocation, root):
         return f"{texts.safe(working[0])} is working here"
@@ -69,7 +71,10 @@ def _edits(here: Checkout) -> str:
 
 
 def _hidden_edits(root: str) -> list[str]:
-    """List the edited files that are marked assume-unchanged. `git status` omits them, but an abort resets them."""
+    """List the edited files that are marked assume-unchanged.
+
+    ``git status`` omits such edits, but ``git rebase --abort`` would discard them.
+    """
     listed = "\0" + git.output(root, "ls-files", "-v", "--stage", "-z")
     marked = {path: blob for blob, path in _ASSUMED_UNCHANGED.findall(listed) if os.path.isfile(f"{root}/{path}")}
     paths = [*marked]

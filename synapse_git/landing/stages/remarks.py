@@ -1,4 +1,4 @@
-"""Notes for the report on what the user may want to look at after a landing."""
+"""Build the notes in a landing's report, which point out things that the user may want to check."""
 
 from __future__ import annotations
 
@@ -23,7 +23,10 @@ _NAMED_COMMITS = 10
 def on_landed(
     invocation: LandContext, branch: Branch, main: Branch, changes: Mapping[str, str], outcome: LandResult
 ) -> Iterator[str]:
-    """``branch`` and ``main`` are as they were before the landing. Raises: CheckoutError."""
+    """Yield the notes for a branch that has landed on the local main. Raises: CheckoutError.
+
+    ``branch`` and ``main`` are as they were before the landing.
+    """
     yield from _on_tests(invocation, branch, outcome)
     common_dir = invocation.checkout.common_dir
     pushed = branch.upstream.startswith("refs/remotes/") and branch.upstream != main.upstream
@@ -33,18 +36,20 @@ def on_landed(
 
 
 def on_pushed(invocation: LandContext, candidate: Candidate, outcome: LandResult) -> Iterator[str]:
-    """Raises: CheckoutError."""
+    """Yield the notes for a branch that was pushed for a pull request. Raises: CheckoutError."""
     branch, main = candidate.branch, candidate.main
     yield from _on_tests(invocation, branch, outcome)
     yield from _on_numbered_files(invocation, branch, main, candidate.changes)
 
 
 def _on_tests(invocation: LandContext, branch: Branch, outcome: LandResult) -> Iterator[str]:
+    """Yield notes on commits and files that appeared during the tests, and on tests of the wrong code."""
     if not outcome.tested:
         return
-    moved = refs.head(checkout.at(branch.root)) != outcome.commit
-    if later := moved and branches.count(invocation.checkout, f"{outcome.commit}..{branch.ref}"):
-        yield f"{later} commit{'s' * (later > 1)} arrived during the tests, and did not land"
+    has_moved = refs.head(checkout.at(branch.root)) != outcome.commit
+    later_count = branches.count(invocation.checkout, f"{outcome.commit}..{branch.ref}") if has_moved else 0
+    if later_count:
+        yield f"{later_count} commit{'s' if later_count > 1 else ''} arrived during the tests, and did not land"
     yield from changed_by_tests(outcome.root, {})
     yield from own_sources.warnings(invocation, outcome)
 
@@ -52,28 +57,34 @@ def _on_tests(invocation: LandContext, branch: Branch, outcome: LandResult) -> I
 def _on_numbered_files(
     invocation: LandContext, branch: Branch, main: Branch, changes: Mapping[str, str]
 ) -> Iterator[str]:
+    """Yield a note if the branch and main have each added a file, such as a migration, with the same number."""
     if numbered_files.new_by_number(changes):
-        of_main = branches.changes(invocation.checkout, "--merge-base", branch.commit, main.commit)
-        for pair in numbered_files.taken_twice(changes, of_main):
+        main_changes = branches.changes(invocation.checkout, "--merge-base", branch.commit, main.commit)
+        for pair in numbered_files.taken_twice(changes, main_changes):
             yield f"{' and '.join(map(repo_paths.show, pair))} have the same number"
 
 
 def changed_by_tests(root: str, leftovers: Mapping[str, int]) -> Iterator[str]:
-    """A note on the files besides ``leftovers``. They are not reset, since one may be somebody's save."""
-    if root and (left := uncommitted_files.changed_paths(root, leftovers)):
-        yield f"changed during the tests, and not landed: {texts.few([*map(repo_paths.show, left)])}"
+    """Yield a note that names the files which changed during the tests, apart from the known ``leftovers``.
+
+    The landing does not reset those files, because somebody may have saved one of them.
+    """
+    if root and (changed := uncommitted_files.changed_paths(root, leftovers)):
+        yield f"changed during the tests, and not landed: {texts.few([*map(repo_paths.show, changed)])}"
 
 
 def on_all(invocation: LandContext, main: Branch, outcomes: Sequence[LandResult]) -> list[str]:
-    """What concerns no single branch."""
+    """Return the notes for the end of the report, which belong to the run as a whole."""
     here, notes = invocation.checkout, []
     if not invocation.test_command and any(outcome.status in (*_DONE, Status.PLANNED) for outcome in outcomes):
         notes.append(
             f"no test command is set, so nothing is tested. Set one: git config {settings.LAND_TEST.key} COMMAND"
         )
-    if behind := main.upstream and branches.count(here, main.upstream, f"^{main.ref}"):
+    behind = branches.count(here, main.upstream, f"^{main.ref}") if main.upstream else 0
+    if behind:
         upstream = repo_paths.show(main.upstream.removeprefix("refs/remotes/"))
-        notes.append(f"{main.shown} is {behind} commit{'s' * (behind > 1)} behind {upstream}. Pull before you push")
+        plural = "s" if behind > 1 else ""
+        notes.append(f"{main.shown} is {behind} commit{plural} behind {upstream}. Pull before you push")
     for outcome in outcomes:
         if outcome.tested and outcome.status not in _DONE:
             notes += own_sources.warnings(invocation, outcome)
@@ -81,17 +92,22 @@ def on_all(invocation: LandContext, main: Branch, outcomes: Sequence[LandResult]
 
 
 def emptied_commits(here: Checkout, branch: Branch, main: Branch, rebased: str) -> list[str]:
-    """Name the commits that a rebase has dropped, as when two branches raise one version. Raises: CheckoutError."""
-    if rebased == main.commit:  # the whole branch is reported as merged
+    """Return a note for each commit that the rebase has dropped because main already has its change.
+
+    This happens, for example, when two branches raise the same version number. ``rebased`` is the result of the rebase.
+    Raises: CheckoutError.
+    """
+    # If all commits were dropped, the whole branch is reported as merged instead.
+    if rebased == main.commit:
         return []
 
     def listed(*revisions: str) -> Counter[tuple[int, str]]:
-        """A rebase keeps each commit's date and subject."""
+        """Count the selected commits by their author date and subject, both of which a rebase keeps."""
         commits = commit_lists.describe(here.common_dir, *revisions, merges="none", oldest_first=True)
         return Counter((commit.authored_at, commit.subject) for commit in commits)
 
-    last = merged_branches.merged_part(here.common_dir, branch.commit, main.commit).last
-    dropped = listed(branch.commit, f"^{main.commit}", f"^{last}") - listed(f"{main.commit}..{rebased}")
+    last_merged = merged_branches.merged_part(here.common_dir, branch.commit, main.commit).last
+    dropped = listed(branch.commit, f"^{main.commit}", f"^{last_merged}") - listed(f"{main.commit}..{rebased}")
     base = main.shown.partition("/")[2] if main.ref.startswith("refs/remotes/") else main.shown
     subjects = [texts.safe(subject, most=100) for _, subject in dropped.elements()]
     notes = [f'dropped "{subject}": {base} already has its change' for subject in subjects[:_NAMED_COMMITS]]
@@ -101,7 +117,7 @@ def emptied_commits(here: Checkout, branch: Branch, main: Branch, rebased: str) 
 
 
 def new_commits(here: Checkout, branch: Branch, main: Branch) -> Iterator[str]:
-    """Name the commits of main that the branch lacks, since one of them may be why its tests fail."""
+    """Yield lines that name the commits of main that the branch lacks. One of them may be why the tests fail."""
     span = f"{branch.commit}..{main.commit}"
     total = branches.count(here, span, merges="none")
     if not total:

@@ -1,4 +1,8 @@
-"""Decide whether a rebase may move the branches below its own, as Git does with ``rebase.updateRefs``."""
+"""Decide whether a rebase may also move the branches that the rebased branch is stacked on.
+
+With ``rebase.updateRefs``, Git moves every branch that points at one of the rebased commits. That must not happen to a
+long-lived branch, or to a branch with another agent's commits.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +17,10 @@ from synapse_git.repo.checkout import Checkout
 
 
 def why_they_stay(invocation: LandContext, plan: PullPlan) -> str:
-    """Return a note if the setting must be off for a rebase in place; '' otherwise. Raises: CheckoutError."""
+    """Return a note if ``rebase.updateRefs`` must be turned off for a rebase in this checkout, or else ''.
+
+    Raises: CheckoutError.
+    """
     here = invocation.checkout
     moved = _moved_by_git(here, plan)
     for branch in moved:
@@ -26,13 +33,16 @@ def why_they_stay(invocation: LandContext, plan: PullPlan) -> str:
 
 
 def on_pull(here: Checkout, plan: PullPlan) -> list[str]:
-    """Name the branches that Git would have moved, and that a pull leaves behind. Raises: CheckoutError."""
+    """Return a note on the branches that ``git rebase`` would have moved. Raises: CheckoutError.
+
+    A pull rebases in a temporary worktree, and leaves those branches at their old commits.
+    """
     moved = _moved_by_git(here, plan)
     return [_note(moved, "Git did not rebase in this checkout itself")] if moved else []
 
 
 def _moved_by_git(here: Checkout, plan: PullPlan) -> list[Branch]:
-    """List the branches at the rebased commits. Git leaves those alone that are checked out."""
+    """List the branches that ``rebase.updateRefs`` would move: those at a rebased commit that are not checked out."""
     if not pull_plan.is_on(here, "rebase.updateRefs"):
         return []
     rebased = set(commit_lists.ids(here.root, plan.local.commit, f"^{plan.cut}"))
