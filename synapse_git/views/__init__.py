@@ -1,1 +1,1 @@
-"""What `status`, `log`, the live view and the page show. The command line and the hub share it."""
+"""Compute what `status`, `log`, the live view and the web page show. Both the CLI and the hub use this package."""

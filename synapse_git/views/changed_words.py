@@ -8,14 +8,15 @@ from difflib import SequenceMatcher
 from typing import NamedTuple
 
 Ranges = Sequence[tuple[int, int]]
-"""Start and end in a line's text, in code points, not counting its sign."""
+"""The (start, end) ranges of changed words in a line. They count code points, without the leading + or -."""
 
 _TOKEN = re.compile(r"\w+|\s+|.")
-# Marks in lines that have less in common would be noise.
+# Lines that are less similar than this get no highlighted words, since the highlights would be noise.
 _MIN_SIMILARITY = 0.5
 # How many added lines are tried as the replacement of a removed one.
 _LOOKAHEAD = 8
-# Matching is quadratic. These limit the pairs of tokens, for two lines and for a whole patch.
+# Matching takes quadratic time, so its cost is counted in pairs of tokens. These are the limits for one pair of lines
+# and for a whole patch, and the least that a pair of lines is charged.
 _MAX_LINE_COST = 40_000
 _MAX_PATCH_COST = 2_000_000
 _MIN_LINE_COST = 400
@@ -33,33 +34,36 @@ class _Comparison(NamedTuple):
 
 
 def find(patch: str) -> dict[int, Ranges]:
-    """The changed words, by the index of their line in the patch. The end of a very large patch gets none."""
-    found: dict[int, Ranges] = {}
+    """Return the ranges of changed words, by the index of their line in the patch.
+
+    In a very large patch, the lines at the end get no ranges.
+    """
+    ranges_by_line: dict[int, Ranges] = {}
     budget = _MAX_PATCH_COST
     for removed, added in _replacements(patch):
-        first_free = 0
+        first_unpaired = 0
         for old in removed:
             candidates = {}
-            for at, new in enumerate(added[first_free : first_free + _LOOKAHEAD], first_free):
+            for at, new in enumerate(added[first_unpaired : first_unpaired + _LOOKAHEAD], first_unpaired):
                 cost = max(len(old.tokens) * len(new.tokens), _MIN_LINE_COST)
                 if cost > _MAX_LINE_COST:
                     continue
                 budget -= cost
                 if budget < 0:
-                    return found
+                    return ranges_by_line
                 candidates[at] = _compare(old.tokens, new.tokens)
             if not candidates:
                 continue
             at, best = max(candidates.items(), key=lambda candidate: candidate[1].similarity)
             if best.similarity >= _MIN_SIMILARITY:
-                found[old.at] = best.removed
-                found[added[at].at] = best.added
-                first_free = at + 1
-    return found
+                ranges_by_line[old.at] = best.removed
+                ranges_by_line[added[at].at] = best.added
+                first_unpaired = at + 1
+    return ranges_by_line
 
 
 def _replacements(patch: str) -> Iterator[tuple[list[_Line], list[_Line]]]:
-    """Each run of removed lines, with the added lines that follow it."""
+    """Yield each run of removed lines together with the added lines that follow it."""
     removed: list[_Line] = []
     added: list[_Line] = []
     in_hunk = False
@@ -70,7 +74,8 @@ def _replacements(patch: str) -> Iterator[tuple[list[_Line], list[_Line]]]:
         elif in_hunk and sign == "+":
             if removed:
                 added.append(_Line(at, _TOKEN.findall(text)))
-        elif sign != "\\":  # "\ No newline at end of file" may stand between the two
+        # A "\ No newline at end of file" line may come between the removed and the added lines. It ends no run.
+        elif sign != "\\":
             if added:
                 yield removed, added
             removed, added = [], []
@@ -91,12 +96,12 @@ def _compare(old: list[str], new: list[str]) -> _Comparison:
 
 
 def _letters(tokens: list[str]) -> int:
-    """Blanks do not count: equal indentation does not make two lines similar."""
+    """Count the non-blank characters. Blanks are skipped, because equal indentation does not make two lines similar."""
     return sum(len(token.strip()) for token in tokens)
 
 
 def _mark(ranges: list[tuple[int, int]], tokens: list[str], first: int, end: int) -> None:
-    """Add the range of these tokens. Join it to the previous one if only blanks are between them."""
+    """Append the range of ``tokens[first:end]``, and join it to the previous range if only blanks are between them."""
     if first == end:
         return
     before = "".join(tokens[:first])

@@ -1,4 +1,7 @@
-"""Tell whether a turn is committed. The history does not link your commits to turns, so lines are compared."""
+"""Decide whether the changes of a turn (an agent's work on one prompt) have been committed.
+
+The edit history does not link the user's commits to turns. So this module compares the turn's lines with HEAD.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +18,7 @@ from synapse_git.repo.git_objects import TreeEntry
 
 
 class CommittedTurns:
-    """Compares turns with the HEAD of one checkout. This is only for display: no undo depends on it."""
+    """A comparison of turns with the HEAD of one checkout. It is only for display, and no undo depends on it."""
 
     def __init__(self, work: Work) -> None:
         self._work = work
@@ -23,9 +26,10 @@ class CommittedTurns:
         self._versions = FileVersions(work.store, work.tree, HISTORY_MAX_FILE_BYTES)
 
     def has(self, summary: TurnSummary) -> bool:
-        """Tell whether commits have brought most of the turn into HEAD, and no more of it is left to commit.
+        """Return true if commits have brought most of the turn into HEAD, and none of it is left to commit.
 
-        A few lines prove nothing: a second try has some in common with the discarded first. Raises: CheckoutError.
+        A few matching lines prove nothing. If the turn was discarded and a second attempt was committed, the two
+        attempts still have some lines in common. Raises: CheckoutError.
         """
         changes = self._changes_if_closed(summary)
         if not changes:
@@ -43,17 +47,21 @@ class CommittedTurns:
             if at_head == new:
                 committed_lines += size
             else:
+                # Count only the lines that HEAD has gained since the turn changed the file.
                 committed_lines += max(0, _lines_in_effect(old, new, at_head) - _lines_in_effect(old, new, base))
         return 2 * committed_lines > changed_lines
 
     def has_left_nothing(self, summary: TurnSummary) -> bool:
-        """Tell whether the turn is committed or discarded, and not just stashed. Raises: CheckoutError."""
+        """Return true if the turn is committed or discarded, and not merely stashed. Raises: CheckoutError."""
         paths = {path for path, _ in self._changes_if_closed(summary)}
         stashed = {stored.path for stored in self._work.store.stashed_removals(self._work.worktree)}
         return bool(paths) and (paths.isdisjoint(stashed) or self.has(summary))
 
     def _changes_if_closed(self, summary: TurnSummary) -> list[tuple[str, tuple[Blob, Blob]]]:
-        """List each file of the turn with its two sides. Empty if any of that may be left to commit."""
+        """List the files that the turn changed, each with its old and new version.
+
+        Return an empty list if any of the turn's changes may still be waiting to be committed.
+        """
         changes: list[tuple[str, tuple[Blob, Blob]]] = []
         for part in summary.parts:
             if part.root != self._work.tree.root or any(map(self._work.file, part.not_kept)):
@@ -65,6 +73,7 @@ class CommittedTurns:
         return changes
 
     def _is_left_to_commit(self, path: str, old: Blob, new: Blob) -> bool:
+        """Return true if the file on disk may have more of the change from ``old`` to ``new`` than HEAD has."""
         state = self._work.store.file(self._work.worktree, path)
         if state is None:  # the file is as in HEAD
             return False
@@ -75,7 +84,7 @@ class CommittedTurns:
         return _lines_in_effect(old, new, on_disk) > _lines_in_effect(old, new, at_head)
 
     def _bases(self, summary: TurnSummary) -> dict[str, Blob | None]:
-        """By path, the version that HEAD had when the turn first changed the file."""
+        """Return, by path, the version that HEAD had when the turn first changed the file."""
         turn = summary.turn
         bases: dict[str, Blob | None] = {}
         for stored in self._work.store.entries_naming(turn.agent, turn.start, turn.end):
@@ -91,7 +100,7 @@ class CommittedTurns:
 
 
 def _lines_in_effect(old: Blob, new: Blob, version: Blob) -> int:
-    """Count the additions and removals from ``old`` to ``new`` that ``version`` has too."""
+    """Count how many of the line additions and removals from ``old`` to ``new`` are also present in ``version``."""
     before, after, present = _lines(old), _lines(new), _lines(version)
     added = (after - before) & (present - before)
     removed = (before - after) & (before - present)

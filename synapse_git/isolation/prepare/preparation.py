@@ -1,6 +1,9 @@
 """Give a worktree the environment and the submodules of the original checkout, for `prepare` and `split`.
 
-Nothing that the worktree has is overwritten, so a second run finishes what an interrupted one has begun.
+The "environment" is the ignored files that commands need, such as virtualenvs, ``node_modules`` and ``.env``. A caller
+runs `Preparation.carry` to copy them, and then `Preparation.finish` once the worktree's sources are in place.
+
+Nothing in the worktree is overwritten, so a second run finishes what an interrupted run has begun.
 """
 
 from __future__ import annotations
@@ -20,12 +23,15 @@ from synapse_git.isolation.files.progress import Progress
 from synapse_git.isolation.prepare import missing, prepared_state, staging, submodules
 from synapse_git.isolation.toolchains import poetry
 
-# How a sandbox refuses to have a single path written, such as an editor's settings.
+# The errors with which a sandbox denies writing to a single path, such as an editor's settings.
 _DENIED = (errno.EACCES, errno.EPERM, errno.EROFS, errno.EBUSY, errno.EXDEV)
 
 
 class _Layer(NamedTuple):
-    """The worktree, or a submodule in it. ``prefix``: '' or the submodule's path, with a slash."""
+    """One repository to prepare: the worktree itself, or a submodule in it.
+
+    ``prefix`` is '' for the worktree, or the submodule's path with a trailing slash.
+    """
 
     original: str
     root: str
@@ -34,10 +40,16 @@ class _Layer(NamedTuple):
 
 
 class Preparation:
-    """Of the worktree ``root`` from the checkout ``original``. Both paths have no links in them.
+    """One run of preparing the worktree ``root`` from the checkout ``original``.
 
-    Methods may raise `CheckoutError` and `OSError`. The lists have paths relative to ``root``. ``kept``: what the
-    worktree had already. ``filled``: submodules. ``failed``: submodules that stay empty.
+    Both paths must be free of symlinks. Methods may raise `CheckoutError` and `OSError`. The attributes list paths
+    relative to ``root``.
+
+    Attributes:
+        copied: what this run has copied.
+        kept: what the worktree already had.
+        filled: the submodules that this run has checked out.
+        failed: the submodules that could not be checked out.
     """
 
     def __init__(self, original: str, root: str, env: Mapping[str, str], progress: Progress) -> None:
@@ -54,12 +66,16 @@ class Preparation:
         self._notes: list[str] = []
 
     def carry(self, differing: Collection[str]) -> None:
-        """``differing``: the files that the original has in another version than the worktree is to have."""
+        """Copy the environment into the worktree, and check out its submodules.
+
+        ``differing`` lists the files whose version in the original differs from the version that the worktree will
+        have.
+        """
         with staging.opened(self._root, self._progress) as staged:
             self._carry_layer("", differing, staged)
 
     def finish(self) -> list[str]:
-        """Do what depends on the worktree's sources, and return the notes."""
+        """Run the steps that depend on the worktree's sources, and return all notes for the user."""
         for layer in self._layers:
             self._link_local_packages(layer)
             self._notes += self._notes_on(layer)
@@ -74,7 +90,7 @@ class Preparation:
         return [*dict.fromkeys(self._notes)]
 
     def left_out(self) -> list[str]:
-        """What Git ignores in the original, and the worktree lacks."""
+        """List the ignored paths that the original has and the worktree lacks."""
         paths = []
         for layer in self._layers:
             inner = ignored_files.left_out(layer.original, layer.root, layer.environment)
@@ -82,7 +98,10 @@ class Preparation:
         return paths
 
     def command_env(self) -> dict[str, str]:
-        """The variables for a command in the worktree. With the caller's, an installer could change the original."""
+        """Return the environment variables for a command in the worktree.
+
+        The caller's variables may point to the original's virtualenv, which an installer would then change.
+        """
         moves: dict[str, str] = {}
         for layer in self._layers:
             moves |= {source: f"{layer.root}/{path}" for path, source in layer.environment.virtualenvs.items()}
@@ -112,7 +131,7 @@ class Preparation:
                 self._carry_layer(f"{prefix}{submodule.path}/", inner, staged)
 
     def _publish(self, staged: str, root: str, paths: list[str]) -> list[str]:
-        """Returns those that have arrived."""
+        """Move ``paths`` from the staging directory into ``root``, and return the paths that were moved."""
         arrived, denied = [], []
         for path in paths:
             try:
@@ -127,7 +146,7 @@ class Preparation:
         return arrived
 
     def _fill(self, original: str, root: str, prefix: str, submodule: submodules.Submodule, staged: str) -> bool:
-        """Do both checkouts have the submodule now?"""
+        """Check out the submodule in the worktree if needed. Return true if both checkouts now have it."""
         is_in_original = submodules.is_filled(original, submodule.path)
         if submodules.is_filled(root, submodule.path):
             return is_in_original
@@ -155,12 +174,15 @@ class Preparation:
 
     def _notes_on(self, layer: _Layer) -> Iterator[str]:
         original, root, prefix, environment = layer
-        places = poetry.outside_virtualenvs(original, self._env)
-        if any(poetry.passes_over_venv(os.path.join(root, os.path.dirname(place)), self._env) for place in places):
+        venv_paths = poetry.outside_virtualenvs(original, self._env)
+        if any(
+            poetry.passes_over_venv(os.path.join(root, os.path.dirname(venv_path)), self._env)
+            for venv_path in venv_paths
+        ):
             yield "Poetry is set to ignore the worktree's .venv. Run there: export POETRY_VIRTUALENVS_IN_PROJECT=true"
         copied = {*self.copied}
-        ours = [path for path in environment.carried if prefix + path in copied]
-        if unignored := ours and ignored_files.not_ignored_in(root, ours):
+        copied_here = [path for path in environment.carried if prefix + path in copied]
+        if unignored := copied_here and ignored_files.not_ignored_in(root, copied_here):
             shown = _listed([prefix + path for path in unignored])
             yield f"do not commit {shown}: the rule that ignores it in the original is not on the branch"
         if links := [prefix + path for path in environment.carried if self._leads_back(f"{root}/{path}")]:
@@ -170,6 +192,7 @@ class Preparation:
             )
 
     def _leads_back(self, full: str) -> bool:
+        """Return true if the path resolves into the original checkout, and not into the worktree."""
         real = os.path.realpath(full)
         return repo_paths.covers(self._original, real) and not repo_paths.covers(self._root, real)
 

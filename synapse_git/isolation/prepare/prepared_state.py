@@ -1,4 +1,8 @@
-"""What `prepare` remembers of a worktree, in its git dir: the step that has run, and the rewritten files."""
+"""Store what `prepare` has done to a worktree, in a file in the worktree's git dir.
+
+The file records which setup command (``synapse.prepare.run``) has succeeded, and digests of the files that `prepare`
+has rewritten while copying them.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +22,7 @@ _CHUNK_BYTES = 1 << 20
 
 
 def has_run(root: str, command: str) -> bool:
-    """Has this ``synapse.prepare.run`` succeeded in the worktree?"""
+    """Return true if this ``synapse.prepare.run`` command has succeeded in the worktree."""
     return bool(_read(root).get("run") == _digest_of_text(command))
 
 
@@ -27,7 +31,10 @@ def remember_run(root: str, command: str) -> None:
 
 
 def is_as_carried(root: str, path: str) -> bool:
-    """Is the file a copy that differs from its source only by what we did to it? Then nobody's work is in it."""
+    """Return true if `prepare` has rewritten this file while copying it, and nobody has changed it since.
+
+    Such a file differs from its source, but contains nobody's work.
+    """
     known = _digests(root).get(path)
     return bool(known) and known == _digest_of_file(f"{root}/{path}")
 
@@ -53,7 +60,10 @@ def _read(root: str) -> dict[str, Any]:
 
 
 def _update(root: str, fields: dict[str, Any]) -> None:
-    """A sandbox may forbid it. The step is then asked for again, and the files count as work."""
+    """Store ``fields``, and ignore a failure, since a sandbox may forbid the write.
+
+    After a failure, the setup command counts as not yet run, and the rewritten files count as somebody's work.
+    """
     with suppress(OSError, NewerFile):
         files.make_folder(os.path.dirname(_path(root)))
         _FORMAT.write(_path(root), _read(root) | fields)
@@ -64,7 +74,7 @@ def _digest_of_text(text: str) -> str:
 
 
 def _digest_of_file(full: str) -> str:
-    """'' if it cannot be read."""
+    """Return the file's SHA-256 digest, or '' if the file cannot be read."""
     digest = digests.stream("sha256")
     try:
         with files.open_file(full) as file:

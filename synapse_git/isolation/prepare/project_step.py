@@ -1,4 +1,7 @@
-"""``synapse.prepare.run``: the project's own step, for what cannot be copied, such as a build."""
+"""Run the project's own setup command, ``synapse.prepare.run``, in a new worktree.
+
+The command creates what cannot be copied from another checkout, such as a build.
+"""
 
 from __future__ import annotations
 
@@ -15,9 +18,11 @@ from synapse_git.repo.settings import PREPARE_RUN
 
 
 def command(root: str) -> str:
-    """For the worktree ``root``, '' if none is set.
+    """Return the setup command for the worktree ``root``, or '' if none is set.
 
-    Raises: CheckoutError, also if Git's configuration includes it from a tracked file. A branch could change that.
+    Raises:
+        CheckoutError: if Git fails, or if Git's configuration includes the command from a tracked file. Any branch
+            could change such a file, and thereby the command.
     """
     entry = git_config.read(root, os.environ).last(PREPARE_RUN.key)
     if not entry or not entry.value.strip():
@@ -32,7 +37,10 @@ def command(root: str) -> str:
 
 
 def run(line: str, root: str, env: Mapping[str, str]) -> int:
-    """Its exit status. Its output goes to standard error. Only for the main thread. Raises: OSError."""
+    """Run the shell command ``line`` in ``root``, record a success, and return the exit status.
+
+    The output goes to standard error. Call this only from the main thread. Raises: OSError.
+    """
     status = running.run(Launch(["/bin/sh", "-c", line], root, {**env, "PWD": root}, []), quiet=True)
     if not status:
         prepared_state.remember_run(root, line)
@@ -40,12 +48,17 @@ def run(line: str, root: str, env: Mapping[str, str]) -> int:
 
 
 def _is_tracked_in_repository_of(root: str, path: str) -> bool:
-    """Also in a submodule. The user's own settings may be tracked in a repository of dotfiles, which is another."""
+    """Return true if ``path`` is tracked in the repository of ``root``, or in one of its submodules.
+
+    Other repositories do not count, because the user's own settings may be tracked in a dotfiles repository.
+    """
     common_dir = _common_dir(root)
-    around = [above for above in layout.upwards(os.path.dirname(path)) if os.path.lexists(f"{above}/.git")]
-    if repo_paths.covers(common_dir, path) or common_dir not in map(_common_dir, around):
+    enclosing_roots = [above for above in layout.upwards(os.path.dirname(path)) if os.path.lexists(f"{above}/.git")]
+    if repo_paths.covers(common_dir, path) or common_dir not in map(_common_dir, enclosing_roots):
         return False
-    return bool(git.output(around[0], "ls-files", "--", f":(literal){os.path.relpath(path, around[0])}"))
+    return bool(
+        git.output(enclosing_roots[0], "ls-files", "--", f":(literal){os.path.relpath(path, enclosing_roots[0])}")
+    )
 
 
 def _common_dir(root: str) -> str:

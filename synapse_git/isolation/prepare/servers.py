@@ -1,4 +1,7 @@
-"""Tell whether a project has a script that starts a server. Its worktrees would all want the same port."""
+"""Detect whether a project has a script that starts a server.
+
+If it has, the servers in all of its worktrees would try to use the same port.
+"""
 
 from __future__ import annotations
 
@@ -12,12 +15,14 @@ from synapse_git.repo import git
 
 _LAUNCHERS = ("manage.py", "Procfile", "Procfile.dev", "artisan", "config.ru")
 _WITH_COMMANDS = ("package.json", "Makefile", "justfile", "Justfile", "pyproject.toml", "Taskfile.yml")
+# Matches commands that start a server, such as `next dev`, `flask run`, `uvicorn app:app` or `node server.js`.
 _SERVER_COMMAND = re.compile(
     r"\b(?:vite(?! build)(?![\w.\"-])|(?:next|nuxt|nuxi|astro|remix|wrangler|storybook|fastapi|vitepress) (?:dev|start)"
     r"|(?:react-scripts|nest|expo|docusaurus) start|(?:ng|webpack|mkdocs|jekyll|hugo|rails|vue-cli-service) serve"
     r"|webpack-dev-server|http-server|http\.server|live-server|nodemon|runserver|flask run|streamlit run"
     r"|(?:uvicorn|gunicorn|hypercorn) [\w.-]|(?:node|tsx|bun|deno|python3?)\b.*\bserver\b|--port\b|PORT=)"
 )
+# A package.json script with one of these names counts as a server, unless it runs a tool in `_ONLY_BUILDS`.
 _SERVER_SCRIPTS = ("dev", "serve", "server", "start")
 _ONLY_BUILDS = re.compile(r"\b(?:tsc|tsup|tsdown|rollup|unbuild|jest|vitest|electron)\b")
 _MAX_FILES = 50
@@ -25,7 +30,7 @@ _MAX_FILE_BYTES = 1 << 18
 
 
 def has_server(root: str) -> bool:
-    """Only tracked files in the top three levels count. Raises: CheckoutError."""
+    """Return true if a tracked file in the top three directory levels starts a server. Raises: CheckoutError."""
     pathspecs = [f":(glob){'*/' * depth}{name}" for depth in range(3) for name in (*_LAUNCHERS, *_WITH_COMMANDS)]
     paths = git.output(root, "ls-files", "-z", "--", *pathspecs).split("\0")[:-1]
     paths.sort(key=lambda path: path.count("/"))

@@ -1,6 +1,8 @@
-"""Add files and directories to a worktree in which somebody works: each whole or not at all, and never over another.
+"""Add files and directories to a worktree in which somebody may already be working.
 
-They are written in a directory of the worktree first, since a sandbox may allow no other place on that mount.
+Each file or directory appears completely or not at all, and never replaces an existing one. To achieve that, it is
+first written to a staging directory, and then renamed into place. The staging directory is inside the worktree, since a
+sandbox may allow writing nowhere else on that mount.
 """
 
 from __future__ import annotations
@@ -17,14 +19,17 @@ from synapse_git.isolation.files.progress import Progress
 
 NAME = ".synapse-git-staging"
 
-# By these, Git, backup tools and the edit history pass over the directory.
+# These files make Git, backup tools and the edit history skip the staging directory.
 _MARKS = {".gitignore": b"*\n", "CACHEDIR.TAG": b"Signature: 8a477f597d28d172789f06886806bc55\n"}
 _PATIENCE_S = 3600.0
 
 
 @contextmanager
 def opened(root: str, progress: Progress) -> Iterator[str]:
-    """An empty directory to write in. What a killed run has left is removed. Raises: OSError."""
+    """Lock the worktree, and yield an empty staging directory, which is removed afterwards.
+
+    Leftovers of a killed run are removed first. Raises: OSError.
+    """
     top = f"{root}/{NAME}"
     descriptor = os.open(root, os.O_RDONLY)
     try:
@@ -48,7 +53,10 @@ def opened(root: str, progress: Progress) -> Iterator[str]:
 
 
 def is_free(root: str, path: str) -> bool:
-    """Is nothing at the relative ``path`` or in its way? A test run may have left a directory with only caches."""
+    """Return true if the relative ``path`` can be created: nothing is there, and no parent is a file or symlink.
+
+    A directory that contains only caches counts as free, since a test run may have left it.
+    """
     for above in repo_paths.upwards(os.path.dirname(path)):
         if os.path.lexists(f"{root}/{above}") and not mirror.is_directory(f"{root}/{above}"):
             return False
@@ -60,9 +68,9 @@ def is_free(root: str, path: str) -> bool:
 
 
 def publish(staged: str, root: str, path: str) -> bool:
-    """Move ``path`` from below ``staged`` to below ``root``. False if it is missing, or its place is taken.
+    """Move the relative ``path`` from the directory ``staged`` to ``root``, and return true on success.
 
-    Raises: OSError.
+    Return false if ``staged`` lacks the path, or if its place in ``root`` is taken. Raises: OSError.
     """
     source, target = f"{staged}/{path}", f"{root}/{path}"
     if not os.path.lexists(source) or not is_free(root, path):
@@ -73,12 +81,16 @@ def publish(staged: str, root: str, path: str) -> bool:
     if mirror.is_directory(target):
         for cache in mirror.CACHES.intersection(os.listdir(target)):
             os.rename(f"{target}/{cache}", f"{source}/{cache}")
-    os.rename(source, target)  # it fails unless the target is missing or empty
+    # Renaming a directory fails unless the target is missing or empty, so nothing is overwritten.
+    os.rename(source, target)
     return True
 
 
 def _check_ours(top: str) -> None:
-    """Raise OSError if ``top`` has anything but what `opened` puts there, since it is deleted afterwards."""
+    """Raise OSError if the directory ``top`` contains anything that `opened` did not put there.
+
+    `opened` deletes the directory afterwards, so it must not contain the user's files.
+    """
     names = set(os.listdir(top)) if os.path.lexists(top) else set()
     if not names <= _MARKS.keys() and names != {*_MARKS, "files"}:
         raise OSError(errno.EEXIST, "this folder is needed for the copies. Move it away", top)

@@ -1,4 +1,7 @@
-"""Fill a worktree's submodules from the clones that the original checkout has, without the network if possible."""
+"""Check out ("fill") a worktree's submodules by cloning them from the original checkout.
+
+The network is used only if the original's clone lacks what is needed.
+"""
 
 from __future__ import annotations
 
@@ -11,28 +14,33 @@ from synapse_git.isolation.prepare import staging
 from synapse_git.repo import git, no_hooks
 
 _GITLINK = "160000"
-# Filters may have large files to fetch.
+# The timeout is long because Git's filters may have large files to fetch.
 _TIMEOUT_S = 3600.0
-# Git allows no local source in its own submodule commands. Ours is a clone that the user has made.
+# Git's own submodule commands refuse a local source. Here the source is a clone that the user has made, so allow it.
 _FROM_DISK = ("-c", "protocol.file.allow=always")
 
 
 class Submodule(NamedTuple):
-    """``path``: relative to the checkout around it. ``commit``: the one that this checkout's index has."""
+    """A submodule of a checkout.
+
+    Attributes:
+        path: relative to the checkout that contains the submodule.
+        commit: the commit that this checkout's index records for the submodule.
+    """
 
     path: str
     commit: str
 
 
 def listed(root: str) -> list[Submodule]:
-    """Those directly in the checkout, but not outside a sparse checkout's paths. Raises: CheckoutError."""
+    """List the checkout's direct submodules, except any outside a sparse checkout's paths. Raises: CheckoutError."""
     if not os.path.isfile(f"{root}/.gitmodules"):
         return []
     submodules = []
     for row in git.output(root, "ls-files", "--stage", "-z").split("\0"):
         if row.startswith(f"{_GITLINK} "):
-            facts, _, path = row.partition("\t")
-            _, commit, stage = facts.split()
+            header, _, path = row.partition("\t")
+            _, commit, stage = header.split()
             if stage == "0" and mirror.is_directory(f"{root}/{path}"):
                 submodules.append(Submodule(path, commit))
     return submodules
@@ -43,16 +51,19 @@ def is_filled(root: str, path: str) -> bool:
 
 
 def fill(original: str, root: str, submodule: Submodule, staged: str) -> bool:
-    """Clone it below ``staged``, and move it to its place. False if that is taken. Raises: CheckoutError, OSError.
+    """Clone the submodule into the directory ``staged``, and move it into ``root``. Return false if its place is taken.
 
-    Like the original's clone, it fetches from and pushes to the submodule's remote.
+    Like the original's clone, the new clone fetches from and pushes to the submodule's remote.
+
+    Raises: CheckoutError, OSError.
     """
     source, clone = f"{original}/{submodule.path}", mirror.make_parents(staged, submodule.path)
     _git(root, *_FROM_DISK, "clone", "--quiet", "--no-checkout", "--origin", "origin", "--", source, clone)
-    # Its origin/* would be the original's local branches.
+    # The new clone's origin/* are the original's local branches. Replace them with the original's origin/*.
     remote_branches = "+refs/remotes/origin/*:refs/remotes/origin/*"
     _git(clone, *_FROM_DISK, "fetch", "--quiet", "--prune", "--no-recurse-submodules", "origin", remote_branches)
-    if git.commit_id(source, submodule.commit) and not git.commit_id(clone, submodule.commit):  # a shallow one
+    # If the original's clone is shallow, it may have the commit although cloning did not bring it along.
+    if git.commit_id(source, submodule.commit) and not git.commit_id(clone, submodule.commit):
         _git(clone, *_FROM_DISK, "fetch", "--quiet", "--update-shallow", "origin", submodule.commit)
     if url := git.output(source, "config", "--get", "remote.origin.url", ok=(0, 1)):
         _git(clone, "remote", "set-url", "--", "origin", url)
@@ -63,7 +74,8 @@ def fill(original: str, root: str, submodule: Submodule, staged: str) -> bool:
     _git(clone, "checkout", "--quiet", "--no-recurse-submodules", "--detach", submodule.commit, "--")
     if not staging.publish(staged, root, submodule.path):
         return False
-    # These write into the git dir, which a sandbox may forbid. The submodule also works with its own `.git` in it.
+    # These commands write into the git dir, which a sandbox may forbid. Ignore a failure: the submodule also works with
+    # its own `.git` directory inside it.
     for verb in ("init", "absorbgitdirs"):
         with suppress(git.GitFailed):
             _git(root, "submodule", "--quiet", verb, "--", f":(literal){submodule.path}")
@@ -71,7 +83,7 @@ def fill(original: str, root: str, submodule: Submodule, staged: str) -> bool:
 
 
 def _git(directory: str, *arguments: str) -> None:
-    """It never asks for a password."""
+    """Run Git in ``directory``, without hooks and without ever asking for a password."""
     env = git.scrubbed(os.environ) | {"GIT_TERMINAL_PROMPT": "0"}
     with git.deadline(_TIMEOUT_S):
         git.run(["-C", directory, *no_hooks.OPTIONS, *arguments], env)

@@ -1,1 +1,1 @@
-"""Move one writer's changes to a new worktree."""
+"""Move the uncommitted changes of one agent, or of the user, to a new worktree."""

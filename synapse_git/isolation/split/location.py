@@ -1,4 +1,4 @@
-"""Where `split` puts the new worktree."""
+"""Choose the directory in which `synapse-git split` creates a new worktree."""
 
 from __future__ import annotations
 
@@ -15,15 +15,16 @@ from synapse_git.repo.checkout import Checkout
 
 
 class NotWritable(CheckoutError):
-    """The user may not create the worktree's directory."""
+    """The error for a worktree directory that the user has no permission to create."""
 
 
 def choose(here: Checkout, branch: str, wanted: str) -> str:
-    """The path for a new worktree. ``wanted``: from ``--at``, absolute and without links, or ''.
+    """Return the path for a new worktree. Raises: UsageError, NotWritable, CheckoutError, OSError.
 
-    The default is beside the checkout. In it, tools would find the original's files above their own.
+    ``wanted`` is the value of ``--at``, absolute and without symlinks, or '' for the default.
 
-    Raises: UsageError, NotWritable, CheckoutError, OSError.
+    The default is beside the checkout. In a worktree inside the checkout, tools that search parent directories would
+    find the original checkout's files.
     """
     if wanted:
         _check_wanted(here, wanted)
@@ -37,17 +38,20 @@ def choose(here: Checkout, branch: str, wanted: str) -> str:
 
 
 def beside(root: str, branch: str) -> str:
-    """A free path next to the checkout at ``root``. Raises: OSError."""
+    """Return a free path next to the checkout at ``root``. Raises: OSError."""
     return _free_path(f"{os.path.realpath(root)}-{_directory_name(branch)}")
 
 
 def inside(here: Checkout, branch: str) -> str:
-    """A free path in the checkout, which in a dev container is often the only place that outlasts a rebuild."""
+    """Return a free path inside the checkout. In a dev container, that is often the only place to outlast a rebuild."""
     return _free_path(f"{os.path.realpath(here.root)}/.worktrees/{_directory_name(branch)}")
 
 
 def same_directory(here: Checkout, directory: str, root: str) -> str:
-    """Where the worktree at ``root`` has ``directory`` of ``here``, or else its nearest parent."""
+    """Return the directory in the worktree ``root`` that corresponds to ``directory`` in the checkout ``here``.
+
+    If the worktree has no such directory, return its nearest existing parent.
+    """
     path = os.path.normpath(os.path.join(root, _inner_path(here, os.path.realpath(directory))))
     return next(filter(os.path.isdir, layout.upwards(path)))
 
@@ -57,9 +61,9 @@ def nearest_existing(path: str) -> str:
 
 
 def exclude(here: Checkout, root: str) -> str:
-    """Have Git ignore a worktree inside the checkout, which `git add -A` would otherwise stage.
+    """If the worktree ``root`` is inside the checkout, make Git ignore it, so that `git add -A` does not stage it.
 
-    Returns a note for the user, '' if there was nothing to do. Raises: CheckoutError.
+    Return a note for the user, or '' if there was nothing to do. Raises: CheckoutError.
     """
     inner = _inner_path(here, root)
     if not inner or git.output(here.root, "check-ignore", "--", f"./{inner}", ok=(0, 1, 128)):
@@ -91,7 +95,7 @@ def _check_wanted(here: Checkout, path: str) -> None:
 
 
 def _inner_path(here: Checkout, path: str) -> str:
-    """``path`` relative to the checkout, '' if it is outside."""
+    """Return ``path`` relative to the checkout, or '' if it is outside."""
     prefix = f"{os.path.realpath(here.root)}/"
     return path.removeprefix(prefix) if path.startswith(prefix) else ""
 

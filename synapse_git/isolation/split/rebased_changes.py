@@ -1,4 +1,4 @@
-"""Apply a writer's change of a file to another commit than the one that it was made on."""
+"""Apply an uncommitted change of a file to a commit other than the one that the change was made on."""
 
 from __future__ import annotations
 
@@ -10,9 +10,10 @@ from synapse_git.changes.uncommitted.checkout_work import FileWork, Work
 
 
 def content_on(commit: str, work: Work, file: FileWork, content: bytes | None) -> bytes | None:
-    """What ``content``, a version of ``file`` in the worktree's form, becomes on ``commit``. Raises: CheckoutError.
+    """Merge ``content``, a changed version of ``file``, with the file's version in ``commit``, and return the result.
 
-    None if the two changes conflict. So does anything but two edits of a text file.
+    ``content`` and the result are in working-tree form. Return None if the two changes conflict. Anything other than
+    two edits of a text file counts as a conflict. Raises: CheckoutError.
     """
     base, other = file.base, index.file_at(work.tree, commit, file.path)
     if not (base and other and content) or base.mode != other.mode or not stat.S_ISREG(base.mode):

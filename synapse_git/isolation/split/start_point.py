@@ -1,4 +1,7 @@
-"""What it means for `split` and `new` that their branch begins at one commit and not at another."""
+"""Check the commit at which `split` or `new` starts a branch.
+
+The changes to move may conflict with that commit, or the commit may bring unmerged commits into the new branch.
+"""
 
 from __future__ import annotations
 
@@ -17,9 +20,9 @@ from synapse_git.repo.branch_refs import LOCAL
 
 
 def obstacles(work: Work, writer: str, start: str, shown: str) -> Iterator[Obstacle]:
-    """The writer's files whose changes do not fit the commit ``start``, which the user calls ``shown``.
+    """Yield the files in which the changes of ``writer``, an agent or the user, conflict with the commit ``start``.
 
-    Raises: CheckoutError.
+    ``shown`` is the name by which the user has given that commit. Raises: CheckoutError.
     """
     for part in commit.parts(work.files(), written_by(writer)):
         if index.file_at(work.tree, start, part.file.path) == part.file.base:
@@ -30,21 +33,22 @@ def obstacles(work: Work, writer: str, start: str, shown: str) -> Iterator[Obsta
 
 
 def commits_along(root: str, verb: str) -> str:
-    """A note on the unmerged commits that the new branch at ``root`` has inherited, '' for none.
+    """Return a note about the unmerged commits that the new branch at ``root`` starts with, or '' if there are none.
 
-    ``verb``: the command that has made it. Raises: CheckoutError.
+    ``verb`` is the command that has created the branch. Raises: CheckoutError.
     """
     git_dir = checkout.at(root)
     common_dir, ref, tip = refs.common_dir(git_dir), LOCAL + refs.branch(git_dir), refs.head(git_dir)
-    line = bases.read(common_dir).of(ref, tip).line
-    base = line.published
+    mainline = bases.read(common_dir).of(ref, tip).line
+    base = mainline.published
     commits = inherited_commits.unmerged(common_dir, ref, tip, base.name, base.commit)
     if not commits:
         return ""
-    # The user's unpushed commits on main are usually wanted, unlike those of a feature on top.
+    # The branch may have both the user's unpushed commits on main and a feature's commits on top of them. The unpushed
+    # commits are usually wanted, so report only the feature's.
     beyond_main = [commit for commit in commits if not commit.is_of_base]
-    if line.local and 0 < len(beyond_main) < len(commits):
-        base, commits = line.local, beyond_main
+    if mainline.local and 0 < len(beyond_main) < len(commits):
+        base, commits = mainline.local, beyond_main
     sources = " and ".join(map(texts.safe, inherited_commits.by_source(commits))) or "HEAD"
     start = texts.shell(base.short)
     rebase = f"git -C {texts.shell(root)} rebase --autostash --onto {start} {tip[:12]}"

@@ -1,6 +1,10 @@
-"""`split` from start to end: check, make and prepare the worktree, and have the hub move the changes there.
+"""Run `synapse-git split`, which moves one writer's uncommitted changes to a new branch and worktree.
 
-A failure before any change has arrived removes what this run has made. After that, a second run finishes the job.
+A "writer" is an agent or the user. `Split.run` checks that the changes can move, creates and prepares the worktree, and
+asks the hub (the background server) to move the changes.
+
+If it fails before any change has arrived in the worktree, it removes what it has created. After a later failure, a
+second run finishes the job.
 """
 
 from __future__ import annotations
@@ -41,7 +45,14 @@ _MOST_NAMED = 5
 
 
 class SplitRequest(NamedTuple):
-    """``agent``: who asks, '' for the person. ``start``: a revision, '' for HEAD. ``at``: as for `location.choose`."""
+    """The arguments of a `split` command.
+
+    Attributes:
+        writer: whose changes to move.
+        agent: the agent that runs the command, or '' for the user.
+        start: the revision at which the branch begins, or '' for HEAD.
+        at: the worktree's path, absolute and without symlinks, or '' for the default.
+    """
 
     branch: str
     writer: str
@@ -52,9 +63,13 @@ class SplitRequest(NamedTuple):
 
 
 class SplitResult(NamedTuple):
-    """``moved``, ``left``: the files whose changes are now only in the worktree at ``root``, and those in both.
+    """The outcome of a `split`.
 
-    ``along``: the note on the unmerged commits that the branch begins with, or ''.
+    Attributes:
+        root: the new worktree.
+        moved: the files whose changes are now only in the new worktree.
+        left: the files whose changes are in both checkouts.
+        along: a note about the unmerged commits that the branch starts with, or ''.
     """
 
     root: str
@@ -65,7 +80,7 @@ class SplitResult(NamedTuple):
 
 
 class NotMovable(Exception):
-    """The changes cannot be taken out, or do not fit the branch. ``fix`` says what to do."""
+    """The error for changes that cannot be separated, or that conflict with the new branch. ``fix`` says what to do."""
 
     def __init__(self, obstacles: Sequence[Obstacle], fix: str) -> None:
         super().__init__(fix)
@@ -75,7 +90,13 @@ class NotMovable(Exception):
 
 @dataclass(frozen=True)
 class Split:
-    """``say`` prints a line for the user, and ``showing_progress`` opens a line that is redrawn."""
+    """One run of the `split` command.
+
+    Attributes:
+        work: the uncommitted changes of the original checkout.
+        say: prints a line for the user.
+        showing_progress: opens a status line that is redrawn in place.
+    """
 
     caller: Caller
     work: Work
@@ -85,7 +106,7 @@ class Split:
     showing_progress: Callable[[], AbstractContextManager[Progress]]
 
     def run(self) -> SplitResult:
-        """Only for the main thread. Raises: NotMovable, SynapseError."""
+        """Carry out the split. Call this only from the main thread. Raises: NotMovable, SynapseError."""
         here, request = self.caller.checkout, self.request
         worktree = NewWorktree(here, request.branch, request.writer, request.start, request.at)
         worktree.check_branch()
@@ -103,7 +124,8 @@ class Split:
             root, preparation = self._make(worktree, commit)
             self.registry.ensure_listed(checkout.find(root, self.caller.env))
         except SynapseError:
-            # A second run of the same command may have moved the changes meanwhile.
+            # If the files have changed, a concurrent run of the same command may have moved the changes. Then keep the
+            # worktree unless it is clean.
             self._roll_back(worktree, only_if_clean=_stamps(here.root, paths) != before)
             raise
         outcome = self._move(worktree, root, paths)
@@ -127,7 +149,11 @@ class Split:
             raise NotMovable(obstacles, "Split without --from, then commit and rebase in the new worktree")
 
     def _notes_on_division(self) -> Iterator[str]:
-        """Say how the part that moves was adjusted, and in which files either part had no check of names."""
+        """Yield notes on how the changes were separated from the other writers' changes.
+
+        They say how the moved part was adjusted, as by adding an import that it needs. They also name the files in
+        which either part could not be checked for undefined names.
+        """
         moved = commit_plan.plan(self.work, commit_plan.CommitSpec([self.request.writer]))
         yield from adjustments.notes(moved.parts, written_by(self.request.writer), "the worktree")
         staying = undo_plan.plan(self.work, undo_request.UndoRequest(self.request.writer))
@@ -135,7 +161,10 @@ class Split:
             yield unchecked.note(sorted(paths))
 
     def _make(self, worktree: NewWorktree, commit: str) -> tuple[str, Preparation]:
-        """Make the worktree, and give it the environment. Returns its root."""
+        """Create the worktree, and copy dependencies and other ignored files into it.
+
+        Return its root and `Preparation`.
+        """
         original = self.work.tree.root
         differing = foreign_output.of_others(self.work.files(), written_by(self.request.writer))
         differing |= differences.of_commits(original, "HEAD", commit)
@@ -152,7 +181,7 @@ class Split:
         return root, preparation
 
     def _move(self, worktree: NewWorktree, root: str, paths: Sequence[str]) -> SplitResult:
-        """The hub moves the changes, as it does for `undo`. ``paths``: the checkout's changed files."""
+        """Ask the hub to move the changes to the worktree at ``root``. ``paths`` are the checkout's changed files."""
         work, request = self.work, self.request
         body = {
             "root": to_wire(work.tree.root),
@@ -165,7 +194,8 @@ class Split:
         try:
             answer = self.caller.command("/v2/split", body, patience_s=_PATIENCE_S).document
         except Refused:
-            if before is not None and _state(root, paths) == before:  # otherwise it may hold the only copy of a change
+            # Remove the worktree only if nothing has arrived in it. Otherwise it may hold the only copy of a change.
+            if before is not None and _state(root, paths) == before:
                 self._roll_back(worktree)
             raise
         except HubUnreachable as error:
@@ -195,7 +225,7 @@ class Split:
             yield f"the changes in the submodule {_listed(submodules)} stay here"
 
     def _run_step(self, root: str, preparation: Preparation) -> Iterator[str]:
-        """Run the project's own step. The changes have moved by now, so a failure is only a note."""
+        """Run the project's setup command, and yield a note if it fails. The changes have already moved by now."""
         try:
             step = project_step.command(root)
             if not step or prepared_state.has_run(root, step):
@@ -212,7 +242,10 @@ def to_wire(full: str) -> repo_paths.WirePath:
 
 
 def _state(root: str, paths: Sequence[str]) -> object | None:
-    """A value that changes when work arrives in the worktree, also at ``paths`` that Git ignores. None if unknown."""
+    """Return a value that changes when changes arrive in the worktree, or None if Git cannot tell.
+
+    The value covers ``paths`` even if Git ignores them.
+    """
     try:
         status = git.output(root, "status", "--porcelain", "--untracked-files=all")
     except CheckoutError:

@@ -1,1 +1,1 @@
-"""Where package managers and build tools store paths of a checkout."""
+"""Find and rewrite the paths of a checkout that package managers and build tools have stored."""

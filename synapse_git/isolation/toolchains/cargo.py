@@ -1,7 +1,7 @@
-"""Find a build directory of Cargo's that several checkouts share.
+"""Find Cargo build directories that several checkouts share.
 
-Cargo knows a workspace's crates by relative paths, and their sources by modification time. In a shared directory it
-therefore takes what another checkout has built for up to date.
+Cargo identifies a workspace's crates by relative paths, and detects changed sources by modification time. In a shared
+directory, it may therefore consider another checkout's build to be up to date.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from collections.abc import Mapping
 from synapse_git.base import hub_process, layout, repo_paths
 from synapse_git.isolation.toolchains import toml_files
 
-# Each key of the table [build], with the variables that override it, the strongest first.
+# Each key of Cargo's [build] table, with the environment variables that override it, in order of precedence.
 _SETTINGS = {
     "target-dir": ("CARGO_TARGET_DIR", "CARGO_BUILD_TARGET_DIR"),
     "build-dir": ("CARGO_BUILD_BUILD_DIR",),
@@ -21,7 +21,10 @@ _PER_WORKSPACE = ("{workspace-root}", "{workspace-path-hash}")
 
 
 def shared_directories(root: str, directory: str, env: Mapping[str, str]) -> dict[str, str]:
-    """Those outside the checkout ``root`` for Cargo in ``directory``, each by the variable that would redirect it."""
+    """Return the build directories outside the checkout ``root`` that Cargo would use when run in ``directory``.
+
+    Each directory's key is the environment variable that would redirect it.
+    """
     shared = {}
     for key, variables in _SETTINGS.items():
         given = [env[name] for name in variables if env.get(name)]
@@ -35,7 +38,10 @@ def shared_directories(root: str, directory: str, env: Mapping[str, str]) -> dic
 
 
 def _configured(key: str, directory: str, env: Mapping[str, str]) -> tuple[str, str]:
-    """The directory that the value is relative to, and the value. That is '' if no file sets it."""
+    """Look up ``build.KEY`` in Cargo's configuration files.
+
+    Return the directory that the value is relative to, and the value. The value is '' if no file sets it.
+    """
     folders = [f"{above}/.cargo" for above in layout.upwards(directory)]
     for folder in (*folders, _home(env)):
         for name in ("config", "config.toml"):

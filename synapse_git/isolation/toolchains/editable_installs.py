@@ -14,15 +14,17 @@ from synapse_git.base import hub_process
 from synapse_git.isolation.files import mirror
 
 _QUOTED_PATH = re.compile(r"""['"](/[^'"\n]+)['"]""")
-# Also within a shell line.
+# Finds `/opt/venv` in `/opt/venv/bin/pytest`, also inside a shell line such as `cd x && /opt/venv/bin/pytest`.
 _PREFIX_OF_PROGRAM = re.compile(r"""(?:^|(?<=[\s'"=;:(]))(/[^\s'";:]+)/bin\b""")
 
 
 class StartupFiles(NamedTuple):
-    """What Python reads from one ``site-packages`` when it starts.
+    """What Python reads from one ``site-packages`` directory when it starts.
 
-    ``directories``: those that ``.pth`` files add to the search path, absolute. ``code``: by file name, the lines of
-    ``.pth`` files that are run, and the modules that these import, such as the finders of setuptools.
+    Attributes:
+        directories: the absolute directories that ``.pth`` files add to the search path.
+        code: the code that runs, by file name. It consists of the ``import`` lines of ``.pth`` files and the modules
+            that those lines import, such as the finders of setuptools.
     """
 
     directories: list[str]
@@ -34,11 +36,11 @@ class StartupFiles(NamedTuple):
 
 
 def prefixes_in_use(env: Mapping[str, str], words: Sequence[str] = ("python",)) -> list[str]:
-    """The virtualenvs and installations of Python that the command ``words`` may use with ``env``."""
+    """Return the virtualenvs and Python installations that the command ``words`` may use with ``env``."""
     folders = [folder for folder in env.get("PATH", "").split(":") if folder.startswith("/")]
     names = ("python", "python3", *([] if "/" in words[0] else words[:1]))
-    firsts = (next((folder for folder in folders if os.path.exists(f"{folder}/{name}")), "") for name in names)
-    prefixes = [os.path.dirname(folder.rstrip("/")) for folder in (*firsts, os.path.dirname(words[0]))]
+    program_folders = (next((folder for folder in folders if os.path.exists(f"{folder}/{name}")), "") for name in names)
+    prefixes = [os.path.dirname(folder.rstrip("/")) for folder in (*program_folders, os.path.dirname(words[0]))]
     prefixes += [prefix for word in words for prefix in _PREFIX_OF_PROGRAM.findall(word)]
     prefixes += [env.get(name, "") for name in ("VIRTUAL_ENV", "UV_PROJECT_ENVIRONMENT")]
     prefixes.append(f"{hub_process.home(env)}/.local")
@@ -46,7 +48,7 @@ def prefixes_in_use(env: Mapping[str, str], words: Sequence[str] = ("python",)) 
 
 
 def site_packages(prefix: str) -> list[str]:
-    """Those of the virtualenv or installation at ``prefix``."""
+    """Return the ``site-packages`` directories of the virtualenv or installation at ``prefix``."""
     with suppress(OSError):
         candidates = (f"{prefix}/lib/{name}/site-packages" for name in sorted(os.listdir(f"{prefix}/lib")))
         return [*filter(os.path.isdir, candidates)]
@@ -54,7 +56,10 @@ def site_packages(prefix: str) -> list[str]:
 
 
 def path_files(site: str) -> dict[str, list[str]]:
-    """The lines that count, by file name. A file that cannot be read counts as empty, as it does for Python."""
+    """Return the lines of each ``.pth`` file in ``site`` by file name, without comments and blank lines.
+
+    A file that cannot be read counts as empty, as it does for Python.
+    """
     lines = {}
     for name in sorted(name for name in os.listdir(site) if name.endswith(".pth") and not name.startswith(".")):
         text = _text(f"{site}/{name}").removeprefix("\ufeff")
@@ -63,7 +68,7 @@ def path_files(site: str) -> dict[str, list[str]]:
 
 
 def is_code(line: str) -> bool:
-    """Does Python run this line of a ``.pth`` file? Any other names a directory."""
+    """Return true if Python executes this line of a ``.pth`` file. Any other line names a directory."""
     return line.startswith(("import ", "import\t"))
 
 
@@ -80,7 +85,7 @@ def startup_files(site: str) -> StartupFiles:
 
 
 def paths_in(prefix: str) -> list[str]:
-    """Every path that the environment at ``prefix`` may import sources from."""
+    """Return every path that the environment at ``prefix`` may import sources from."""
     paths = []
     for site in site_packages(prefix):
         startup = startup_files(site)
@@ -89,9 +94,9 @@ def paths_in(prefix: str) -> list[str]:
 
 
 def linked_packages(site: str) -> dict[str, str]:
-    """The real targets of the links in ``site`` and in its namespace packages, by their paths relative to it.
+    """Map each symlink in ``site`` and in its namespace packages to its real target. The keys are relative to ``site``.
 
-    Flit installs a project so.
+    Flit installs a project as such a symlink.
     """
     links = {}
     for entry in _entries(site):
@@ -104,13 +109,13 @@ def linked_packages(site: str) -> dict[str, str]:
 
 
 def distributions(prefix: str) -> dict[str, str]:
-    """The folders ``NAME-VERSION.dist-info``, by name."""
+    """Map the name of each installed package to its ``NAME-VERSION.dist-info`` folder."""
     entries = (entry for site in site_packages(prefix) for entry in _entries(site))
     return {entry.name.partition("-")[0].lower(): entry.path for entry in entries if entry.name.endswith(".dist-info")}
 
 
 def snapshots(prefix: str) -> dict[str, str]:
-    """The packages that were installed from a directory, and not as editable, each with that. See PEP 610."""
+    """Map each package that was installed from a directory, but not as editable, to that directory. See PEP 610."""
     directories = {}
     for name, folder in distributions(prefix).items():
         with suppress(OSError, ValueError, LookupError, TypeError, AttributeError):
@@ -121,7 +126,7 @@ def snapshots(prefix: str) -> dict[str, str]:
 
 
 def path_of_url(url: str) -> str:
-    """'' unless it is a ``file:`` URL."""
+    """Return the path in a ``file:`` URL, or '' for any other URL."""
     return unquote(url.removeprefix("file://"), errors="surrogateescape") if url.startswith("file:///") else ""
 
 

@@ -1,6 +1,7 @@
-"""Find the virtualenvs that Poetry keeps outside a checkout. It names each after a hash of its project's path.
+"""Find the virtualenvs that Poetry keeps outside a checkout.
 
-The name is worked out from Poetry's settings, because asking Poetry takes a second for each project.
+Poetry names each virtualenv after a hash of its project's path. This module computes the location from Poetry's
+settings, because asking Poetry takes a second for each project.
 """
 
 from __future__ import annotations
@@ -18,29 +19,32 @@ _HASH_LENGTH = 8
 
 
 def outside_virtualenvs(root: str, env: Mapping[str, str]) -> dict[str, str]:
-    """Each by the relative path at which Poetry would use it in another checkout. Raises: CheckoutError."""
+    """Return the full paths of Poetry's outside virtualenvs for the projects in ``root``. Raises: CheckoutError.
+
+    Each key is the relative path, such as ``api/.venv``, at which Poetry would use a copy in another checkout.
+    """
     is_in_use = any(map(os.path.isdir, (_cache_folder(env), _settings_folder(env))))
     if not is_in_use and not env.get("POETRY_VIRTUALENVS_PATH"):
         return {}
     listed = git.output(root, "ls-files", "-z", "--", ":(glob)**/pyproject.toml").split("\0")
-    by_place = {}
+    by_relative_path = {}
     for project in dict.fromkeys(map(os.path.dirname, listed)):
-        place = os.path.join(project, ".venv")
-        if not os.path.lexists(f"{root}/{place}") and (virtualenv := _of_project(f"{root}/{project}", env)):
-            by_place[place] = virtualenv
-    return by_place
+        relative_path = os.path.join(project, ".venv")
+        if not os.path.lexists(f"{root}/{relative_path}") and (
+            virtualenv := _project_virtualenv(f"{root}/{project}", env)
+        ):
+            by_relative_path[relative_path] = virtualenv
+    return by_relative_path
 
 
 def passes_over_venv(project: str, env: Mapping[str, str]) -> bool:
-    """Is Poetry set never to use the ``.venv`` in the directory ``project``?"""
-    return _setting(project, env, "POETRY_VIRTUALENVS_IN_PROJECT", "virtualenvs", "in-project").lower() in (
-        "false",
-        "0",
-    )
+    """Return true if Poetry is configured never to use the ``.venv`` in the directory ``project``."""
+    in_project = _setting(project, env, "POETRY_VIRTUALENVS_IN_PROJECT", "virtualenvs", "in-project")
+    return in_project.lower() in ("false", "0")
 
 
-def _of_project(project: str, env: Mapping[str, str]) -> str:
-    """The one that `poetry env use` has chosen, or else the one that was made last. '' if there is none."""
+def _project_virtualenv(project: str, env: Mapping[str, str]) -> str:
+    """Return the virtualenv that `poetry env use` has chosen, or else the newest virtualenv, or '' if there is none."""
     folder = _virtualenvs_folder(project, env)
     digest = digests.of("sha256", os.fsencode(os.path.realpath(project)))
     suffix = "-" + base64.urlsafe_b64encode(digest).decode()[:_HASH_LENGTH]
@@ -80,7 +84,10 @@ def _settings_folder(env: Mapping[str, str]) -> str:
 
 
 def _users_folder(env: Mapping[str, str], variable: str, on_linux: str, on_macos: str) -> str:
-    """On macOS, only newer versions of Poetry follow the XDG variables."""
+    """Return Poetry's folder below the XDG directory that ``variable`` names, if it exists, or else the default folder.
+
+    On macOS, only newer versions of Poetry follow the XDG variables.
+    """
     usual = f"{hub_process.home(env)}/{on_macos if sys.platform == 'darwin' else on_linux}/pypoetry"
     chosen = f"{env[variable]}/pypoetry" if env.get(variable) else ""
     return chosen if os.path.isdir(chosen) else usual

@@ -1,4 +1,4 @@
-"""Read the settings of other tools."""
+"""Read the TOML settings of other tools."""
 
 from __future__ import annotations
 
@@ -9,17 +9,18 @@ from synapse_git.isolation.files import mirror
 
 
 def read(path: str) -> dict[str, Any]:
-    """Empty if it is missing or invalid. The tool itself reports the latter."""
+    """Parse a TOML file. Return an empty table if it is missing or invalid: the tool itself reports an invalid file."""
     with suppress(OSError, ValueError):
         text = mirror.read(path).decode("utf-8-sig")
-        import tomllib  # slow to load, and most have no such file
+        # Import late, because tomllib is slow to load and most users have no such file.
+        import tomllib
 
         return tomllib.loads(text)
     return {}
 
 
 def value(table: Any, *keys: str) -> str:
-    """The string or boolean under these nested keys as text, '' if there is none."""
+    """Return the string or boolean under these nested keys as text, or '' if there is none."""
     for key in keys:
         table = table.get(key) if isinstance(table, dict) else None
     return str(table) if isinstance(table, str | bool) else ""

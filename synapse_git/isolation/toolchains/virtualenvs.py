@@ -1,10 +1,12 @@
-"""Make the virtualenv of a copy from that of the original.
+"""Create the virtualenv for a copy of a checkout from the original checkout's virtualenv. Start at `make`.
 
-It is thin: the copy's sources come first, and the original's packages behind them. Installers see only what is
-installed in the thin one, so they never change or remove a package of the original's.
+The new virtualenv is normally "thin": it has no packages of its own. Its search path has the copy's sources first,
+followed by the original's packages. Installers see only what is installed in the thin virtualenv, so they never change
+or remove the original's packages.
 
-`uv run` would therefore install everything again. A virtualenv that uv manages is instead made whole, as uv would make
-it: a file that is a hard link into uv's cache gets one more link, and any other is copied.
+For the same reason, `uv run` would install everything again into a thin virtualenv. So a virtualenv that uv manages is
+made "whole" instead, with all packages, as uv would make it. A file that is a hard link into uv's cache is linked once
+more, and any other file is copied.
 """
 
 from __future__ import annotations
@@ -26,7 +28,8 @@ from synapse_git.isolation.toolchains import editable_installs
 USUAL_NAMES = (".venv", "venv")
 
 _CONFIGURATION = "pyvenv.cfg"
-# Python reads .pth files in the order of their names, and the others may import from the original's packages.
+# The .pth file that sets a thin virtualenv's search path. Python reads .pth files in the order of their names. This
+# file must come first, because the other files may import from the original's packages.
 _SEARCH_PATH = "00-synapse-git.pth"
 STAMP = ".synapse-git-stamp"
 _MAX_SCRIPT_BYTES = 1 << 18
@@ -36,14 +39,19 @@ _MADE_BY_UV = re.compile(rb"^uv = ", re.MULTILINE)
 
 
 class Venv(NamedTuple):
-    """A virtualenv for ``path``. It is written at ``built_at``, from where the caller moves it if the two differ."""
+    """The location of a new virtualenv.
+
+    Attributes:
+        path: where the virtualenv will be used.
+        built_at: where it is written. If that differs from ``path``, the caller moves it afterwards.
+    """
 
     path: str
     built_at: str
 
 
 class _Contents(NamedTuple):
-    """What has to lead to the new sources, by its paths in the virtualenv."""
+    """The files and symlinks that must point to the copy's sources, by their paths in the virtualenv."""
 
     files: dict[str, bytes]
     links: dict[str, str]
@@ -56,10 +64,15 @@ def is_virtualenv(directory: str) -> bool:
 def make(
     original: str, place: Venv, sources: Relocation, count: Callable[[], None] = lambda: None, *, for_uv: bool = False
 ) -> None:
-    """What was installed into it stays until the original changes, unless it hides something. Raises: OSError.
+    """Create or update the virtualenv at ``place`` from the virtualenv ``original``. Raises: OSError.
 
-    ``sources``: where editable installs are to lead. ``count`` is called for each file of a whole one.
-    ``for_uv``: uv manages it, although it is not beside a ``uv.lock``.
+    Packages that were installed into the new virtualenv stay there until the original changes, unless they hide the
+    copy's sources or the original's version of a package.
+
+    Args:
+        sources: maps the targets of editable installs to their new locations.
+        count: is called for each file of a whole virtualenv.
+        for_uv: treat the virtualenv as managed by uv, although it is not beside a ``uv.lock``.
     """
     real, new = os.path.realpath(original), place.built_at
     sources = sources.with_moves({original: original, real: real})
@@ -80,14 +93,14 @@ def make(
         mirror.put_link(f"{new}/lib64", "lib")
     for path, target in contents.links.items():
         mirror.put_link(mirror.make_parents(new, path), target)
-    # Data that packages have installed, such as Jupyter's, is not linked: an installer would write through the link.
+    # Data that packages have installed, such as Jupyter's, is not linked. An installer would write through the link.
     own_files = {_CONFIGURATION: mirror.read(f"{original}/{_CONFIGURATION}"), ".gitignore": b"*\n"}
     for path, content in (own_files | contents.files | {STAMP: stamp}).items():
         mirror.put_file(mirror.make_parents(new, path), content, 0o644)
 
 
 def _own_spellings(real: str) -> list[str]:
-    """How the virtualenv's scripts spell its path. ``uv venv ../venv`` leaves the ``..`` in it."""
+    """Return the spellings of the virtualenv's path in its activate script. ``uv venv ../venv`` leaves ``..`` there."""
     with suppress(OSError):
         named = _ACTIVATED_PATH.findall(os.fsdecode(mirror.read(f"{real}/bin/activate")))
         return [path for path in named if os.path.realpath(path) == real]
@@ -100,7 +113,11 @@ def _is_managed_by_uv(virtualenv: str) -> bool:
 
 
 def _is_current(original: str, new: str, stamp: bytes, contents: _Contents, *, is_whole: bool) -> bool:
-    """Is ``new`` made from the original as it is, and has no command removed or hidden anything in it?"""
+    """Return true if ``new`` was made from the current state of ``original``, and no command has spoiled it since.
+
+    A command spoils it by removing something, by installing a project from a directory as non-editable, or by
+    installing another version of one of the original's packages.
+    """
     try:
         if not mirror.is_directory(new) or files.read(f"{new}/{STAMP}", _MAX_STAMP_BYTES) != stamp:
             return False
@@ -131,8 +148,8 @@ def _thin_contents(original: str, sources: Relocation) -> _Contents:
     for site in editable_installs.site_packages(original):
         startup, folder = editable_installs.startup_files(site), os.path.relpath(site, original)
         moved = [_moved_directory(directory, sources) for directory in startup.directories]
-        own = [directory for directory in moved if directory not in startup.directories]
-        search_path = dict.fromkeys([*own, site, *moved])
+        relocated_directories = [directory for directory in moved if directory not in startup.directories]
+        search_path = dict.fromkeys([*relocated_directories, site, *moved])
         contents.files[f"{folder}/{_SEARCH_PATH}"] = os.fsencode("".join(f"{path}\n" for path in search_path))
         in_code = sources.with_moves({path: sources.path(path) for path in startup.paths_in_code})
         for name, text in startup.code.items():
@@ -144,7 +161,7 @@ def _thin_contents(original: str, sources: Relocation) -> _Contents:
 
 
 def _whole_contents(original: str, relocation: Relocation) -> _Contents:
-    """Links are redirected while the packages are copied."""
+    """Return the files of a whole virtualenv that need rewriting. `_copy_packages` redirects the symlinks."""
     contents = _Contents({}, {})
     for site in editable_installs.site_packages(original):
         startup, folder = editable_installs.startup_files(site), os.path.relpath(site, original)
@@ -171,7 +188,10 @@ def _moved_line(line: str, site: str, relocation: Relocation) -> str:
 
 
 def _moved_directory(directory: str, relocation: Relocation) -> str:
-    """The original may be thin itself. The packages behind it stay where they are."""
+    """Return the new location of a directory on the search path.
+
+    If the original is itself thin, its search path has another virtualenv's ``site-packages``, which is not relocated.
+    """
     return directory if os.path.basename(directory) == "site-packages" else relocation.path(directory)
 
 
@@ -185,7 +205,10 @@ def _copy_packages(original: str, new: str, relocation: Relocation, count: Calla
 
 
 def _copy_programs(original: str, new: str, relocation: Relocation) -> None:
-    """Scripts name the interpreter of their virtualenv. Links to an interpreter outside stay as they are."""
+    """Copy the ``bin`` directory, and rewrite the scripts so that they name the new virtualenv's interpreter.
+
+    Links to an interpreter outside the virtualenv stay as they are.
+    """
     mirror.make_directory(f"{new}/bin")
     for name in _programs(original):
         source, target = f"{original}/bin/{name}", f"{new}/bin/{name}"

@@ -1,4 +1,8 @@
-"""Yarn's Plug'n'Play finds its global cache by paths relative to the project, which lead nowhere from a copy."""
+"""Adjust Yarn's Plug'n'Play map for a copy of a checkout.
+
+The map locates packages in Yarn's global cache by paths relative to the project. From a copy in another directory,
+those paths would lead nowhere.
+"""
 
 from __future__ import annotations
 
@@ -15,11 +19,14 @@ _VIRTUAL = re.compile(r"(?P<base>.*)/(?P<package>(?:__virtual__|\$\$virtual)/[^/
 
 
 def relocated_map(content: bytes, path: str, original: str, root: str) -> bytes:
-    """The map at the relative ``path`` of the checkout ``original``, as the checkout ``root`` needs it."""
+    """Return the ``content`` of a map in the checkout ``original``, rewritten for the checkout ``root``.
+
+    ``path`` is the map's path relative to the checkout.
+    """
     project = os.path.dirname(path)
 
     def moved(location: str, base: str) -> str:
-        """From a place relative to the directory ``base`` of the one checkout to that for the other."""
+        """Convert a location relative to ``base`` in the original to the equivalent location in the copy."""
         full = os.path.normpath(os.path.join(original, project, base, location))
         if repo_paths.covers(original, full):
             return location
@@ -38,7 +45,7 @@ def relocated_map(content: bytes, path: str, original: str, root: str) -> bytes:
 
 
 def _unescaped(text: str, path: str) -> str:
-    """In a script, the JSON stands in single quotes."""
+    """Unescape a location. In a ``.js`` or ``.cjs`` map, the JSON is inside a single-quoted string."""
     return text if path.endswith(".json") else text.replace("\\'", "'")
 
 
