@@ -103,7 +103,11 @@ class LeaseExtended(TaskEvent, frozen=True, tag="lease_extended"):
 
 
 class ClaimReleased(TaskEvent, frozen=True, tag="claim_released"):
-    """A claim was released. If ``forced``, the agent ``by`` took it away, and ``reason_text`` says why."""
+    """A claim was released.
+
+    If ``forced``, the task keeps its checkpoint. That usually means that ``by`` took the claim away, and
+    ``reason_text`` says why. See `ended` for another case.
+    """
 
     owner: str
     by: str

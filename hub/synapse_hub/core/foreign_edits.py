@@ -129,7 +129,7 @@ def claims_at(state: State, namespace: str, worktree: str, now: float) -> Claims
 
 def _attribute_change(checkout: JudgedCheckout, seen: SeenChange, claim: Claim) -> EditFinding | None:
     """Work out who changed a file that lies in ``claim``. Return None if the change does not matter."""
-    # A landing claims a worktree while its branch is merged. The tests that it runs may write files there.
+    # `synapse-git land` claims a worktree while it merges the branch. The tests that it runs may write files there.
     if claim.kind is ClaimKind.LANDING:
         return None
     takes_back_a_foreign_edit = seen.restored and seen.path in checkout.activity.foreign
