@@ -1,7 +1,7 @@
 """Track which hub owns each of a team's namespaces, and queue reports for those hubs. Pure.
 
 A namespace is a project. In a team, only one hub, its "owner", grants claims in it. If a change on this machine goes
-against the claims of another owner, a report waits in a queue until that owner can be reached.
+against claims that another hub has granted, a report waits in a queue until that hub can be reached.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ class Governed(msgspec.Struct, frozen=True):
         mine: this hub is the owner.
         contested_by: other hubs that also say that they own the namespace.
         term: how often the namespace has changed owners.
-        handing_over: this hub has given the namespace to ``owner``, and keeps its claims frozen until that confirms.
+        handing_over: this hub has given the namespace to ``owner``, and freezes its claims until ``owner`` confirms.
     """
 
     owner: str
