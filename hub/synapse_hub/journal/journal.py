@@ -2,7 +2,7 @@
 
 Each event is a numbered row in ``journal.db``, and has a hash that also covers the previous row's hash. A second file,
 ``journal.mark``, records the last acknowledged event (the "mark"). The hub refuses a journal that is damaged or ends
-before its mark. It might otherwise have forgotten a claim, and grant the same claim twice.
+before its mark. The hub might otherwise have forgotten a claim, and grant the same claim twice.
 
 An "epoch" is the increasing number that the hub gives to each grant of a claim. The "incarnation" is a number that
 rises when the journal is imported or repaired. A "shared" journal is one that several hubs use through PostgreSQL, and

@@ -22,7 +22,8 @@ def for_lost_claims(replaced: State, restored: State) -> Iterator[MessageSent]:
     """Yield a message for each explicit claim that an agent of this machine loses, in whole or in part.
 
     An explicit claim is one that was asked for, as opposed to one that an edit took automatically. Claims of other
-    machines in a team are skipped, because their own hubs notify their agents.
+    machines in a team are skipped, because their own hubs notify their agents. The claim of a running command is
+    skipped too, because the command reports the loss itself.
 
     Args:
         replaced: the state before the restore.
