@@ -57,9 +57,9 @@ class HubUse(NamedTuple):
         return bool(self.histories.running()) and not self.histories.are_asleep()
 
     def _has_agents_without_session(self) -> bool:
-        """Return true if an agent without a session is present in some worktree.
+        """Return true if an agent that is not a coding agent's session, such as one named by the user, is present.
 
-        The restarted hub would not know where such an agent works, and would not watch that worktree.
+        The restarted hub would not know in which worktree such an agent works, and would not watch that worktree.
         """
         for worktree in self.services.hub.state.worktrees:
             present = self.services.checkouts.activity(("", worktree)).present(time.time())

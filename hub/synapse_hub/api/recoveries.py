@@ -34,7 +34,7 @@ class RecoveredFileBody(Body, frozen=True, kw_only=True):
 
     Attributes:
         path: the file's absolute path.
-        blob: the id of the file's new content.
+        blob: the id of the file's new content, or '' if the file will be deleted.
         entries: the ids of the changes in the edit history that the write reverses.
     """
 

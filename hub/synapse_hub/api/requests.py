@@ -28,7 +28,7 @@ from synapse_hub.service.services import Services
 T = TypeVar("T")
 B = TypeVar("B", bound=Body)
 C = TypeVar("C", bound=Command)
-# The commands that may have an idempotency key, so that a retry is applied only once.
+# The commands that `keyed` can wrap with an idempotency key, so that a retry is applied only once.
 Once = TaskCommand | RecordEvent
 
 # Keys under which facts about a request are stored in its ASGI scope.

@@ -43,7 +43,7 @@ def verified_key(key: str, signature: str, statement: bytes) -> str:
 
     Raises: Rejected.
     """
-    # Import this large library only here, so that a hub whose sessions use no keys never loads it for them.
+    # This library is large, so import it only when a session has a key.
     from cryptography.exceptions import InvalidSignature
     from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PublicKey
 

@@ -42,7 +42,7 @@ async def ask(host: Host, services: Services, request: Request) -> Response:
 
     The answer has these keys:
         moved: the files whose changes were moved.
-        left: the files whose changes are now in both worktrees.
+        left: the files whose changes could not be removed from ``root``, and so are now in both worktrees.
         unstaged: the files with lines that existed only in Git's index.
     """
     body = await requests.read(request, SplitBody)
