@@ -1,4 +1,8 @@
-"""What `doctor` says about coding agents: would the hooks of each one run here?"""
+"""The part of `doctor` that checks whether our hooks would run in each coding agent, such as Claude Code.
+
+The hooks can be installed in the agent's settings for one checkout, or in those for the user. These are the two
+"scopes".
+"""
 
 from __future__ import annotations
 
@@ -23,22 +27,23 @@ Status = Mapping[str, Any]
 
 
 def find(root: str, env: Mapping[str, str]) -> Iterator[Diagnosis]:
-    """``root``: the checkout, '' outside of any."""
+    """Yield the findings about all coding agents. ``root`` is the current checkout, or '' outside a checkout."""
     scopes = (CHECKOUT, USER) if root else (USER,)
     directory = root or "/"
     statuses = [status for scope in scopes for status in run_verb("status", (), scope, directory, env)]
     for name in PROGRAMS:
-        own = [status for status in statuses if status["name"] == name]
-        existing = [status for status in own if status["state"] != "missing"]
+        agent_statuses = [status for status in statuses if status["name"] == name]
+        existing = [status for status in agent_statuses if status["state"] != "missing"]
         for status in existing:
-            yield from _of_hooks(status, directory, env)
-        if not existing and (finding := _without_hooks(name, own, directory, env)):
+            yield from _check_hooks(status, directory, env)
+        if not existing and (finding := _without_hooks(name, agent_statuses, directory, env)):
             yield finding
     yield from _unreadable_senders(env)
     yield from _unknown_trigger(env)
 
 
 def _unknown_trigger(env: Mapping[str, str]) -> Iterator[Diagnosis]:
+    """Report if an agent has recently given a prompt's origin (its "trigger") a name that we do not know."""
     if recorded := unknown_triggers.recent(env):
         name, trigger = recorded
         yield Diagnosis(
@@ -49,22 +54,24 @@ def _unknown_trigger(env: Mapping[str, str]) -> Iterator[Diagnosis]:
 
 
 def _unreadable_senders(env: Mapping[str, str]) -> Iterator[Diagnosis]:
-    for one in unchecked_calls.recent(env):
-        if one.why.startswith(unchecked_calls.UNREADABLE):
-            why = texts.safe(one.why, most=None)
+    """Report the checkouts in which tool calls ran unchecked, because our hook cannot parse what the agent sends."""
+    for record in unchecked_calls.recent(env):
+        if record.why.startswith(unchecked_calls.UNREADABLE):
+            why = texts.safe(record.why, most=None)
             yield Diagnosis(
                 None,
-                f"the calls of an agent in {repo_paths.show(one.root)} are not checked: {why}",
+                f"the calls of an agent in {repo_paths.show(record.root)} are not checked: {why}",
                 "upgrade synapse-git. Until it can read that agent, give the agent a worktree of its own",
                 gap="the calls of an agent are not checked",
             )
 
 
-def _of_hooks(status: Status, directory: str, env: Mapping[str, str]) -> Iterator[Diagnosis]:
+def _check_hooks(status: Status, directory: str, env: Mapping[str, str]) -> Iterator[Diagnosis]:
+    """Report whether the hooks that are in an agent's settings work."""
     name = status["name"]
     if status["state"] == "installed":
         yield Diagnosis(True, f"{title(name)}: hooks installed ({status['file']})")
-        yield from _of_newer_events(status, directory, env)
+        yield from _check_newer_events(status, directory, env)
         if PROGRAMS[name].disables_git_hooks and not hook_config.git_reads_hooks(env):
             what = f"{title(name)} disables Git hooks: commits are checked, but not merges, cherry-picks or rebases"
             yield Diagnosis(None, what, "install Git 2.54 or newer, which runs them there as well")
@@ -79,8 +86,11 @@ def _of_hooks(status: Status, directory: str, env: Mapping[str, str]) -> Iterato
             yield Diagnosis(False, what, _install_command(status), _installer(status, directory, env))
 
 
-def _of_newer_events(status: Status, directory: str, env: Mapping[str, str]) -> Iterator[Diagnosis]:
-    """Report each hook that is missing, or that this version of the agent does not know."""
+def _check_newer_events(status: Status, directory: str, env: Mapping[str, str]) -> Iterator[Diagnosis]:
+    """Check the hooks for events that only newer versions of the agent have.
+
+    Report each such hook that is missing, or that the installed version of the agent does not know.
+    """
     name = status["name"]
     repair: Callable[[], object]
     if status["plugin"]:
@@ -105,7 +115,10 @@ def _of_newer_events(status: Status, directory: str, env: Mapping[str, str]) -> 
 
 
 def _without_hooks(name: str, statuses: Sequence[Status], directory: str, env: Mapping[str, str]) -> Diagnosis | None:
-    """It is wrong if the user has reason to expect hooks. None for an agent that is not on this machine."""
+    """Return the finding about an agent that has no hooks, or None if the agent is not on this machine.
+
+    It is an error if the user has reason to expect hooks: they were installed before, or `setup` covers this agent.
+    """
     is_here = is_present(name, env)
     is_set_up = is_here and setup_scope.covers_agent(env, name)
     for status in statuses:
@@ -133,7 +146,10 @@ def _installer(status: Status, directory: str, env: Mapping[str, str]) -> Callab
 
 
 def _awaits_first_use(status: Status, env: Mapping[str, str]) -> bool:
-    """Does the agent need the user's trust, and has never run here? Then nothing edits unchecked."""
+    """Return true if the agent runs hooks only once the user trusts them, and has never run on this machine.
+
+    Its inactive hooks are then harmless, because the agent is not editing anything.
+    """
     program = PROGRAMS[status["name"]]
     if not program.trust_file or status["found"]:
         return False

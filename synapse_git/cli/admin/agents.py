@@ -1,4 +1,4 @@
-"""``agents``: install, remove and show our hooks in coding agents."""
+"""Install, remove and show our hooks in coding agents (the ``agents`` commands)."""
 
 from __future__ import annotations
 
@@ -71,16 +71,18 @@ def uninstall(context: Context, which: tuple[str, ...], place: str | None) -> No
 
 
 def _change(context: Context, verb: str, which: tuple[str, ...], place: str | None) -> None:
-    found, lines = run_verb(verb, which, place or "checkout", context.directory, context.env), []
-    for one in found:
-        copy = f"; backup: {one['copy']}" if one["copy"] else ""
-        if verb == "install" and (one["changed"] or one["state"] != "installed"):
-            result = describe_installation(one)
+    """Install or uninstall the hooks of the agents ``which``, as ``verb`` says, and print the results."""
+    reports, lines = run_verb(verb, which, place or "checkout", context.directory, context.env), []
+    for report in reports:
+        copy = f"; backup: {report['copy']}" if report["copy"] else ""
+        if verb == "install" and (report["changed"] or report["state"] != "installed"):
+            result = describe_installation(report)
         else:
-            result = "hooks removed" if one["changed"] else "the configuration is unchanged"
-        lines.append(f"{title(one['name'])}: {result} ({one['file']}{copy})")
-        lines += [f"  {note}"] if (note := one.get("note")) else []
-    context.answer({"agents": found}, "\n".join(lines))
+            result = "hooks removed" if report["changed"] else "the configuration is unchanged"
+        lines.append(f"{title(report['name'])}: {result} ({report['file']}{copy})")
+        if note := report.get("note"):
+            lines.append(f"  {note}")
+    context.answer({"agents": reports}, "\n".join(lines))
 
 
 @agents.command()
@@ -92,23 +94,27 @@ def status(context: Context, which: tuple[str, ...], place: str | None) -> None:
 
     Where hooks are installed but do not run, it says why.
     """
-    places = [place] if place else ["checkout", "user"] if context.checkout_if_any else ["user"]
-    found = [one for each in places for one in run_verb("status", which, each, context.directory, context.env)]
-    # That hooks are missing in one place says nothing where they are in the other.
-    there = {one["name"] for one in found if one["state"] != "missing"}
-    shown = [one for one in found if one["state"] != "missing" or one["name"] not in there]
+    scopes = [place or "user"]
+    if not place and context.checkout_if_any:
+        scopes = ["checkout", "user"]
+    reports = [
+        report for scope in scopes for report in run_verb("status", which, scope, context.directory, context.env)
+    ]
+    # If an agent has hooks in one scope, such as the user's settings, do not list them as missing in the other.
+    with_hooks = {report["name"] for report in reports if report["state"] != "missing"}
+    shown = [report for report in reports if report["state"] != "missing" or report["name"] not in with_hooks]
     rows = [
         (
-            one["name"],
-            "yes" if one["found"] else "not on PATH",
-            one["scope"],
-            one["state"] + (f": {one['detail']}" if one["detail"] else ""),
-            one["file"],
+            report["name"],
+            "yes" if report["found"] else "not on PATH",
+            report["scope"],
+            report["state"] + (f": {report['detail']}" if report["detail"] else ""),
+            report["file"],
         )
-        for one in sorted(shown, key=lambda one: NAMES.index(one["name"]))
+        for report in sorted(shown, key=lambda report: NAMES.index(report["name"]))
     ]
     if context.json:
-        output.structure({"agents": found})
+        output.structure({"agents": reports})
     else:
         output.table(("AGENT", "THERE", "FOR", "HOOKS", "CONFIGURATION"), rows)
 
@@ -119,13 +125,13 @@ def status(context: Context, which: tuple[str, ...], place: str | None) -> None:
 @_user
 def print_(context: Context, which: tuple[str, ...], place: str | None) -> None:
     """Print what `agents install` would write, and where."""
-    found = run_verb("print", which, place or "checkout", context.directory, context.env)
+    reports = run_verb("print", which, place or "checkout", context.directory, context.env)
     if context.json:
-        output.structure({"agents": found})
+        output.structure({"agents": reports})
         return
-    for one in found:
-        output.message(f"{one['name']}, in {one['file']}:")
-        output.result(one["text"].rstrip("\n"))
+    for report in reports:
+        output.message(f"{report['name']}, in {report['file']}:")
+        output.result(report["text"].rstrip("\n"))
 
 
 @agents.command()

@@ -1,4 +1,4 @@
-"""The completion scripts for the shells, and how to tell them from a user's own."""
+"""Generate the shell completion scripts, and recognise whether an installed script is ours and unedited."""
 
 from __future__ import annotations
 
@@ -10,12 +10,16 @@ from synapse_git.cli.common.legacy import COMPLETE_OTHER_NAMES
 
 
 def script(shell: str) -> str:
-    """The script for bash, zsh or fish. Its last line has a checksum, since the rest depends on Click's version."""
+    """Return the completion script for bash, zsh or fish.
+
+    Its last line has a checksum. The rest depends on Click's version, so `is_unchanged` could not rely on comparing the
+    text with a newly generated script.
+    """
     return _with_checksum(_with_other_names(shell))
 
 
 def is_unchanged(shell: str, text: str) -> bool:
-    """Is ``text`` a script of ours, of whatever release, that nobody has edited?"""
+    """Return true if ``text`` is a script that any release of ours has written, and that nobody has edited."""
     text = text.removesuffix("\n")
     if text == _with_checksum(text.rpartition("\n")[0]):
         return True
@@ -29,12 +33,13 @@ def _with_checksum(text: str) -> str:
 
 
 def _with_other_names(shell: str) -> str:
+    """Return Click's script, extended to complete the program's other names too, such as ``git-synapse``."""
     return f"{_from_click(shell)}\n{COMPLETE_OTHER_NAMES[shell]}"
 
 
 def _from_click(shell: str) -> str:
     from click.shell_completion import BashComplete, FishComplete, ZshComplete
 
-    found = {"bash": BashComplete, "zsh": ZshComplete, "fish": FishComplete}[shell]
-    # The script asks the program for its commands when it runs, so it needs none here.
-    return found(click.Command(None), {}, "synapse-git", "_SYNAPSE_GIT_COMPLETE").source().strip()
+    completer_class = {"bash": BashComplete, "zsh": ZshComplete, "fish": FishComplete}[shell]
+    # An empty command is enough here, because the script asks the program for its commands each time it runs.
+    return completer_class(click.Command(None), {}, "synapse-git", "_SYNAPSE_GIT_COMPLETE").source().strip()

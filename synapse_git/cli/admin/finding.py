@@ -8,9 +8,14 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True)
 class Diagnosis:
-    """``ok``: True, False, or None for a remark; ``what`` was found; ``fix``: what to type, '' where nothing helps;
-    ``repair``: what `doctor --fix` does about it. Raises: OSError, SynapseError.
-    ``gap``: for a remark, what is left unprotected. `doctor` then does not say that all is well.
+    """The result of one check.
+
+    Attributes:
+        ok: True if the check passed, False for an error, or None for a remark.
+        what: the text that says what was found.
+        fix: the command or advice for the user, or '' if there is none.
+        repair: the function that `doctor --fix` calls. It may raise OSError or SynapseError.
+        gap: for a remark, what is left unprotected. `doctor` prints this instead of "all is well".
     """
 
     ok: bool | None

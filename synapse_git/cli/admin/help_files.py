@@ -1,4 +1,4 @@
-"""Put the manual page and the completion scripts where ``man`` and the shells look for a user's own."""
+"""Install the manual page and the completion scripts in the per-user directories of ``man`` and the shells."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from typing import Protocol
 from synapse_git.base import files, hub_process, texts
 from synapse_git.cli.admin import completion_scripts
 
-# By shell: its script below the data directory.
+# The path of each shell's completion script, relative to the user's data directory.
 _SCRIPTS = {
     "bash": "bash-completion/completions/synapse-git",
     "zsh": "zsh/site-functions/_synapse-git",
@@ -31,7 +31,10 @@ class Documented(Protocol):
 
 
 def install(program: Documented, env: Mapping[str, str]) -> list[str]:
-    """Write the files, and return their paths. A link or somebody else's file stays. Raises: OSError."""
+    """Write the files, and return the paths of those written. A symlink or a file that is not ours is left alone.
+
+    Raises: OSError.
+    """
     page = program.manual()
     contents = dict.fromkeys(_pages(env), page)
     for shell, path in _scripts(env).items():
@@ -45,12 +48,12 @@ def install(program: Documented, env: Mapping[str, str]) -> list[str]:
 
 
 def paths(env: Mapping[str, str]) -> list[str]:
-    """Where the files belong. install.sh names those that `install` has left alone."""
+    """Return the paths at which the files belong. install.sh uses this to name those that `install` skipped."""
     return [*_pages(env), *_scripts(env).values()]
 
 
 def existing(env: Mapping[str, str]) -> list[str]:
-    """The paths of those that are installed. A script that the user has edited is no longer ours."""
+    """Return the paths of our installed files. A script that the user has edited no longer counts as ours."""
     found = [path for path in _pages(env) if _start_of(path).startswith(_PAGE_START)]
     for shell, path in _scripts(env).items():
         if (text := _start_of(path)) and completion_scripts.is_unchanged(shell, text):
@@ -69,7 +72,7 @@ def uninstall(env: Mapping[str, str]) -> list[str]:
 
 
 def hints(env: Mapping[str, str]) -> list[str]:
-    """What the user still has to set, so that the files are found."""
+    """Return advice on what the user still has to configure, so that zsh and ``man`` find the files."""
     lines = []
     if os.path.basename(env.get("SHELL", "")) == "zsh":
         directory = texts.shell(os.path.dirname(_scripts(env)["zsh"]))
@@ -82,13 +85,17 @@ def hints(env: Mapping[str, str]) -> list[str]:
 
 
 def _is_page_found(env: Mapping[str, str]) -> bool:
-    """``man`` looks beside each directory on PATH, and in those of MANPATH."""
+    """Return true if ``man`` will find our page. It searches MANPATH, and beside each directory on PATH."""
     on_path, searched = env.get("PATH", "").split(":"), env.get("MANPATH", "").split(":")
     return any(f"{prefix}/bin" in on_path or f"{prefix}/share/man" in searched for prefix in _prefixes(env))
 
 
 def _prefixes(env: Mapping[str, str]) -> list[str]:
-    """``~/.local``, and the virtualenv that holds the program: with plain pip, only that one's ``bin`` is on PATH."""
+    """Return the prefixes to install the manual page under: ``~/.local``, and our virtualenv if it is writable.
+
+    After an installation with plain pip, only the virtualenv's ``bin`` is on PATH, so ``man`` would not search
+    ``~/.local``.
+    """
     prefixes = [f"{hub_process.home(env).rstrip('/')}/.local"]
     if sys.prefix != sys.base_prefix and __file__.startswith(f"{sys.prefix}/") and os.access(sys.prefix, os.W_OK):
         prefixes.append(sys.prefix)
@@ -107,7 +114,7 @@ def _scripts(env: Mapping[str, str]) -> dict[str, str]:
 
 
 def _start_of(path: str) -> str:
-    """The start of the file; '' if it cannot be read, or is a link, which a package manager may have made."""
+    """Return the start of the file, or '' if it is unreadable or a symlink. A package manager may own a symlink."""
     if os.path.islink(path):
         return ""
     try:

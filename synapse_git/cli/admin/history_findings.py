@@ -1,4 +1,8 @@
-"""What `doctor` says of the edit histories: whether they are intact, and what they take on disk."""
+"""The part of `doctor` that checks whether the edit histories are intact, and how much disk space they use.
+
+Each repository has an edit history, which records who changed what. A damaged history is "set aside": it is moved away,
+and a new one is started.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +21,7 @@ from synapse_git.repo.checkout import Checkout
 def find(
     env: Mapping[str, str], here: Checkout | None, max_bytes: int = HISTORY_MAX_TOTAL_BYTES
 ) -> Iterator[Diagnosis]:
-    """The history of ``here`` is read in full, and set aside if that shows damage."""
+    """Check all edit histories. The history of ``here`` is read in full, and set aside if it is damaged."""
     if here:
         yield from _unusable(location.folder(env, here.outer.common_dir))
     folders = location.folders(env)
@@ -35,7 +39,7 @@ def _unusable(folder: str) -> Iterator[Diagnosis]:
         with closing(Store(folder)) as store:
             store.verify()
     except HistoryDamaged:
-        pass  # reported with the others that are set aside
+        pass  # the history has now been set aside, which `find` reports
     except HistoryError as error:
         yield Diagnosis(False, str(error))
 

@@ -1,4 +1,8 @@
-"""``install``: the Git hooks of a repository, and what the hub knows about it."""
+"""Install our Git hooks in a repository, and register it with the hub (the ``install`` command).
+
+The "hub" is the background server that grants claims on files. The hooks, also called the "guard", ask it before a
+commit.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +30,7 @@ from synapse_git.repo.checkout import Checkout
 from synapse_hooks.git import install as git_hooks
 
 _MOST_BYTES = 4 * 1024 * 1024
-_OF_REFERENCES = ("update", "reference-transaction")
+_REFERENCE_HOOKS = ("update", "reference-transaction")
 
 
 @command(context_settings={"allow_extra_args": True})
@@ -59,8 +63,8 @@ def install(context: Context, strict: bool) -> None:
     if name:
         lines.append(f"the default agent name in this worktree is {name}")
     lines.append(agent_setup.next_step(here.root, context.env))
-    made = {"worktree": here.tree(), "namespace": here.namespace(), "root": here.root, "agent": name}
-    context.answer(report | made, "\n".join(lines))
+    identifiers = {"worktree": here.tree(), "namespace": here.namespace(), "root": here.root, "agent": name}
+    context.answer(report | identifiers, "\n".join(lines))
 
 
 def guard_repository(context: Context, here: Checkout, *, strict: bool = False, agent: str = "") -> dict[str, Any]:
@@ -78,17 +82,18 @@ def guard_repository(context: Context, here: Checkout, *, strict: bool = False, 
 
 
 def check_it_stays(env: Mapping[str, str]) -> None:
-    """Raises: UsageError, where what is installed would start a program that is deleted one day."""
-    typed = install_advice()
-    if typed and not hub_process.home(env).startswith(tempfile.gettempdir()):  # the demo's is gone before
+    """Raise UsageError if this program runs from a temporary cache. Hooks would break when the cache is cleared."""
+    install_command = install_advice()
+    # The demo is exempt. Its home is a temporary directory, which is deleted before the cache is.
+    if install_command and not hub_process.home(env).startswith(tempfile.gettempdir()):
         raise UsageError(
             "this copy of synapse-git is in a temporary cache, and the hooks would break when that is cleared. "
-            f"Install it first: {typed}"
+            f"Install it first: {install_command}"
         )
 
 
 def install_advice() -> str:
-    """What to type to have the program for good, where `uvx` or `pipx run` has fetched it; else ''."""
+    """Return the command that installs this program permanently, if `uvx` or `pipx run` fetched it; else ''."""
     cache = os.path.dirname(sys.prefix)
     if os.path.basename(cache).startswith("archive-v"):
         return "uv tool install synapse-git"
@@ -97,7 +102,12 @@ def install_advice() -> str:
 
 
 def in_submodules_too(context: Context, here: Checkout, act: Callable[..., dict[str, Any]]) -> dict[str, Any]:
-    """Do it here and in every submodule, since what is claimed here is committed there. Raises: SynapseError."""
+    """Call ``act`` for this checkout and each submodule. Return the checkout's report, with the submodules listed.
+
+    A file that is claimed in this checkout may be committed in a submodule, so the submodules need the hooks too.
+
+    Raises: SynapseError.
+    """
     report = act(here.root, context.env)
     report["submodules"] = []
     for root in worktree_setup.submodules([*_roots(context, here)], context.env):
@@ -110,18 +120,20 @@ def in_submodules_too(context: Context, here: Checkout, act: Callable[..., dict[
 
 
 def _roots(context: Context, here: Checkout) -> dict[str, None]:
-    # Git lists a separate git dir in the place of its worktree.
+    """Return the roots of the repository's worktrees as an ordered set, starting with ``here``."""
+    # After `git init --separate-git-dir`, Git lists the Git directory instead of its worktree.
     listed = [root for root in checkout.all_of(here.root, context.env) if root != here.common_dir]
     return dict.fromkeys([here.root, *listed])
 
 
 def places(here: Checkout, report: dict[str, Any]) -> str:
+    """Name the checkout and the submodules in ``report``, for a message."""
     inner = report["submodules"]
     return here.root + (f" and its submodules {output.listed(inner)}" if inner else "")
 
 
 def stranded_hooks(report: Mapping[str, Any]) -> list[str]:
-    """A line for each hook of another tool that could not be moved out of a directory of ours."""
+    """Return a note for each hook of another tool that could not be moved out of one of our directories."""
     return [
         f"note: another tool's hook no longer runs. Install it again, or move it: {repo_paths.show(path)}"
         for path in report["stranded"]
@@ -129,14 +141,17 @@ def stranded_hooks(report: Mapping[str, Any]) -> list[str]:
 
 
 def unchecked_tools(here: Checkout) -> list[str]:
-    """A line for each program that shares this checkout, and commits without Git's hooks."""
+    """Return a note for each program that shares this checkout, and commits without running Git's hooks."""
     if not os.path.isdir(f"{here.outer.root}/{JJ}"):
         return []
     return ["jj's commits are not checked: it runs no Git hooks, and takes everybody's uncommitted work"]
 
 
 def other_sides(here: Checkout) -> list[str]:
-    """A line for each place out of sight from which the guard was installed here too. Raises: CheckoutError."""
+    """Return a note for each other installation that guards this checkout too, such as one in a container.
+
+    Raises: CheckoutError.
+    """
     own = checkout_ids.read(here.outer.common_dir)
     others = [bound.state or bound.socket for bound in checkout_ids.bindings(here.outer.common_dir) if bound != own]
     return [
@@ -147,7 +162,10 @@ def other_sides(here: Checkout) -> list[str]:
 
 
 def _choose_hub(context: Context, here: Checkout) -> None:
-    """Have one hub grant claims here: the one that did if it can be asked, else the one that can be asked now."""
+    """Record which hub grants claims in this repository.
+
+    Keep the previous hub if it can be reached. Otherwise, switch to the hub that the current environment selects.
+    """
     common_dir = here.outer.common_dir
     try:
         hub = context.hub
@@ -160,27 +178,32 @@ def _choose_hub(context: Context, here: Checkout) -> None:
             f"note: the hub that granted claims here cannot be asked. From now on it is that of {chosen}, which does "
             "not know what was claimed until now. A host and a container each keep their hub, and do not share claims"
         )
-        if isinstance(error, CheckoutError):  # the record is damaged
+        if isinstance(error, CheckoutError):  # the record of the previous hub is damaged
             checkout_ids.drop(common_dir, checkout_ids.HUB)
         checkout_ids.bind(hub, common_dir, hub_id)
     checkout_ids.confirm(hub, common_dir, hub_id)
 
 
 def _record_overrides(context: Context, here: Checkout) -> None:
-    """Tell the hub what overrides let through while the program was gone, as the hooks wrote it down."""
+    """Report to the hub the overrides that were used while this program was missing.
+
+    With an override, the Git hooks let an operation through although they cannot run the program. They log each such
+    operation in the file ``unchecked``.
+    """
     for root in _roots(context, here):
-        place = here if root == here.root else checkout.find(root, context.env)
-        path = f"{place.git_dir}/{checkout_ids.FOLDER}/unchecked"
+        worktree = here if root == here.root else checkout.find(root, context.env)
+        path = f"{worktree.git_dir}/{checkout_ids.FOLDER}/unchecked"
         if not os.path.isfile(path):
             continue
         for line in files.read(path, _MOST_BYTES).decode("utf-8", "replace").splitlines():
             at, hook, head, agent, reason = line.split("\t")
+            other_action = "ref" if hook in _REFERENCE_HOOKS else "commit"
             body = {
-                "agent": agent or agent_names.who(None, {}, place.git_dir),
-                "namespace": place.namespace(create=True),
-                "worktree": place.tree(create=True),
+                "agent": agent or agent_names.who(None, {}, worktree.git_dir),
+                "namespace": worktree.namespace(create=True),
+                "worktree": worktree.tree(create=True),
                 "paths": [],
-                "action": "push" if hook == "pre-push" else "ref" if hook in _OF_REFERENCES else "commit",
+                "action": "push" if hook == "pre-push" else other_action,
                 "reason_text": f"{reason} (after {head[:12]})",
                 "spooled_at": calendar.timegm(time.strptime(at, "%Y-%m-%dT%H:%M:%SZ")),
             }

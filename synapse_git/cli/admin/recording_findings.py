@@ -1,4 +1,8 @@
-"""What `doctor` says about the recording of each checkout. The hub may have another PATH than this shell."""
+"""The part of `doctor` that checks whether the hub records the changes in each checkout.
+
+The "hub" is the background server. It records changes so that lost work can be recovered. It may have another PATH than
+this shell, so Git or a Git filter can fail in the hub although it works here.
+"""
 
 from __future__ import annotations
 
@@ -22,9 +26,11 @@ _RESTART = "synapse-git doctor --fix"
 
 
 def find(context: Context, known: Sequence[Mapping[str, Any]], near: Collection[str]) -> Iterator[Diagnosis]:
-    """Check this checkout, and all that the hub should be recording now.
+    """Check the current checkout, and every checkout that the hub should be recording now.
 
-    ``known``: the hub's worktrees. ``near``: the roots of this repository, of which lesser things are said too.
+    Args:
+        known: the worktrees that the hub knows.
+        near: the roots of the current repository's worktrees. For these, the file watcher's state is reported too.
     """
     here = context.checkout_if_any
     for worktree in known:
@@ -39,8 +45,11 @@ def find(context: Context, known: Sequence[Mapping[str, Any]], near: Collection[
 
 
 def cure_if_marked_bare(root: str) -> str:
-    """Return the command that unsets a stray ``core.bare`` in a checkout, as tests leave it; else ''."""
-    if not os.path.isfile(f"{root}/.git/index"):  # a repository that is meant to be bare has none
+    """Return the command that unsets ``core.bare`` if it is wrongly set in this checkout; otherwise ''.
+
+    A project's tests may leave that setting behind.
+    """
+    if not os.path.isfile(f"{root}/.git/index"):  # a real bare repository has no index
         return ""
     status, printed, _ = git.ask(
         ["--git-dir", f"{root}/.git", "config", "--bool", "core.bare"], git.scrubbed(os.environ)
@@ -63,6 +72,7 @@ def _faults(context: Context, worktree: str, root: str) -> Iterator[Diagnosis]:
 
 
 def _not_recorded(context: Context, root: str, failure: str) -> Diagnosis:
+    """Return the finding for a checkout that the hub fails to record. Repeat its steps here to choose the advice."""
     what = f"changes in {root} are not recorded, so lost work could not be recovered: {texts.safe(failure, most=None)}"
     try:
         git.output(root, "status", "--porcelain", "--untracked-files=no")
@@ -73,7 +83,9 @@ def _not_recorded(context: Context, root: str, failure: str) -> Diagnosis:
     try:
         Store(folder).close()
     except HistoryError as error:  # it fails in this shell too, so a restart would not help
-        if error.__cause__ is None:  # not the disk's fault: the error for a newer format has its own cure
+        # An error without a cause is not about the disk. It says that the history has a newer format, and already
+        # includes its advice.
+        if error.__cause__ is None:
             return Diagnosis(False, what)
         cure = f"make sure that you can write to the directory {texts.shell(folder)}, and that its disk has room"
         return Diagnosis(False, what, cure)
@@ -81,6 +93,7 @@ def _not_recorded(context: Context, root: str, failure: str) -> Diagnosis:
 
 
 def _failing_filter(context: Context, root: str, driver: str, complaint: str) -> Diagnosis:
+    """Return the finding for a Git filter that fails in the hub. Run the filter here to choose the advice."""
     what = (
         f"the hub cannot run the filter {texts.safe(driver)} in {root}, so its files are copied, "
         f"but cannot be compared or undone: {texts.safe(complaint)}"
@@ -100,6 +113,7 @@ def _cured_by_restart(context: Context, what: str) -> Diagnosis:
 
 
 def _watcher(root: str, watch: Mapping[str, Any], *, has_agents: bool) -> Iterator[Diagnosis]:
+    """Report the state of the hub's file watcher in a checkout, and whether it fails to back up uncommitted changes."""
     if watch["copies"]:
         what = f"unfinished work in {root} could not be recovered if it were lost: {watch['copies']}"
         yield Diagnosis(None, what, gap="some work has no copy")

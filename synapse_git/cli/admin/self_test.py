@@ -1,4 +1,7 @@
-"""Try out a refusal for real: a scratch checkout, a claim in it, and another agent's commit that must fail."""
+"""Test the installed Git hooks: claim a file in a scratch checkout, and check that another agent cannot commit it.
+
+Start reading at `refused_commit`.
+"""
 
 from __future__ import annotations
 
@@ -21,10 +24,10 @@ from synapse_git.repo.checkout import Checkout
 from synapse_hooks.git import install as git_hooks
 
 _TERMINATED = 143
-_REMOVED_S = 2.0
-# The project's own hooks would install packages and the like.
+_REMOVAL_TIMEOUT_S = 2.0
+# Git options that disable hooks. The project's own hooks might install packages or do other slow setup.
 _WITHOUT_HOOKS = (*no_hooks.OPTIONS, "-c", "core.fsmonitor=false")
-_COMMIT = (
+_COMMIT_OPTIONS = (
     *("-c", "user.name=synapse-git doctor", "-c", "user.email=doctor@example.invalid"),
     *("-c", "commit.gpgSign=false", "-c", "core.editor=true", "-c", "core.fsmonitor=false"),
 )
@@ -32,64 +35,70 @@ _COMMIT = (
 
 @contextmanager
 def scratch_directory(purpose: str) -> Iterator[str]:
-    """A new private directory, gone afterwards whatever happens: SIGTERM ends the block as Ctrl-C does."""
-    before = signal.signal(signal.SIGTERM, lambda *_: sys.exit(_TERMINATED))
+    """Yield a new private directory, and always remove it afterwards. SIGTERM ends the block, as Ctrl-C does."""
+    previous_handler = signal.signal(signal.SIGTERM, lambda *_: sys.exit(_TERMINATED))
     path = tempfile.mkdtemp(prefix=f"synapse-{purpose}-")
     try:
         yield path
     finally:
-        patience = time.monotonic() + _REMOVED_S
-        while os.path.exists(path) and time.monotonic() < patience:  # the watcher may still write copies into it
+        deadline = time.monotonic() + _REMOVAL_TIMEOUT_S
+        # Retry, because the hub's file watcher may still be writing copies of files into the directory.
+        while os.path.exists(path) and time.monotonic() < deadline:
             shutil.rmtree(path, ignore_errors=True)
-        signal.signal(signal.SIGTERM, before)
+        signal.signal(signal.SIGTERM, previous_handler)
 
 
 def refused_commit(context: Context, here: Checkout | None) -> str:
-    """Try it in a scratch worktree of ``here``, else in a scratch repository; what is wrong, '' if nothing is.
+    """Try to commit a claimed file. Return '' if the commit is refused as expected, or else what went wrong.
 
-    Raises: SynapseError, where it could not be tried.
+    The test runs in a scratch worktree of ``here``, or in a scratch repository if ``here`` is None.
+
+    Raises: SynapseError, if the test could not run.
     """
     env = git.scrubbed(context.hub)
     env.pop("SYNAPSE_OVERRIDE", None)
-    with scratch_directory("doctor") as place:
+    with scratch_directory("doctor") as directory:
         if here:
-            with _worktree(place, here, env) as root:
-                return _try(context, root, env)
-        root = f"{place}/repository"
-        run_checked(["git", "init", "-q", "--template=", root], env, place)
+            with _worktree(directory, here, env) as root:
+                return _commit_claimed_file(context, root, env)
+        root = f"{directory}/repository"
+        run_checked(["git", "init", "-q", "--template=", root], env, directory)
         git_hooks.install(root, env)
         try:
-            return _try(context, root, env)
+            return _commit_claimed_file(context, root, env)
         finally:
-            git_hooks.uninstall(root, env)  # under a global core.hooksPath, its hooks lie outside of it
+            # With a global core.hooksPath, the hooks are outside the scratch directory, and would be left behind.
+            git_hooks.uninstall(root, env)
 
 
 @contextmanager
-def _worktree(place: str, here: Checkout, env: Mapping[str, str]) -> Iterator[str]:
-    """A worktree of ``here`` without files but with HEAD's index."""
-    root = f"{place}/worktree"
-    quiet = ["git", "-C", here.root, *_WITHOUT_HOOKS, "worktree"]
+def _worktree(directory: str, here: Checkout, env: Mapping[str, str]) -> Iterator[str]:
+    """Yield the root of a temporary worktree of ``here``. Its index matches HEAD, but no files are checked out."""
+    root = f"{directory}/worktree"
+    git_worktree = ["git", "-C", here.root, *_WITHOUT_HOOKS, "worktree"]
     try:
-        run_checked([*quiet, "add", "-q", "--detach", "--no-checkout", root, "HEAD"], env, here.root)
+        run_checked([*git_worktree, "add", "-q", "--detach", "--no-checkout", root, "HEAD"], env, here.root)
         run_checked(["git", *_WITHOUT_HOOKS, "read-tree", "HEAD"], env, root)
         yield root
     finally:
-        run_program([*quiet, "remove", "--force", root], env, here.root)
+        run_program([*git_worktree, "remove", "--force", root], env, here.root)
 
 
-def _try(context: Context, root: str, env: Mapping[str, str]) -> str:
+def _commit_claimed_file(context: Context, root: str, env: Mapping[str, str]) -> str:
+    """Claim a new file as one agent, and commit it as another. Return what went wrong, or '' if that is refused."""
     holder = path = f"{PROOF}{os.urandom(4).hex()}"
-    place = checkout.find(root, context.env)
-    task = {"task_id": holder, "agent": holder, "namespace": place.namespace(create=True)}
-    # The shortest claim there is, in case this is killed.
-    claim = {"worktree": place.tree(create=True), "paths": [place.spell(path)], "ttl_s": MINIMUM_TTL_SECONDS}
+    scratch = checkout.find(root, context.env)
+    task = {"task_id": holder, "agent": holder, "namespace": scratch.namespace(create=True)}
+    # Use the shortest lifetime, so that the claim soon expires if this process is killed.
+    claim = {"worktree": scratch.tree(create=True), "paths": [scratch.spell(path)], "ttl_s": MINIMUM_TTL_SECONDS}
     context.command("/v2/claim", task | claim)
     try:
         with open(f"{root}/{path}", "w", encoding="utf-8") as file:
             file.write("made by synapse-git doctor, safe to remove\n")
         run_checked(["git", *_WITHOUT_HOOKS, "add", "-f", "--", path], env, root)
-        # --no-verify skips the project's own pre-commit hook, which would miss its files here. It does not skip ours.
-        commit = ["git", *_COMMIT, "commit", "-q", "--no-verify", "-m", "synapse-git doctor"]
+        # --no-verify skips the project's own pre-commit hook, which would fail without the project's files. It does not
+        # skip our check.
+        commit = ["git", *_COMMIT_OPTIONS, "commit", "-q", "--no-verify", "-m", "synapse-git doctor"]
         ended = run_program(commit, {**env, "SYNAPSE_AGENT": f"{holder}-other"}, root)
     finally:
         context.command("/v2/release", task)
@@ -101,7 +110,7 @@ def _try(context: Context, root: str, env: Mapping[str, str]) -> str:
 
 
 def run_checked(argv: Sequence[str], env: Mapping[str, str], cwd: str) -> None:
-    """Run it. Raises: CheckoutError, where it fails."""
+    """Run a program. Raises: CheckoutError, if it fails."""
     ended = run_program(argv, env, cwd)
     if ended.status:
         raise CheckoutError(f"{' '.join(argv)} exited with status {ended.status}: {ended.said}")

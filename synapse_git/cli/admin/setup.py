@@ -1,4 +1,4 @@
-"""``setup``: protect every repository in which one of the user's coding agents works."""
+"""Protect every repository in which one of the user's coding agents works (the ``setup`` command)."""
 
 from __future__ import annotations
 
@@ -64,12 +64,14 @@ def setup(context: Context, yes: bool) -> int:
             failed.append({"name": name, "error": report["note"]})
         lines.append(f"{name}: {agent_setup.describe_installation(report)}")
         lines += [f"  {report['note']}"] if report["note"] else []
-    help_paths, told = _add_help(env)
-    lines += told
+    help_paths, help_lines = _add_help(env)
+    lines += help_lines
     if installed:
         setup_scope.switch(env, on=True)
     if failed:
-        lines.append(f"Not protected: {', '.join(one['name'] for one in failed)}. Fix that, and run this again.")
+        lines.append(
+            f"Not protected: {', '.join(failure['name'] for failure in failed)}. Fix that, and run this again."
+        )
     if len(failed) < len(names):
         lines.append("Start your agents as usual, and restart those that are running.")
         lines.append(f"To exclude a directory: git config --global --add {SETUP_EXCLUDE.key} DIRECTORY")
@@ -78,12 +80,13 @@ def setup(context: Context, yes: bool) -> int:
 
 
 def _install(context: Context, name: str) -> dict[str, Any]:
-    """Add an agent's hooks to the user's settings, and report as `run_verb` does. Raises: CheckoutError."""
+    """Add an agent's hooks to the user's settings, and return the report of `run_verb`. Raises: CheckoutError."""
     (report,) = run_verb("install", [name], USER, "/", context.env)
     here = context.checkout_if_any
     if here is None or agent_setup.is_ignored(report):
         return report
-    # The current project's own settings may switch the hooks off. This call finds them installed, and changes nothing.
+    # The current project's own settings may switch the hooks off. To find out, install again from inside the project.
+    # The hooks are already there, so this changes nothing.
     (in_project,) = run_verb("install", [name], USER, here.root, context.env)
     if agent_setup.is_ignored(in_project):
         return report | {"state": in_project["state"], "note": in_project["note"]}
@@ -91,7 +94,10 @@ def _install(context: Context, name: str) -> dict[str, Any]:
 
 
 def _add_help(env: Mapping[str, str]) -> tuple[list[str], list[str]]:
-    """The files that were written, and the lines for the user. The guard works without them, so this never fails."""
+    """Install the manual page and shell completion. Return the paths written, and the lines to show the user.
+
+    The protection works without these files, so a failure to write them is only reported.
+    """
     program = cast("help_files.Documented", click.get_current_context().find_root().command)
     try:
         written = help_files.install(program, env)
@@ -102,7 +108,7 @@ def _add_help(env: Mapping[str, str]) -> tuple[list[str], list[str]]:
 
 
 def _agrees() -> bool:
-    """Raises: UsageError, where nobody can answer."""
+    """Ask the user to confirm, and return the answer. Raises: UsageError, if there is no terminal."""
     if not confirmation.is_interactive():
         raise UsageError("there is no terminal to ask in, so nothing was changed. To confirm: synapse-git setup --yes")
     return confirmation.confirm("Go on?")
