@@ -1,4 +1,8 @@
-"""``uninstall``: take the guard out of one repository, or all of our hooks out of everything."""
+"""Remove our hooks from one repository, or from all repositories and agents (the ``uninstall`` command).
+
+The "guard" is the set of hooks that check commits and agents' tool calls. The "hub" is the background server that
+grants claims on files.
+"""
 
 from __future__ import annotations
 
@@ -32,7 +36,7 @@ from synapse_hooks.agents.agent_settings import PLUGIN
 from synapse_hooks.git import install as git_hooks
 
 _IDS = ("worktree", "repository", checkout_ids.HUB, checkout_ids.LATER_HUBS)
-# The folders of the state directory that quote prompts.
+# The folders of the state directory that contain text from the user's prompts.
 _PROMPT_FOLDERS = ("tasks", "keys", "notices")
 _SCRATCH_FILES = (
     "watching",
@@ -60,7 +64,10 @@ def uninstall(context: Context, everywhere: bool) -> int:
 
 
 def _uninstall_everywhere(context: Context) -> int:
-    """One failure does not stop the rest. The agents come first, so that none of them installs the guard again."""
+    """Remove our hooks from all agents and repositories, and return the exit status. A failure does not stop the rest.
+
+    The agents' hooks are removed first, because they could install the guard in a repository again.
+    """
     setup_scope.switch(context.env, on=False)
     roots, hub_failure = _guarded_roots(context)
     agents, failed = agent_hooks.uninstall_everywhere(roots, context.env)
@@ -70,16 +77,17 @@ def _uninstall_everywhere(context: Context) -> int:
     lines = [f"{report['name']}: hooks removed from {repo_paths.show(report['file'])}" for report in agents]
     repositories = []
     for root in roots:
-        there = Context(context.env)
-        there.directory_option = root
+        repo_context = Context(context.env)
+        repo_context.directory_option = root
         try:
-            report, told = _uninstall_here(there)
+            report, summary = _uninstall_here(repo_context)
         except (SynapseError, OSError) as error:
             failed.append(f"{repo_paths.show(root)}: {error}")
             continue
-        if report["changed"]:  # worktrees share their hooks
+        # The worktrees of a repository share their hooks, so only the first of them reports a change.
+        if report["changed"]:
             repositories.append(report)
-            lines.append(told)
+            lines.append(summary)
     try:
         if help_files.uninstall(context.env):
             lines.append("removed the manual page and completion")
@@ -100,13 +108,13 @@ def _uninstall_everywhere(context: Context) -> int:
         return hub_failure.exit_status
     if not context.json:
         output.message("note: the hub still runs, with its claims and teams. To stop it: synapse-git hub stop")
-        with suppress(SynapseError):  # the note above has mentioned teams
+        with suppress(SynapseError):  # not essential, since the note above already mentions teams
             _warn_of_teams(context)
     return EXIT_REFUSED if failed else 0
 
 
 def _warn_of_teams(context: Context) -> None:
-    """Say what becomes of this machine's teams without its hub. Raises: SynapseError."""
+    """Explain what happens to this machine's teams once its hub is stopped. Raises: SynapseError."""
     status = other_hosts.team_status(context)
     for team in status.namespaces:
         if team.owner != status.id:
@@ -120,7 +128,10 @@ def _warn_of_teams(context: Context) -> None:
 
 
 def _delete_prompts(env: Mapping[str, str]) -> bool:
-    """Delete the prompts that were kept for `status` and takeovers. Tell whether there were any. Raises: OSError."""
+    """Delete the prompts that were kept for `status`, and for agents that take over another agent's task.
+
+    Return true if there were any. Raises: OSError.
+    """
     folders = [f"{hub_process.state_dir(env)}/{name}" for name in _PROMPT_FOLDERS]
     existing = list(filter(os.path.isdir, folders))
     for folder in existing:
@@ -129,7 +140,10 @@ def _delete_prompts(env: Mapping[str, str]) -> bool:
 
 
 def _guarded_roots(context: Context) -> tuple[list[str], SynapseError | None]:
-    """List those that the hub knows, and the current one. Also returns the error if the hub does not answer."""
+    """Return the roots of the guarded checkouts, and the error if the hub does not answer.
+
+    The roots are those that the hub knows, plus that of the current checkout.
+    """
     known, failure = [], None
     try:
         known = hub_client.query(context.env, "/v2/worktrees").document["worktrees"]
@@ -142,7 +156,7 @@ def _guarded_roots(context: Context) -> tuple[list[str], SynapseError | None]:
 
 
 def _uninstall_here(context: Context) -> tuple[dict[str, Any], str]:
-    """The answer as a document and as text."""
+    """Remove the guard from the current repository. Return the result as a JSON document and as text."""
     here = context.checkout
     report = in_submodules_too(context, here, _remove_hooks)
     with suppress(CheckoutError):
@@ -155,28 +169,30 @@ def _uninstall_here(context: Context) -> tuple[dict[str, Any], str]:
             worktree_setup.tell_hub_of_all(context, here)
         except (HubUnreachable, Refused) as error:
             output.message(f"note: could not notify the hub: {error}")
-    # What is claimed in a submodule goes by the ids of its superproject.
+    # Claims in a submodule use the IDs of its superproject, so uninstalling from a submodule must not remove any.
     kept, why = _forget_ids(context, here) if here.outer is here else ([], "")
-    told = f"there were no hooks of ours in {here.root}: nothing to do"
+    summary = f"there were no hooks of ours in {here.root}: nothing to do"
     if report["changed"]:
-        told = f"uninstalled in {places(here, report)}. To undo this: synapse-git install"
-    told = "\n".join([told, *stranded_hooks(report)])
+        summary = f"uninstalled in {places(here, report)}. To undo this: synapse-git install"
+    summary = "\n".join([summary, *stranded_hooks(report)])
     if kept:
         why = why or "copies of unfinished work are in it: synapse-git recover. Remove it if you need none"
-        told += f"\nkept: {', '.join(map(repo_paths.show, kept))}\n{why}"
+        summary += f"\nkept: {', '.join(map(repo_paths.show, kept))}\n{why}"
     if in_use := private_copies.remove_all(context.env, here.common_dir):
-        told += f"\nCommands still run in these copies of `alone`, which stay: {output.listed(in_use)}"
+        summary += f"\nCommands still run in these copies of `alone`, which stay: {output.listed(in_use)}"
     history = location.folder(context.env, here.outer.common_dir)
     history = history if location.exists(history) else ""
     if history:
-        told += f"\nThe edit history stays for `synapse-git recover`. To erase it: rm -r {texts.shell(history)}"
-    return report | {"root": here.root, "kept": kept, "history": history}, told
+        summary += f"\nThe edit history stays for `synapse-git recover`. To erase it: rm -r {texts.shell(history)}"
+    return report | {"root": here.root, "kept": kept, "history": history}, summary
 
 
 def _remove_hooks(root: str, env: Mapping[str, str]) -> dict[str, Any]:
-    """Where our pre-push has uploaded for Git LFS, LFS now gets the hook that it could not install."""
+    """Remove our Git hooks from a repository, and return the installer's report."""
     report = git_hooks.uninstall(root, env)
     repository = git_hooks.Repository(root, env)
+    # Git LFS could not install its pre-push hook while ours was there, so ours uploaded the LFS content. Let LFS
+    # install its hook now, or pushes would no longer upload that content.
     if report["changed"] and lfs.has_content(repository.common_dir) and not repository.has_lfs_hook():
         run_program(["git", "lfs", "update"], git.scrubbed(env), root)
         if not repository.has_lfs_hook():
@@ -188,15 +204,23 @@ def _remove_hooks(root: str, env: Mapping[str, str]) -> dict[str, Any]:
 
 
 def _forget_ids(context: Context, here: Checkout) -> tuple[list[str], str]:
-    """Remove from the git dirs of a repository what claims went by; what has to stay there, and why."""
+    """Delete our IDs and scratch files from the repository's Git directories, unless they are still needed.
+
+    Claims refer to a worktree or repository by these IDs, so the files stay while anything is claimed here.
+
+    Returns:
+        The paths that remain, and the reason why the files were kept, or ''.
+    """
     git_dirs, why = checkout.all_git_dirs(here.common_dir), ""
     try:
-        trees = {f"wt:{found}" for git_dir in git_dirs if (found := checkout_ids.lookup(git_dir, "worktree"))}
+        trees = {f"wt:{tree_id}" for git_dir in git_dirs if (tree_id := checkout_ids.lookup(git_dir, "worktree"))}
         project = f"local:{checkout_ids.lookup(here.common_dir, 'repository')}"
         known = hub_client.claims(context.hub)
-        if claims := [one for one in known if one["worktree"] in trees or one["namespace"] == project]:
-            who = output.listed([f"{texts.safe(one['owner'])} (task {one['task_id']})" for one in claims], most=3)
-            why = f"these files serve the claims of {who}. To remove them once those end: synapse-git uninstall"
+        if claims := [claim for claim in known if claim["worktree"] in trees or claim["namespace"] == project]:
+            holders = output.listed(
+                [f"{texts.safe(claim['owner'])} (task {claim['task_id']})" for claim in claims], most=3
+            )
+            why = f"these files serve the claims of {holders}. To remove them once those end: synapse-git uninstall"
     except SynapseError as error:
         why = f"the hub cannot say whether anything is claimed here: {error}"
     why = why or _remove_landing_state(here)
@@ -207,15 +231,15 @@ def _forget_ids(context: Context, here: Checkout) -> tuple[list[str], str]:
                 checkout_ids.drop(git_dir, name)
             for name in _SCRATCH_FILES:
                 files.remove(f"{git_dir}/{checkout_ids.FOLDER}/{name}")
-        with suppress(OSError):  # unless it holds something
+        with suppress(OSError):  # the folder may not be empty
             os.rmdir(f"{git_dir}/{checkout_ids.FOLDER}")
-    left = [f"{git_dir}/{checkout_ids.FOLDER}" for git_dir in git_dirs]
-    left += [checkout_ids.copies(git_dir, name)[1] for git_dir in git_dirs for name in _IDS]
-    return [path for path in left if os.path.lexists(path)], why
+    candidates = [f"{git_dir}/{checkout_ids.FOLDER}" for git_dir in git_dirs]
+    candidates += [checkout_ids.copies(git_dir, name)[1] for git_dir in git_dirs for name in _IDS]
+    return [path for path in candidates if os.path.lexists(path)], why
 
 
 def _remove_landing_state(here: Checkout) -> str:
-    """Why it has to stay; '' if it is gone."""
+    """Delete the state of `land`, the command that merges branches. Return why it has to stay, or '' if it is gone."""
     folder = landing_state.folder(here)
     if not os.path.isdir(folder):
         return ""
@@ -224,8 +248,8 @@ def _remove_landing_state(here: Checkout) -> str:
             running = landing_state.read(here).running
             if running and os.path.isdir(running.root) and not checkout.branch(checkout.at(running.root)):
                 branch = texts.shell(running.ref.removeprefix("refs/heads/"))
-                way = f"git -C {texts.shell(running.root)} switch {branch} && synapse-git uninstall"
-                return f"an interrupted landing has left a worktree off its branch. To finish: {way}"
+                next_command = f"git -C {texts.shell(running.root)} switch {branch} && synapse-git uninstall"
+                return f"an interrupted landing has left a worktree off its branch. To finish: {next_command}"
             shutil.rmtree(folder)
     except CheckoutError as error:
         return str(error)

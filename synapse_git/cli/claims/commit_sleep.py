@@ -1,4 +1,9 @@
-"""The `check --wait` that a refused `commit` prints. It keeps that request standing, and ends when a retry can pass."""
+"""Wait until an agent's refused commit can be retried.
+
+Say Ben's changes build on uncommitted changes of Ana, who is still working. Ben's `commit` is refused, and prints a
+`check --wait` command, which ends up in `run`. The wait keeps Ben's commit request active in the hub (the background
+server). It ends when a retry can succeed, or when another agent has committed Ben's changes together with its own.
+"""
 
 from __future__ import annotations
 
@@ -27,9 +32,13 @@ _POLL_S = 1.0
 
 
 def run(context: Context, request: CommitRequest, wait_s: float) -> bool:
-    """Wait for the caller's paused commit, and print how to go on. False if the request has ended meanwhile.
+    """Wait for the caller's paused commit, and print what to do next.
 
-    Raises: Refused, if the time is over; CheckoutError, HubUnreachable.
+    Return false without waiting if the request is out of date, for example because the agent has edited more since.
+
+    Raises:
+        Refused: if ``wait_s`` runs out.
+        CheckoutError, HubUnreachable.
     """
     with work_access.open_work(context) as work, parsers.cached():
         _see_as_commit_does(context, work, request)
@@ -46,6 +55,7 @@ def run(context: Context, request: CommitRequest, wait_s: float) -> bool:
 
 
 def _see_as_commit_does(context: Context, work: Work, request: CommitRequest) -> None:
+    """Make ``work``, the checkout's uncommitted changes, attribute lines to writers as the refused `commit` did."""
     names = [request.agent]
     with_corrections = "--no-corrections" not in request.terms.flags
     apply_viewpoint(context, work, names)
@@ -57,7 +67,12 @@ def _see_as_commit_does(context: Context, work: Work, request: CommitRequest) ->
 
 
 def _sleep(context: Context, wait: CommitWait, until: float) -> Progress:
-    gc.enable()  # unlike most commands, this one may plan for hours
+    """Poll until the commit no longer has to wait, or until the monotonic time ``until``. Return its last state.
+
+    While another agent is making the joint commit, keep polling even after that time.
+    """
+    # Most commands run without garbage collection. This one may keep planning the commit for hours.
+    gc.enable()
     failures = 0
     while True:
         background_waits.stop_if_taken_over(context.hub, wait.request.agent)
@@ -79,7 +94,8 @@ def _answer(context: Context, wait: CommitWait, progress: Progress) -> None:
     end = WaitEnd.COMMIT_BLOCKED if isinstance(progress, Blocked) else WaitEnd.COMMIT_READY
     if isinstance(progress, JointResult):
         end = WaitEnd.COMMITTED
-        if not context.json:  # otherwise the agent's next hook has the report
+        # With --json, leave the result in the hub, so that the agent's next hook delivers the report.
+        if not context.json:
             output.result(progress.report)
             wait.end()
     else:

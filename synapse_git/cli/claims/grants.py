@@ -1,4 +1,9 @@
-"""What follows every grant: repair the hooks, and say where the claim protects less than it seems to."""
+"""After a claim is granted, repair the Git hooks and warn wherever the claim protects less than expected.
+
+A plain claim counts only in its own worktree. A "shared" claim counts in all worktrees, and its ``worktree`` field is
+''. A claim on a name, such as an issue or a port, has `NAMES_TREE` in that field. The "hub" is the background server
+that grants claims.
+"""
 
 from __future__ import annotations
 
@@ -22,9 +27,10 @@ _MAX_NAMED_HOLDERS = 3
 
 
 def check_protection(context: Context, granted: ClaimReply, *, mentions_reach: bool = False) -> None:
-    """Put displaced hooks back, and print a note for each gap. The notes go to standard error, also with --json.
+    """Restore our hooks if they were displaced, and print a note for each gap in the claim's protection.
 
-    ``mentions_reach``: say that the claim does not count in other worktrees, even if nobody holds its paths there.
+    The notes go to standard error, even with --json. With ``mentions_reach``, note that the claim does not count in
+    other worktrees even if nobody holds its paths there.
     """
     here = context.checkout
     mention_unjoined_team(context)
@@ -35,7 +41,7 @@ def check_protection(context: Context, granted: ClaimReply, *, mentions_reach: b
         output.message(
             "note: nothing stops others' commits yet, since the hooks are not installed: synapse-git install"
         )
-    with suppress(SynapseError):  # the grant stands, even if the hub has stopped since
+    with suppress(SynapseError):  # the claim is still valid, even if the hub has stopped since
         notes = list(_overlaps_with_shared(context, granted))
         if granted["worktree"]:
             rivals = _holders_in_other_worktrees(context, granted["owner"], claiming.paths_of(granted), "also holds")
@@ -47,7 +53,10 @@ def check_protection(context: Context, granted: ClaimReply, *, mentions_reach: b
 
 
 def _has_other_worktrees(context: Context) -> bool:
-    """Is there another worktree on disk? Git keeps the record of a deleted one, and a bare repository is none."""
+    """Return true if the repository has another worktree on disk.
+
+    Git's records are not enough: they include deleted worktrees, and the main Git directory may be a bare repository.
+    """
     here = context.checkout.outer
     for git_dir in checkout.all_git_dirs(here.common_dir):
         with suppress(OSError):
@@ -58,18 +67,22 @@ def _has_other_worktrees(context: Context) -> bool:
 
 
 def mention_unjoined_team(context: Context) -> None:
-    """Say so if the repository names a team that this clone is not in."""
+    """Print a note if the repository's settings name a team that this clone has not joined."""
     here = context.checkout
     if warning := guard_settings.unjoined_team(here, guard_settings.read(here).policy):
         output.message(f"note: {warning}")
 
 
 def _overlaps_with_shared(context: Context, granted: ClaimReply) -> Iterator[str]:
-    """Name the claims that block the same commits. A shared claim is granted beside a plain one."""
+    """Yield a note for each overlapping claim that the hub has granted alongside this one.
+
+    The hub grants a shared claim even if somebody has a plain claim on the same files. The two holders can then block
+    each other's commits.
+    """
     for other in path_display.spelling().problem({"conflicts": granted.get("besides", ())})["conflicts"]:
         if not other["worktree"] and claiming.is_inside(other, context.hub):
-            continue  # the run around this command lets it commit
-        place = worktree_setup.root_of(context, other["worktree"]) or "the tree that all worktrees share"
+            continue  # the claim belongs to the `run` that started this command, so it does not block us
+        location = worktree_setup.root_of(context, other["worktree"]) or "the tree that all worktrees share"
         is_explicit_in_checkout = other["worktree"] and ClaimKind.of(other["task_id"]) is ClaimKind.EXPLICIT
         if is_explicit_in_checkout and context.checkout.project() is None:
             effect = (
@@ -83,34 +96,37 @@ def _overlaps_with_shared(context: Context, granted: ClaimReply) -> Iterator[str
         else:
             effect = "Neither of you can commit it here before the other has released it."
         yield (
-            f"{texts.conflict(other, time.time() - granted['now'])}, in {place}. {effect} "
+            f"{texts.conflict(other, time.time() - granted['now'])}, in {location}. {effect} "
             f"To agree who goes first: synapse-git send --to {texts.shell(other['owner'])} TEXT"
         )
 
 
 def mention_other_worktrees(context: Context, paths: Sequence[str]) -> None:
-    """For `check`: name those who hold ``paths`` in another worktree, although they are free here."""
+    """Print who holds ``paths`` in another worktree, after `check` has found them free in this one."""
     here = context.checkout
     if not here.namespace() or here.shares():
         return
-    with suppress(SynapseError):  # the verdict stands, even if the hub has stopped since
+    with suppress(SynapseError):  # the result of `check` is still valid, even if the hub has stopped since
         for note in _holders_in_other_worktrees(context, context.agent, paths, "holds"):
             output.message(f"note: {note}")
 
 
 def _holders_in_other_worktrees(context: Context, agent: str, paths: Sequence[str], verb: str) -> list[str]:
-    """Name those who hold the same files in another worktree, where a plain claim does not count."""
+    """Return notes on who holds ``paths`` in other worktrees. ``verb`` is "holds" or "also holds"."""
     here = context.checkout
     if not os.path.isdir(f"{here.outer.common_dir}/worktrees"):
         return []
     tree = here.tree()
     notes = []
     for other in hub_client.claims(context.hub, namespace=here.namespace()):
-        if not _is_rival(other, agent, tree) or not (common := repo_paths.common(claiming.paths_of(other), paths)):
+        if not _is_rival(other, agent, tree):
+            continue
+        common = repo_paths.common(claiming.paths_of(other), paths)
+        if not common:
             continue
         files = output.listed(path_display.spelling().all(common))
-        place = worktree_setup.root_of(context, other["worktree"]) or "another worktree"
-        notes.append(f"{texts.safe(other['owner'])} {verb} {files}, in {place}")
+        location = worktree_setup.root_of(context, other["worktree"]) or "another worktree"
+        notes.append(f"{texts.safe(other['owner'])} {verb} {files}, in {location}")
         if len(notes) == _MAX_NAMED_HOLDERS:
             break
     if notes:
@@ -119,6 +135,7 @@ def _holders_in_other_worktrees(context: Context, agent: str, paths: Sequence[st
 
 
 def _is_rival(other: Claim, agent: str, tree: str) -> bool:
+    """Return true if ``other`` is a plain claim in another worktree, held by an unrelated agent or by a `run`."""
     if other["worktree"] in ("", NAMES_TREE, tree):
         return False
     if ClaimKind.of(other["task_id"]) is ClaimKind.LANDING:

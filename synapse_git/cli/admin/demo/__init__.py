@@ -1,4 +1,4 @@
-"""``demo``: play a short story with the installed programs, in scratch accounts."""
+"""Run a short scripted demonstration of the installed programs in temporary home directories (``demo``)."""
 
 from __future__ import annotations
 
@@ -25,17 +25,17 @@ def demo(context: Context, team: bool) -> int:
     another, and an agent is warned of a conflict. Nothing of yours is touched, and nothing is left behind.
     """
     set_up = two_machines.set_up if team else one_checkout.set_up
-    with self_test.scratch_directory("demo") as place, ExitStack() as hubs:
-        story = set_up(context.env, place, hubs)
-        played = stage.play(story, quiet=context.json)
-    passed = all(scene["as_expected"] for scene in played)
+    with self_test.scratch_directory("demo") as directory, ExitStack() as hubs:
+        script = set_up(context.env, directory, hubs)
+        outcomes = stage.play(script, quiet=context.json)
+    passed = all(scene["as_expected"] for scene in outcomes)
     if context.json:
-        output.structure({"passed": passed, "scenes": played})
+        output.structure({"passed": passed, "scenes": outcomes})
     elif passed:
         output.result("")
-        if typed := install_advice():
-            output.result(f"To keep it:                        {typed}")
-        output.result(story.next_step)
+        if install_command := install_advice():
+            output.result(f"To keep it:                        {install_command}")
+        output.result(script.next_step)
     else:
         output.result("\nThis went wrong. See: synapse-git doctor")
     return 0 if passed else EXIT_REFUSED

@@ -1,4 +1,7 @@
-"""A scratch account with a hub and a checkout of its own. Nothing of the real account is read or written."""
+"""Simulate a machine for the demo, with its own home directory, checkout and hub (the background server).
+
+Nothing in the user's real account is read or written.
+"""
 
 from __future__ import annotations
 
@@ -15,20 +18,20 @@ from synapse_git.cli.common.command import run_program
 CODE, GUIDE = "src/login.py", "docs/guide.md"
 FILES = {GUIDE: "How to log in\n", CODE: "def login(user): ...\n\n\ndef logout(user): ...\n"}
 
-_KEPT = ("LANG", "LC_ALL", "LC_CTYPE", "TERM", "TMPDIR", "TZ")
+_INHERITED_VARIABLES = ("LANG", "LC_ALL", "LC_CTYPE", "TERM", "TMPDIR", "TZ")
 _GITCONFIG = "[user]\n\tname = Demo\n\temail = demo@example.invalid\n[init]\n\tdefaultBranch = main\n"
 
 
 class Machine(NamedTuple):
-    """``root``: the directory of its checkout."""
+    """A simulated machine: the environment of its commands, and the root directory of its checkout."""
 
     env: Mapping[str, str]
     root: str
 
     def run(self, *commands: str) -> None:
-        """Run shell commands that prepare a story. Raises: CheckoutError."""
-        for typed in commands:
-            self_test.run_checked(["sh", "-c", typed], self.env, self.root)
+        """Run shell commands that prepare the demo. Raises: CheckoutError."""
+        for command in commands:
+            self_test.run_checked(["sh", "-c", command], self.env, self.root)
 
     def create_repository(self) -> None:
         for name, text in FILES.items():
@@ -38,13 +41,14 @@ class Machine(NamedTuple):
         self.run("git init -q", "git add .", "git commit -q -m first")
 
     def install_hooks(self) -> None:
-        self.run("git config synapse.guard.brief false")  # no model is here to read it
+        # Turn off the briefing for agents. The demo's agents are scripted, so no model would read it.
+        self.run("git config synapse.guard.brief false")
         self.run("synapse-git install", "synapse-git agents install claude --user")
 
 
 def new_machine(real_env: Mapping[str, str], place: str, hubs: ExitStack) -> Machine:
-    """Make an account in ``place``. Its hub is stopped when ``hubs`` closes."""
-    env = {name: real_env[name] for name in _KEPT if name in real_env} | {
+    """Create a simulated machine in the directory ``place``. Its hub is stopped when ``hubs`` closes."""
+    env = {name: real_env[name] for name in _INHERITED_VARIABLES if name in real_env} | {
         "HOME": f"{place}/home",
         "XDG_RUNTIME_DIR": f"{place}/run",
         "XDG_STATE_HOME": f"{place}/home/state",

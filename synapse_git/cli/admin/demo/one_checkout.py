@@ -1,4 +1,4 @@
-"""The story of ``demo``, in two acts: a commit that a claim refuses, and the undo of a turn."""
+"""The script of ``demo``: a commit of a claimed file is refused, and then the user undoes an agent's edit."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Play the scenes of a demo, and print what happens."""
+"""Run the steps of a demo (its "scenes"), and print what happens.
+
+The agents are scripted, but call our real hooks as Claude Code would. Start reading at `play`.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +26,7 @@ _WIDTH = 110
 
 
 class Edit(NamedTuple):
-    """An agent's edit tool, or a person's editor, replaces ``old`` with ``new``."""
+    """An edit that replaces ``old`` with ``new`` in a file, as an agent's edit tool or the user's editor would."""
 
     old: str
     new: str
@@ -35,7 +38,7 @@ class Edit(NamedTuple):
 
 
 class Actor(NamedTuple):
-    """A coding agent's ``session``, or a person if that is ''."""
+    """Somebody who acts in the demo. ``session`` is a coding agent's session ID, or '' for a human."""
 
     name: str
     colour: str
@@ -44,10 +47,15 @@ class Actor(NamedTuple):
 
 
 class DemoStep(NamedTuple):
-    """A shell command, or an ``edit``. With a ``prompt``, it is a whole turn of an agent.
+    """One step of the demo, in which an actor runs a shell ``command`` or makes an ``edit``.
 
-    ``shows``: print the command's output, or what the agent is told after its edit. ``wait`` is called first.
-    ``heading``: printed before the scene, where it begins a new act.
+    Attributes:
+        refused: the step is expected to be refused.
+        shows: print the command's output, or the message that the agent gets after its edit.
+        must_say: text that the output has to contain.
+        wait: a function to call before the step.
+        prompt: if set, the agent gets this prompt before the step, and finishes its response after it.
+        heading: a heading to print before the step, if it begins a new part of the demo.
     """
 
     actor: Actor
@@ -68,12 +76,12 @@ class DemoScript(NamedTuple):
 
 
 def play(story: DemoScript, *, quiet: bool) -> list[dict[str, object]]:
-    """Play every scene up to the first that goes wrong. Returns their outcomes, as ``demo --json`` prints them."""
+    """Run the steps in order, and stop after any that goes wrong. Return their outcomes, for ``demo --json``."""
     if not quiet:
         output.result(story.opening)
     played: list[dict[str, object]] = []
     with ExitStack() as stack:
-        # An agent is known by its process, so each has one of its own.
+        # Our hooks identify an agent by its process, so each agent runs in a separate process.
         agents = {}
         for session in {scene.actor.session for scene in story.scenes} - {""}:
             agents[session] = stack.enter_context(ProcessPoolExecutor(1, multiprocessing.get_context("spawn")))
@@ -82,7 +90,9 @@ def play(story: DemoScript, *, quiet: bool) -> list[dict[str, object]]:
                 scene.wait()
             agent = agents.get(scene.actor.session)
             ended = agent.submit(_act_as_agent, scene).result() if agent else _act_as_person(scene)
-            refusal = (ended.said or f"it ended with {ended.status}") if ended.status else ""
+            refusal = ""
+            if ended.status:
+                refusal = ended.said or f"it ended with {ended.status}"
             wrong = _what_is_wrong(scene, ended, refusal)
             outcome = {"status": ended.status, "said": ended.said, "refusal": refusal, "as_expected": not wrong}
             played.append({"agent": scene.actor.name, "command": _caption(scene), **outcome})
@@ -144,9 +154,9 @@ def _run(session: str, command: str, env: Mapping[str, str], root: str) -> Ended
 
 
 def _edit(session: str, edit: Edit, env: Mapping[str, str], root: str) -> Ended:
-    """Edit the file as Claude Code does, which asks its hook before and tells it afterwards."""
-    given = {"file_path": f"{root}/{edit.path}", "old_string": edit.old, "new_string": edit.new}
-    call = {"session_id": session, "cwd": root, "tool_name": "Edit", "tool_input": given}
+    """Edit the file as Claude Code does, calling the hook before and after the edit."""
+    tool_input = {"file_path": f"{root}/{edit.path}", "old_string": edit.old, "new_string": edit.new}
+    call = {"session_id": session, "cwd": root, "tool_name": "Edit", "tool_input": tool_input}
     answer = _hook("PreToolUse", call, env, root)
     if answer.get("permissionDecision") == "deny":
         return Ended(EXIT_REFUSED, answer["permissionDecisionReason"])
@@ -155,14 +165,15 @@ def _edit(session: str, edit: Edit, env: Mapping[str, str], root: str) -> Ended:
 
 
 def _hook(event: str, call: Mapping[str, object], env: Mapping[str, str], root: str) -> dict[str, str]:
+    """Call our hook for a Claude Code event, and return its answer."""
     hook = [f"{env['XDG_DATA_HOME']}/synapse-git/agent-hook", "claude", event]
-    asked = json.dumps({"hook_event_name": event, **call})
-    said = subprocess.run(hook, input=asked, env=env, cwd=root, text=True, stdout=subprocess.PIPE, check=True)
-    return dict(json.loads(said.stdout or "{}").get("hookSpecificOutput", {}))
+    payload = json.dumps({"hook_event_name": event, **call})
+    process = subprocess.run(hook, input=payload, env=env, cwd=root, text=True, stdout=subprocess.PIPE, check=True)
+    return dict(json.loads(process.stdout or "{}").get("hookSpecificOutput", {}))
 
 
 def _show(scene: DemoStep, refusal: str, printed: str) -> None:
-    """A scene in colours, which are left out where no terminal is."""
+    """Print a step and its output. click leaves out the colours if the output is not a terminal."""
     if scene.heading:
         click.echo(f"\n{click.style(scene.heading, underline=True)}")
     name = click.style(scene.actor.name, fg=scene.actor.colour, bold=True)

@@ -1,4 +1,4 @@
-"""``team``: share claims and warnings of conflicts between machines."""
+"""Share claims and conflict warnings between machines (the ``team`` commands)."""
 
 from synapse_git.cli.admin.team import init, invite, join, members, standby, status
 from synapse_git.cli.common.command import Group

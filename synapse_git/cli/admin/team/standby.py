@@ -1,4 +1,8 @@
-"""``team standby``: share the owner's journal in a database, so that another hub can take over."""
+"""Let this machine take over if the one that grants a team's claims fails (the ``team standby`` command).
+
+A "hub" is the background server that grants claims, and its "journal" is where it stores them. Several hubs can share a
+journal in PostgreSQL. One of them, the "leader", grants the claims, and the others stand by.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +19,8 @@ from synapse_git.cli.common.command import command, text
 from synapse_git.cli.common.context import Context
 from synapse_git.client import hub_client
 
-# The leader polls for new standbys twice a second, and then tells its members.
+# How long it takes until the team's machines know of a new standby. The leader polls for new standbys twice a second,
+# and then informs the members.
 _MEMBERS_KNOW_S = 0.7
 # A hook may restart the hub just after we have stopped it, so we retry.
 _TRIES = 3
@@ -39,12 +44,16 @@ def standby(context: Context, listen: str, journal: str) -> None:
     share_journal(context, "standby", journal, listen)
     health = context.query("/v2/health").document
     if health["stands_by"]:
-        time.sleep(_MEMBERS_KNOW_S)  # so that the leader may be stopped as soon as this command has ended
+        # Wait, so that it is safe to stop the leader as soon as this command has ended.
+        time.sleep(_MEMBERS_KNOW_S)
     context.answer(health, health["stands_by"] or "no other hub grants claims now, so this one does")
 
 
 def share_journal(context: Context, *words: str) -> None:
-    """Stop the hub and run its command ``words``, unless it uses a database already. The next request restarts it."""
+    """Stop the hub, and run the command ``words`` of the hub's program to switch to a shared database.
+
+    Do nothing if the hub already uses a database. The next request starts the hub again.
+    """
     if other_hosts.team_status(context).database:
         return
     for tries_left in reversed(range(_TRIES)):
