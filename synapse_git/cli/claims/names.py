@@ -1,4 +1,8 @@
-"""``session`` and ``names``: keep an agent's name to one process."""
+"""Reserve an agent name for one process (the ``session`` and ``names`` commands).
+
+`session run` keeps a WebSocket open to the hub (the background server) while its command runs. The hub reserves the
+name for that connection, which is called a "session".
+"""
 
 from __future__ import annotations
 
@@ -31,8 +35,8 @@ session = Group("session", "Reserve an agent name for one process.")
 names = Group("names", "List and reclaim agent names.")
 
 _RETRY_S = 0.5
-# The hub is the one that asks for signs of life.
-_CONNECTION: dict[str, Any] = {
+# The options of the WebSocket. We send no pings, because the hub does.
+_CONNECTION_OPTIONS: dict[str, Any] = {
     "compression": None,
     "proxy": None,
     "open_timeout": CLIENT_DEADLINE_SECONDS,
@@ -42,17 +46,17 @@ _CONNECTION: dict[str, Any] = {
 
 
 class _Session:
-    """The connection to the hub that a name is bound to, over restarts of the hub.
+    """A connection to the hub that reserves an agent name. It reconnects if the hub restarts.
 
-    ``secret``: what others prove with that they belong to it. It is never part of a command line.
+    Other processes use ``secret`` to prove that they belong to the session. It is never put on a command line.
     """
 
     def __init__(self, env: Mapping[str, str], agent: str, secret: str) -> None:
-        """Bind the name ``agent``. ``secret``: of the session that this one is a part of, or ''.
+        """Reserve the name ``agent``. ``secret`` is that of an enclosing session to join, or '' for a new session.
 
         Raises:
-            Refused: it is another session's, or no more can be bound.
-            HubUnreachable: nobody can tell.
+            Refused: another session has the name, or no more names can be reserved.
+            HubUnreachable: the hub does not answer.
         """
         self.secret = secret
         self._env = env
@@ -61,51 +65,54 @@ class _Session:
         self._entered = ExitStack()
         deadline = time.monotonic() + CLIENT_DEADLINE_SECONDS
         self._connection = self._bind(hub_client.connect(env, deadline=deadline, start_deadline=deadline))
-        self._thread = threading.Thread(target=self._stay, daemon=True)
+        self._thread = threading.Thread(target=self._keep_connected, daemon=True)
         self._thread.start()
 
-    def _bind(self, line: HubConnection) -> Connection:
+    def _bind(self, hub_connection: HubConnection) -> Connection:
+        """Open a WebSocket over ``hub_connection``, register the agent's name, and return the WebSocket."""
         try:
-            line.socket.settimeout(None)
+            hub_connection.socket.settimeout(None)
             self._entered.close()  # the previous connection
-            made: Connection = self._entered.enter_context(
-                connect("ws://hub/v2/session", sock=line.socket, **_CONNECTION)
+            websocket: Connection = self._entered.enter_context(
+                connect("ws://hub/v2/session", sock=hub_connection.socket, **_CONNECTION_OPTIONS)
             )
-            given = {"secret": self.secret} if self.secret else {}
-            made.send(json.dumps({"type": "register", "agent": self._agent, **given}))
-            answer: dict[str, Any] = json.loads(made.recv(timeout=CLIENT_DEADLINE_SECONDS))
-        except (WebSocketException, OSError, ValueError) as broken:
-            raise HubUnreachable(f"no session with the hub: {broken or type(broken).__name__}") from broken
+            credentials = {"secret": self.secret} if self.secret else {}
+            websocket.send(json.dumps({"type": "register", "agent": self._agent, **credentials}))
+            answer: dict[str, Any] = json.loads(websocket.recv(timeout=CLIENT_DEADLINE_SECONDS))
+        except (WebSocketException, OSError, ValueError) as error:
+            raise HubUnreachable(f"no session with the hub: {error or type(error).__name__}") from error
         if answer["type"] != "welcome":
             raise Refused(answer)
         self.secret = str(answer["secret"])
-        return made
+        return websocket
 
-    def _stay(self) -> None:
-        """Beside the command: read, so that the hub sees somebody alive, and come back to a hub that was restarted."""
+    def _keep_connected(self) -> None:
+        """Keep reading so that the hub sees that we are alive, and reconnect after a restart. Runs in a thread."""
         while True:
             try:
                 while True:
-                    self._connection.recv()  # `inbox` shows what it says
+                    self._connection.recv()  # discard the message: `inbox` shows it
             except ConnectionClosed as closed:
                 if closed.rcvd and closed.rcvd.code in (NAME_OWNED_CLOSE_CODE, IDENTITY_CLOSE_CODE):
-                    return self._tell_loss(closed.rcvd.reason)
+                    return self._report_lost_name(closed.rcvd.reason)
             if self._ended:
                 return None
             time.sleep(_RETRY_S)
             try:
-                if line := hub_client.connect_running(self._env, deadline=time.monotonic() + CLIENT_DEADLINE_SECONDS):
-                    self._connection = self._bind(line)
+                if hub_connection := hub_client.connect_running(
+                    self._env, deadline=time.monotonic() + CLIENT_DEADLINE_SECONDS
+                ):
+                    self._connection = self._bind(hub_connection)
             except Refused as error:
-                return self._tell_loss(str(error))
+                return self._report_lost_name(str(error))
             except HubUnreachable:
-                pass  # one that is on its way, or about to be replaced
+                pass  # the hub is still starting, or is about to be replaced, so retry
 
-    def _tell_loss(self, why: str) -> None:
+    def _report_lost_name(self, why: str) -> None:
         output.message(f"note: this session has lost the name {self._agent} ({why}). The command keeps running")
 
     def close(self, *, release: bool) -> None:
-        """Disconnect. With ``release`` the name is free at once, else it waits for this session to come back."""
+        """Disconnect. With ``release``, the name is freed at once. Otherwise it stays reserved for a reconnection."""
         self._ended = True
         with suppress(ConnectionClosed):
             if release:
@@ -128,12 +135,12 @@ def run(context: Context, words: tuple[str, ...]) -> int:
       synapse-git session run --agent ana bash                  # a shell for ana
     """
     agent, env = context.agent, context.env
-    # Within a session of the same name this is a part of it, not a second one.
-    inherited = env.get("SYNAPSE_SESSION", "") if env.get("SYNAPSE_AGENT") == agent else ""
-    opened = _Session(env, agent, inherited)
+    # Inside another `session run` with the same name, join that session instead of opening a second one.
+    inherited_secret = env.get("SYNAPSE_SESSION", "") if env.get("SYNAPSE_AGENT") == agent else ""
+    opened = _Session(env, agent, inherited_secret)
     digest = hashlib.sha256(opened.secret.encode()).hexdigest()
     try:
-        if not inherited:
+        if not inherited_secret:
             _record_earlier_work(context, digest)
         output.flush()
         env = {**env, "SYNAPSE_AGENT": agent, "SYNAPSE_SESSION": opened.secret}
@@ -142,18 +149,20 @@ def run(context: Context, words: tuple[str, ...]) -> int:
         except OSError as error:
             raise UsageError(f"{words[0]}: {error.strerror}") from error
         for number in (signal.SIGTERM, signal.SIGHUP, signal.SIGUSR1, signal.SIGUSR2):
-            signal.signal(number, lambda got, _: child.send_signal(got))
-        for number in (signal.SIGINT, signal.SIGQUIT):  # which a terminal sends to the command as well
+            signal.signal(number, lambda received, _: child.send_signal(received))
+        # Do not forward these signals. The terminal sends them to the command as well.
+        for number in (signal.SIGINT, signal.SIGQUIT):
             signal.signal(number, lambda *_: None)
         status = child.wait()
         return status if status >= 0 else 128 - status
     finally:
-        if not inherited:
+        if not inherited_secret:
             earlier_work.forget(env, digest)
-        opened.close(release=not inherited)
+        opened.close(release=not inherited_secret)
 
 
 def _record_earlier_work(context: Context, digest: str) -> None:
+    """Record the changes that are uncommitted before the session starts, so that it cannot commit them as its own."""
     here = context.checkout_if_any
     try:
         if here and layout.is_below_guard(here.root):
@@ -167,12 +176,12 @@ def list_names(context: Context) -> None:
     """List the agent names that a session or a key has reserved."""
     reply = context.query("/v2/names")
     lines = []
-    for one in reply.document["names"]:
-        what = "belongs to a running session" if one["connected"] else "belongs to no session"
-        if not one["connected"] and one["free_at"] is not None:
-            until = texts.hub_moment(one["free_at"], reply.document["now"])
+    for entry in reply.document["names"]:
+        what = "belongs to a running session" if entry["connected"] else "belongs to no session"
+        if not entry["connected"] and entry["free_at"] is not None:
+            until = texts.hub_moment(entry["free_at"], reply.document["now"])
             what = f"belongs to a session that may come back until {until}"
-        lines.append(f"{repo_paths.show(one['agent'])}: {what}" + (f", key {one['key']}" if one["key"] else ""))
+        lines.append(f"{repo_paths.show(entry['agent'])}: {what}" + (f", key {entry['key']}" if entry["key"] else ""))
     context.answer(reply.body, "\n".join(lines) or "no name belongs to a session")
 
 

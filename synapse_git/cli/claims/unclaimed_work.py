@@ -1,4 +1,9 @@
-"""Let an agent hand over work for which it has no claim. Edits and installs claim no manifest or lock file."""
+"""Let an agent hand over uncommitted changes for which it has no claim.
+
+`handoff` transfers changes by transferring a claim. An edit usually takes a claim automatically, but neither edits nor
+package installs claim a manifest or a lock file. An agent that has changed only such files would have nothing to hand
+over.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +22,10 @@ from synapse_git.client import claiming
 
 @contextmanager
 def claimed(context: Context) -> Iterator[None]:
-    """If the agent has changes but no claim, give it a brief automatic one. All its lines pass with such a claim.
+    """If the agent has changes but no claim, give it a short automatic claim for the block to hand over.
+
+    Handing over an automatic claim transfers all of the agent's uncommitted lines. If the block fails, the claim is
+    released.
 
     Raises: SynapseError.
     """
@@ -39,6 +47,7 @@ def claimed(context: Context) -> Iterator[None]:
 
 
 def _unclaimed_paths(context: Context) -> list[str]:
+    """Return the files that the calling agent has changed, or [] if it already has a claim to hand over."""
     if not context.checkout_if_any or context.env.get("SYNAPSE_TASK"):
         return []
     agent = work_access.acting_agent(context)

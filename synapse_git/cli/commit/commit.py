@@ -1,4 +1,11 @@
-"""``commit``: commit one writer's changes, and leave the others' uncommitted."""
+"""Commit one writer's changes, and leave everybody else's uncommitted (the ``commit`` command).
+
+A "writer" is an agent or the user. `Work` holds a checkout's uncommitted changes, by writer. A "turn" is an agent's
+work on one prompt. A "correction" is a change that the user has made to an agent's uncommitted line.
+
+This file works out whose changes to commit, and checks that the caller may commit them. `commit_attempts` makes the
+commit.
+"""
 
 from __future__ import annotations
 
@@ -108,7 +115,7 @@ def commit(
     env = {**context.env, **({"SYNAPSE_AGENT": context.agent_option} if context.agent_option else {})}
     must_keep_message = amend and not options and not _can_use_editor(context)
     no_edit = no_edit or must_keep_message
-    edits = not options and not no_edit
+    opens_editor = not options and not no_edit
     options += _switches(**flags, amend=amend, no_edit=no_edit)
     switches = _switches(**flags, force=force, no_corrections=no_corrections, if_tested=if_tested)
     if context.agent_option:
@@ -117,7 +124,12 @@ def commit(
     call = CommitCall(writers, (), message, switches, paths, context.directory_option)
     call = _amending(context, call) if amend else call
     committing.check_writable(context.checkout.git_dir, context.checkout.common_dir)
-    with rereadable(options) as reusable, work_access.open_work(context) as here, interruptible(), parsers.cached():
+    with (
+        rereadable(options) as reusable_options,
+        work_access.open_work(context) as here,
+        interruptible(),
+        parsers.cached(),
+    ):
         call = _with_turns(context, here, call, turn_words)
         writers, turns = tuple(call.writers), call.turns
         work = work_access.where_lines_are(context, here, writers, call.line)
@@ -135,7 +147,8 @@ def commit(
             work.leave_corrections(written_by(*names))
         if turns:
             work = TurnWork(work, _only_agent(names), turns)
-        # A yes to a partner's changes is none to the person's corrections of them.
+        # The "partners" are other writers whose changes the user has approved for this commit. That approval does not
+        # cover the user's own corrections of those changes.
         own_names = [name for name in names if name not in partners]
         if not no_corrections:
             work_access.take_corrections(context, work, own_names)
@@ -144,18 +157,21 @@ def commit(
             commit_left_overs.adopt_needed(context, work, request)
         if commit_tested.report_if_done(context, work, request, call):
             return
-        invocation = CommitSetup(reusable, env, edits, context.json, partial(commit_hooks.run_in_copy, context))
-        made = commit_attempts.run(context, work, request, invocation, call)
-        if isinstance(made, JointResult):
-            commit_report.show_joint(context, made)
-        elif made.outcome.commit:
-            commit_report.show(context, work, request, made.writers, made.plan, made.outcome, call)
+        invocation = CommitSetup(
+            reusable_options, env, opens_editor, context.json, partial(commit_hooks.run_in_copy, context)
+        )
+        result = commit_attempts.run(context, work, request, invocation, call)
+        if isinstance(result, JointResult):
+            commit_report.show_joint(context, result)
+        elif result.outcome.commit:
+            commit_report.show(context, work, request, result.writers, result.plan, result.outcome, call)
         else:
-            raise _failure(context, made)
-        names = list(made.writers)
-        # An uncertain line is in no turn, and may be a correction.
-        by_name = None if turns or no_corrections else call.without_message().line
-        work_access.mention_uncertain(context, work, names, pathspecs, by_name)
+            raise _failure(context, result)
+        names = list(result.writers)
+        # If it is uncertain who wrote a line, we normally suggest a command that commits it too. Not with --turn, since
+        # such a line belongs to no turn, nor with --no-corrections, since it may be a correction.
+        command_for_uncertain = None if turns or no_corrections else call.without_message().line
+        work_access.mention_uncertain(context, work, names, pathspecs, command_for_uncertain)
         work_access.mention_submodules(work, names, pathspecs, call.as_new_commit().line)
         commit_left_overs.mention(context, work, (), call.without_message())
         commit_left_overs.mention_in_task(context, work)
@@ -170,21 +186,21 @@ def _message_for_git(context: Context, messages: Sequence[str], file: str | None
 
 
 def _can_use_editor(context: Context) -> bool:
-    """Is a person there to write a message? An agent may have a terminal too, but would hang in the editor."""
+    """Return true if a human is there to write a message. An agent with a terminal would hang in the editor."""
     return confirmation.is_interactive() and not work_access.acting_agent(context)
 
 
 def _amending(context: Context, call: CommitCall) -> CommitCall:
-    """Fill in the commit to amend. Raises: CheckoutError, on an unborn branch."""
+    """Return ``call`` with HEAD as the commit to amend. Raises: CheckoutError, if the branch has no commit yet."""
     if head := refs.head(context.checkout.git_dir):
         return call._replace(amended=head)
     raise CheckoutError(f"there is no commit to amend yet. Make the first one: {call.as_new_commit().line}")
 
 
 def _refuse_amend_elsewhere(context: Context, here: Work, there: Work, call: CommitCall) -> None:
-    """Keep an amend to the worktree that the command names, whose last commit the guard has checked.
+    """Raise UsageError for --amend, when the changes are in another worktree than the one that the command names.
 
-    Raises: UsageError.
+    Before the command ran, our hooks checked the last commit of the named worktree only.
     """
     if call.amended:
         command = work_access.for_worktree(context, here, call.line, there.tree.root)
@@ -192,7 +208,10 @@ def _refuse_amend_elsewhere(context: Context, here: Work, there: Work, call: Com
 
 
 def _check_writers(context: Context, work: Work, call: CommitCall, pathspecs: Sequence[str]) -> Sequence[str]:
-    """Return the other writers whose changes the person has approved. Raises: Refused, for any that it may not take."""
+    """Check that the caller may commit each named writer's changes. Return the writers that the user has approved.
+
+    Raises: Refused, for a writer whose changes the caller may not commit.
+    """
     partners = commit_partners.agreed(context, work, call.writers, pathspecs)
     for writer in call.writers:
         is_joined = not call.turns and _is_joined(context, work, writer, call.writers, pathspecs)
@@ -202,8 +221,12 @@ def _check_writers(context: Context, work: Work, call: CommitCall, pathspecs: Se
 
 
 def _with_turns(context: Context, work: Work, call: CommitCall, turn_words: Sequence[str]) -> CommitCall:
-    """Fill in the named turns, and their agent if the person has named none. Raises: UsageError."""
-    # The operands are read as after a writer, where a file called `3` wins over turn 3.
+    """Return ``call`` with the turns that the command line names, and their agent if the user has named none.
+
+    Raises: UsageError.
+    """
+    # Parse the operands as if they followed a writer's name. `3` then means a file of that name if there is one, and
+    # turn 3 otherwise.
     _, named, paths, _ = turn_access.split_operands(context, work, YOU, call.paths, turn_words)
     if not named:
         return call
@@ -220,16 +243,17 @@ def _switches(**flags: bool) -> list[str]:
 
 
 def _only_agent(names: Sequence[str]) -> str:
-    """Raises: UsageError."""
+    """Return the single agent in ``names``. Raises: UsageError, if there are several writers, or only the user."""
     if len(names) > 1 or names[0] == YOU:
         raise UsageError("--turn needs one agent: --of AGENT. To see the turns: synapse-git turns")
     return names[0]
 
 
 def _is_joined(context: Context, work: Work, other: str, writers: Sequence[str], pathspecs: Sequence[str]) -> bool:
-    """May the acting agent commit the changes of ``other`` with its own, since one has rewritten the other's lines?
+    """Return true if the calling agent may commit the changes of ``other`` together with its own.
 
-    The guard lets that pass only while ``other`` is idle.
+    It may if, in every file that ``other`` has changed, their changes cannot be separated, as when one has rewritten
+    the other's lines. Our hooks allow such a commit only while ``other`` is idle.
     """
     agent = work_access.acting_agent(context)
     if agent not in writers or other in (agent, YOU):
@@ -239,7 +263,8 @@ def _is_joined(context: Context, work: Work, other: str, writers: Sequence[str],
     return bool(files) and all(any(map(written_by(other), joined.get(file.path, ()))) for file in files)
 
 
-def _failure(context: Context, made: commit_attempts.Finished) -> BaseException:
-    if made.outcome.status < 0:
+def _failure(context: Context, finished: commit_attempts.Finished) -> BaseException:
+    """Return the exception to raise after Git has failed to commit. A negative status means that a signal ended Git."""
+    if finished.outcome.status < 0:
         return KeyboardInterrupt()
-    return commit_hooks.refusal(context, made.outcome, written_by(*made.writers))
+    return commit_hooks.refusal(context, finished.outcome, written_by(*finished.writers))

@@ -1,4 +1,11 @@
-"""Plan and make a commit with the index locked. Waiting and working out advice happen without the lock."""
+"""Plan and make a commit with Git's index locked, and retry if it has to wait for other agents.
+
+Say Ben's changes call a function that Ana has added but not committed. Such a dependency is called a "tie". If Ana is
+still working, `run` waits for her commit. If each depends on the other, one of them makes a joint commit, and the other
+is its "partner". The index is not locked while waiting, or while working out the advice for a refusal.
+
+A "writer" is an agent or the user. A "turn" is an agent's work on one prompt.
+"""
 
 from __future__ import annotations
 
@@ -25,13 +32,15 @@ from synapse_git.client.commit_requests import JointResult
 from synapse_git.repo import refs
 
 _LOCK_PATIENCE_S = 15.0
+# How often to try if a file or HEAD changes while the commit is being prepared.
 _ATTEMPTS = 3
-# Each further try follows a change by another agent at the very moment of the last.
-_MAX_TURNS = 10
+# How often to try after waiting for other agents. A further try is needed only if another agent has changed something
+# at the very moment of the previous try.
+_MAX_TRIES_AFTER_WAIT = 10
 
 
 class Finished(NamedTuple):
-    """Git has run for ``plan``, which has the work of ``writers``."""
+    """An attempt in which `git commit` has run, successfully or not. ``plan`` has the changes of ``writers``."""
 
     writers: Sequence[str]
     plan: commit_plan.Plan
@@ -39,7 +48,7 @@ class Finished(NamedTuple):
 
 
 class _Postponed(NamedTuple):
-    """``plan`` may not be committed on ``head``."""
+    """An attempt in which Git has not run, because ``plan`` may not be committed on top of the commit ``head``."""
 
     plan: commit_plan.Plan
     head: str
@@ -48,9 +57,12 @@ class _Postponed(NamedTuple):
 def run(
     context: Context, work: Work, request: commit_plan.CommitSpec, invocation: CommitSetup, call: CommitCall
 ) -> Finished | JointResult:
-    """Commit, after or together with the working agents that it is tied to. Raises: SynapseError."""
+    """Make the commit. If it depends on the changes of working agents, commit after them or together with them.
+
+    Return a `JointResult` if another agent has committed these changes with its own. Raises: SynapseError.
+    """
     agent = work_access.acting_agent(context)
-    # The person may commit a file that is one piece with all that the others did to it.
+    # Some files cannot be divided by line. The user may commit such a file whole, including other writers' changes.
     request = request._replace(takes_whole_files=not agent and not isinstance(work, TurnWork))
     invocation = invocation._replace(writing=partial(writing_spans.of_commit, context, work.tree.root))
     attempt = _attempt(context, work, request, invocation, call)
@@ -63,7 +75,7 @@ def run(
     invocation = invocation._replace(options=options)
     with closing(CommitInOrder(context, work, request, call, message)) as order:
         order.start_from(attempt.plan, attempt.head)
-        for _ in range(_MAX_TURNS):
+        for _ in range(_MAX_TRIES_AFTER_WAIT):
             if result := order.await_turn():
                 return result
             attempt = _attempt(context, work, request, invocation, call, order)
@@ -77,7 +89,7 @@ def run(
 
 
 def _is_unexplained_failure(outcome: CommitResult) -> bool:
-    """A hook that has fixed or staged files gets advice of its own."""
+    """Return true if Git has failed, and not because a hook fixed or staged files. Those cases get other advice."""
     has_fixed = outcome.hook and outcome.hook.status and outcome.hook.fixed
     return outcome.status > 0 and not has_fixed and not outcome.staged_whole
 
@@ -90,6 +102,7 @@ def _attempt(
     call: CommitCall,
     order: CommitInOrder | None = None,
 ) -> Finished | _Postponed:
+    """Lock the index, plan the commit, and run Git unless the commit has to wait. ``order`` is given after a wait."""
     testers = request.writers
     if order and order.partners:
         request = commit_plan.CommitSpec([*request.writers, *(partner.agent for partner in order.partners)])
@@ -111,7 +124,9 @@ def _attempt(
             if plan.ties:
                 return _Postponed(plan, head)
             if invocation.always_in_copy:
-                # The stopped hook may have generated further files from the others' drafts.
+                # This is the retry after a pre-commit hook was stopped for staging other writers' changes. That hook
+                # may also have generated new files from their unfinished work, so commit only the paths of the first
+                # plan.
                 plan = plan._replace(parts=[part for part in plan.parts if part.file.path in first_paths])
             commit_tested.check(context, work, testers, head, plan.parts, call)
             if order and not order.is_still_wanted(head, plan):
@@ -130,14 +145,18 @@ def _attempt(
                 output.message("note: the second attempt has made the commit")
             if not commit_hooks.needs_repeat(work, invocation, outcome):
                 return Finished(request.writers, plan, outcome)
-            # The hook may have formatted files, so the commit is planned again.
+            # The hook has staged other writers' changes, so retry with the hook running in a copy of the checkout. The
+            # hook may also have formatted files, so the commit is planned again.
             commit_hooks.mention_repeat(outcome)
             invocation = invocation._replace(always_in_copy=True)
             first_paths = {part.file.path for part in plan.parts}
 
 
 def _plan(context: Context, work: Work, request: commit_plan.CommitSpec, call: CommitCall) -> commit_plan.Plan:
-    """Plan the commit, which may have ties. Raises: Refused, if it would be empty; UsageError."""
+    """Return the plan for the commit, which may still depend on other writers' changes.
+
+    Raises: Refused, if the commit would be empty; UsageError.
+    """
     names, pathspecs = request.writers, list(request.pathspecs)
     chosen = written_by(*names)
     work_access.check_paths(work, pathspecs)
@@ -168,12 +187,15 @@ def _plan(context: Context, work: Work, request: commit_plan.CommitSpec, call: C
 
 
 def _check_whole_turns(work: TurnWork, pathspecs: Sequence[str], plan: commit_plan.Plan) -> None:
-    """Name the files in which nothing of the turns is left. Raises: Refused, if a part was moved to another file."""
+    """Print which changes of the chosen turns are left out, because a later change has removed them.
+
+    Raises: Refused, if a later change has moved some of them to another file.
+    """
     gaps = turn_gaps.find(work, pathspecs)
     if gaps.moved:
-        places = [f"from {repo_paths.show(one.path)} to {repo_paths.show(one.destination)}" for one in gaps.moved]
-        detail = f"a later change has moved a part of the chosen turns {texts.few(places)}. Nothing was committed"
-        numbers = sorted({turn_number(mover.name) for one in gaps.moved for mover in one.movers})
+        moves = [f"from {repo_paths.show(move.path)} to {repo_paths.show(move.destination)}" for move in gaps.moved]
+        detail = f"a later change has moved a part of the chosen turns {texts.few(moves)}. Nothing was committed"
+        numbers = sorted({turn_number(mover.name) for move in gaps.moved for mover in move.movers})
         if not all(numbers):
             fix = "Leave out --turn to commit all of the agent's work, or name only the other files"
             raise commit_refusal.refused(detail, fix)
