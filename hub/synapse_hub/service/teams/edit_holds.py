@@ -3,8 +3,8 @@
 With `warn`, an edit takes a "hold": a claim that exists only on this machine. With `lock`, the team's owner (the hub
 that grants its claims) locks the file for all machines.
 
-Claims are in the wrong place after the setting has changed. They also are with `lock`, if edits took holds while the
-owner was unreachable.
+Claims end up in the wrong place in two ways. Either the setting has changed, or it is `lock` and edits took holds while
+the owner was unreachable.
 """
 
 from __future__ import annotations
@@ -30,7 +30,10 @@ from synapse_hub.team.forwarding import ForwardedRequest
 
 
 async def move_all(services: Services) -> None:
-    """Move the claims that can be moved now. Each path is claimed in its new place before it is released."""
+    """Move the claims that can be moved now.
+
+    Each path is claimed in its new place before it is released in the old one.
+    """
     claims = services.claims
     await _end_late_grants(services)
     for worktree in claims.worktrees():

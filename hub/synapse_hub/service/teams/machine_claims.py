@@ -270,9 +270,10 @@ class MachineClaims:
         await asyncio.gather(*map(self.end, claims))
 
     async def end_holds_within(self, task: Claim) -> None:
-        """Release the automatic claims that the holder of ``task`` has within its paths, after a handoff.
+        """After a handoff, release the automatic claims that the previous holder has within the task's paths.
 
-        The team's owner cannot do that, since it does not see claims that exist only on this machine.
+        ``task`` is the claim as it was before the handoff. The team's owner cannot release those automatic claims,
+        since it does not see claims that exist only on this machine.
         """
         for claim in self.owned(task.owner):
             if paths := paths_within(claim, task):
@@ -382,7 +383,10 @@ def _part_in(record: ClaimRecord, worktree: str) -> Claim | None:
 
 
 def _next_step(record: ClaimRecord, *, keeps_checkpoint: bool) -> tuple[str, TaskCommand]:
-    """Return the route and body of the next request for a record. An owner of any release accepts them."""
+    """Return the route and body of the next request for a record.
+
+    An owner understands these requests whichever version of synapse-git it runs.
+    """
     claim, remaining = record.claim, record.remaining()
     # The epoch identifies this grant of the task. It keeps a delayed request from releasing a newer claim.
     task: dict[str, Any] = {

@@ -158,7 +158,7 @@ async def _left_behind(services: Services, entry: RegisterWorktree) -> list[Clai
 
 
 def _in_other_projects(namespace: str, homes: Iterable[WorktreeRegistered]) -> set[str]:
-    """Return the ids of the checkouts that still exist, and whose settings do not name ``namespace``."""
+    """Return the ids of the checkouts that still exist, and now belong to a project other than ``namespace``."""
     worktree_ids = set()
     for home in homes:
         try:
