@@ -90,10 +90,9 @@ class ResetReverts:
         return None
 
     def taken_back_by(self, here: Checkout, target: str) -> str:
-        """If a reset to ``target`` would undo a watched reset, return the commit that the watched reset went to.
+        """Return the commit that a watched reset went to, if a reset to ``target`` would undo it. Otherwise ''.
 
-        ``target`` undoes a reset if it is that reset's merge base, or the commit that HEAD was at before. Otherwise
-        return ''.
+        ``target`` undoes a reset if it is that reset's merge base, or the commit that HEAD was at before.
         """
         for reset in self._recent(here):
             if git.commit_id(here.root, target) in (reset.merge_base, reset.move.old):
@@ -177,8 +176,8 @@ def _reverted_files(
 def _lacks_hunk(base: list[bytes], old: list[bytes], new: list[bytes], staged: list[bytes]) -> bool:
     """Return true if the staged version lacks a change that the other branch has made.
 
-    A hunk from ``base`` to ``new`` is lacking if each line that it adds or removes occurs as often in ``staged`` as in
-    ``old``.
+    A hunk from ``base`` to ``new`` is lacking if the lines that it brings in or takes out occur as often in ``staged``
+    as in ``old``. Lines without a letter or digit are ignored, and so are changes that ``old`` already has.
 
     Args:
         base: the file's lines at the merge base.
