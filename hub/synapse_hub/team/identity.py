@@ -1,7 +1,9 @@
 """Create and load the key and certificate by which other hubs recognise this hub.
 
-Both are made once and stored in the hub's state directory. Hubs exchange the public parts when one joins a team. Only
-this module loads `cryptography`, which a hub without a team never needs.
+Both are made once and stored in the hub's state directory. Hubs exchange the public parts when one joins a team.
+
+Importing this module loads `cryptography`, which is slow. So other modules import it only when they need it, and a hub
+without a team does not.
 """
 
 from __future__ import annotations

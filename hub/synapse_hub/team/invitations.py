@@ -113,7 +113,7 @@ class Invitations:
     def revoke(self, namespace: str, used_by: str = "") -> int:
         """End the namespace's invitations, and return how many were ended.
 
-        If ``used_by`` is a hub's public key, end only the invitations that this hub has used.
+        If ``used_by`` is a hub's public key, end only the invitations that were used with that key.
         """
         stored = self._load()
         kept = {}

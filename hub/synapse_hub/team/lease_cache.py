@@ -5,10 +5,11 @@ The cache is filled from an owner's answers to requests, and from its "feed", a 
 ``seq``, the number of the owner's latest event, which shows which information is newer.
 
 For up to a minute, a cached lease allows its holder's changes without a request. No claim is ever granted from the
-cache. After a restart, no lease is trusted while a request of the previous process may still reach the owner. Spec:
-INV-MH-2
+cache. After a restart, no lease is trusted while a request of the previous process may still reach the owner.
 
 The cache is in memory. The event loop writes it, and any thread may read it.
+
+Spec: INV-MH-2
 """
 
 from __future__ import annotations
@@ -363,7 +364,8 @@ class OwnerClaims:
         if any(command.waiter in ("", claim.owner) for command in unanswered):
             return False
         confirmed_at = self._feed_current_at if cached.seq <= self._seq else cached.at
-        # A request from before this hub's restart may have reached the owner after such an early confirmation.
+        # A request from before this hub's restart can reach the owner until `_trusted_from`, and change the lease. So a
+        # confirmation from before that time proves nothing.
         if confirmed_at is None or confirmed_at.since(self._trusted_from) < 0:
             return False
         # The trust ends as soon as either clock says so.

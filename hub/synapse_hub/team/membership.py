@@ -69,8 +69,9 @@ class Ownership(msgspec.Struct, frozen=True):
 def owner_of(namespace: str, file: HubFile | None, problem: str, team: Team) -> Ownership:
     """Find the hub that grants claims in ``namespace``.
 
-    This hub grants only if hub.toml says so, or if neither that file nor the journal knows any shared namespace. Spec:
-    INV-MH-1, INV-MH-3, INV-MH-4, INV-CR-4
+    This hub grants only if hub.toml says so, or if neither that file nor the journal knows any shared namespace.
+
+    Spec: INV-MH-1, INV-MH-3, INV-MH-4, INV-CR-4
 
     Args:
         file: the contents of hub.toml, or None if there is no usable file.
@@ -431,10 +432,11 @@ class Membership:
         return {"synapse-owns": ",".join(quote(name, safe="") for name in self.owned())}
 
     def ownership_events(self, peer: str, owns: Collection[str]) -> list[RecordEvent]:
-        """Make the events that begin or end a dispute over ownership, given the namespaces that ``peer`` says it
-        ``owns``.
+        """Make the events that begin or end a dispute with ``peer`` over who owns a namespace.
 
-        Events that would change nothing are left out. Spec: INV-CR-4
+        ``owns`` lists the namespaces that the peer says it owns. Events that would change nothing are left out.
+
+        Spec: INV-CR-4
         """
         events = [
             (OwnershipContested if name in owns else OwnershipSettled)(at=0.0, namespace=name, by=peer)
