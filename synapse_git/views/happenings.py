@@ -1,4 +1,8 @@
-"""What happened in a repository and is not in the journal: turns, commits, undos, recoveries and landings."""
+"""List the events in a repository that are not in the hub's journal: turns, commits, undos, recoveries, landings.
+
+They are read from the edit history and from the landing results. A "turn" is an agent's work on one prompt. A "landing"
+is the merge of a branch by `synapse-git land`.
+"""
 
 from __future__ import annotations
 
@@ -34,9 +38,12 @@ class HappeningKind(StrEnum):
 
 
 class Happening(NamedTuple):
-    """``text`` goes on after ``subject``, which is an agent, the person or a branch. ``at``: in Unix seconds.
+    """One event. ``subject`` followed by ``text`` forms a sentence.
 
-    ``prompt``: that of a turn. It is apart from the text, since it must not leave this machine.
+    Attributes:
+        at: the time in Unix seconds.
+        subject: an agent, the user or a branch.
+        prompt: the prompt, if the event is a turn. It is kept out of ``text``, since it must not leave this machine.
     """
 
     at: float
@@ -47,7 +54,7 @@ class Happening(NamedTuple):
 
 
 def read(env: Mapping[str, str], common_dir: str, reader: Reader) -> list[Happening]:
-    """Oldest first. Raises: CheckoutError."""
+    """Return the repository's events, oldest first. Raises: CheckoutError."""
     happenings = list(_landings(common_dir))
     folder = location.folder(env, common_dir)
     if location.exists(folder):
@@ -58,7 +65,7 @@ def read(env: Mapping[str, str], common_dir: str, reader: Reader) -> list[Happen
 
 
 def stamp(env: Mapping[str, str], common_dir: str) -> object:
-    """Changes whenever `read` may give something else."""
+    """Return a value that changes whenever the result of `read` may change."""
     return location.stamp(location.folder(env, common_dir)), files.written_at(results.path(common_dir))
 
 
@@ -88,6 +95,7 @@ def _activities(store: Store, reader: Reader) -> Iterator[Happening]:
 
 
 def _stale_writes(store: Store, reader: Reader) -> Iterator[Happening]:
+    """Yield an event for each write that has reverted changes which a landing had brought into a checkout."""
     for revert in landed_files.all_reverts(store):
         state = "They are back" if revert.is_mended else "See: synapse-git recover"
         yield Happening(
@@ -110,10 +118,11 @@ def describe(done: Activity, reader: Reader) -> str:
 
 
 def _commits(store: Store, common_dir: str, reader: Reader) -> Iterator[Happening]:
-    """Those that the hub saw being made. A copy by a rebase is not told again."""
+    """Yield an event for each commit that the hub saw being made."""
     made, tentative = [], []
     for commit, raw in store.facts("commit").items():
-        with suppress(ValueError, LookupError, TypeError):  # an earlier release may have stored no time
+        # Skip a record that cannot be read. An earlier release may have stored no time.
+        with suppress(ValueError, LookupError, TypeError):
             fact = json.loads(raw)
             made.append((float(fact["at"]), commit, str(fact.get("name") or fact["agent"])))
             if fact.get("is_tentative"):
@@ -121,18 +130,19 @@ def _commits(store: Store, common_dir: str, reader: Reader) -> Iterator[Happenin
     discarded = makers.discarded(common_dir, tentative)
     made = sorted(made)[-_MAX_COMMITS:]
     descriptions = _describe(common_dir, tuple(commit for _, commit, _ in made)) if made else {}
-    told = set()
+    listed = set()
     for at, commit, agent in made:
         if commit in discarded:
             continue
-        if (description := descriptions.get(commit)) and description not in told:
-            told.add(description)
+        # A rebase copies a commit with the same author time and subject. Do not list the copy again.
+        if (description := descriptions.get(commit)) and description not in listed:
+            listed.add(description)
             subject = texts.safe(description[1])
             yield Happening(at, HappeningKind.COMMIT, reader.name(agent), f'committed {commit[:7]}: "{subject}"')
 
 
 @lru_cache(maxsize=16)
 def _describe(common_dir: str, commits: tuple[str, ...]) -> dict[str, tuple[int, str]]:
-    """The author's time and the subject of each commit that still exists."""
+    """Return the author time and the subject of each commit that still exists, by commit id."""
     found = commit_lists.describe(common_dir, *commits, untrusted=True, ancestors=False, order="given", missing="skip")
     return {commit.id: (commit.authored_at, commit.subject) for commit in found}

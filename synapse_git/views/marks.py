@@ -1,4 +1,8 @@
-"""What the person has seen, or was notified of. The marks are in the state directory, so they outlast the hub."""
+"""Remember what the user has seen, or has been notified of.
+
+A "mark" is a key for some subject, such as a failed landing, with a Unix time. It covers what happened to that subject
+up to that time. Marks are stored in the state directory, so they survive a restart of the hub.
+"""
 
 from __future__ import annotations
 
@@ -17,19 +21,19 @@ _LOCK_TIMEOUT_S = 2.0
 
 
 class Marks(NamedTuple):
-    """One file of marks. Each maps the `key` of a subject to a Unix time, and covers what happened until then."""
+    """One file of marks, which maps each subject's `key` to a Unix time."""
 
     name: str
 
     def read(self, env: Mapping[str, str]) -> dict[str, float]:
-        """A damaged or newer file counts as empty, so that nothing is hidden."""
+        """Return the marks. A damaged file or a newer format counts as empty, so that nothing is hidden by mistake."""
         try:
             return {str(subject): float(at) for subject, at in FORMAT.read(self.path(env))["marks"].items()}
         except (NewerFile, AttributeError, LookupError, TypeError, ValueError):
             return {}
 
     def add(self, env: Mapping[str, str], new: Mapping[str, float]) -> None:
-        """Only the latest few thousand are kept. Raises: CheckoutError."""
+        """Store the ``new`` marks. Only the latest few thousand marks are kept. Raises: CheckoutError."""
         path = self.path(env)
         folder = os.path.dirname(path)
         try:
@@ -51,10 +55,13 @@ NOTIFIED = Marks("notified")
 
 
 def key(*parts: object) -> str:
-    """Identifies a subject without naming it. ``parts``: anything that JSON can hold."""
+    """Return a hash that identifies a subject without revealing it. ``parts`` may be anything that JSON can hold."""
     return digests.of("sha256", json.dumps(parts).encode()).hex()[:16]
 
 
 def key_of_warnings(repository: str) -> str:
-    """Of the warnings in `status` about past events that are no items of `needs_you`. '' stands for all."""
+    """Return the key for the warnings in `status` about past events that are not items of `needs_you`.
+
+    If ``repository`` is '', the key covers all repositories.
+    """
     return key("warnings", repository)

@@ -1,4 +1,7 @@
-"""Choose the requests to a session that its successor may still have to do."""
+"""Choose which of the user's requests to an agent are still open when another agent takes over its work.
+
+A "turn" is the agent's work on one prompt.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +18,7 @@ from synapse_git.views.committed_turns import CommittedTurns
 
 
 def still_open(work: Work, agent: str, requests: Sequence[str]) -> list[str]:
-    """Leave out the requests whose turn is undone, committed or discarded. ``requests`` has the oldest first."""
+    """Return the ``requests`` (oldest first), except those whose turn was undone, committed or discarded."""
     recorded = turns.of(work.store, agent)
     by_prompt = {turn.prompt: turn for turn in recorded}
     wanted = []
@@ -23,7 +26,7 @@ def still_open(work: Work, agent: str, requests: Sequence[str]) -> list[str]:
         turn = by_prompt.get(agent_tasks.summary(request))
         if turn and undone.is_surely_undone(work.store, turn):
             continue
-        # The agent may have stopped between two commits of its last request.
+        # Keep the last request even if its changes are committed. The agent may have stopped between two commits.
         if turn and request != requests[-1] and _is_closed(work, _with_replies(turn, recorded)):
             continue
         wanted.append(request)
@@ -31,17 +34,20 @@ def still_open(work: Work, agent: str, requests: Sequence[str]) -> list[str]:
 
 
 def _with_replies(first: Turn, recorded: Sequence[Turn]) -> list[Turn]:
-    """List a request's turn, and those that a reply such as "go on" began right after it."""
-    found = [first]
+    """Return a request's turn, and the turns right after it whose prompts were only replies such as "go on"."""
+    chain = [first]
     for turn in recorded[recorded.index(first) + 1 :]:
         if not agent_tasks.is_reply(turn.prompt):
             break
-        found.append(turn)
-    return found
+        chain.append(turn)
+    return chain
 
 
 def _is_closed(work: Work, chosen: Sequence[Turn]) -> bool:
-    """Have these turns changed something, and is all of that committed or discarded? False if it cannot be told."""
+    """Return true if these turns changed something, and all of it is committed or discarded.
+
+    Return false if that cannot be determined.
+    """
     try:
         with closing(review.TurnReview(work.store, work.tree)) as reviewed:
             summaries = reviewed.summaries(chosen, review.not_hidden(), counted=False)

@@ -1,6 +1,7 @@
-"""The right of one link to the page to act in one repository.
+"""Store the permission for one link to the web page to perform actions in one repository.
 
-Agents can call the route that makes a link. So the right is a private file, which only the person's `web` writes.
+Agents can also call the HTTP route that creates a link, so a link alone must not allow actions. The permission
+("grant") is therefore a private file, which `synapse-git web` writes only when the user runs it.
 """
 
 from __future__ import annotations
@@ -16,19 +17,30 @@ from synapse_git.base.versioned_files import Format, NewerFile
 
 FORMAT = Format(version=1, max_bytes=1 << 16)
 LINK_S = 600.0
-"""How long a link can be opened."""
+"""For how many seconds a link can be opened."""
 
 
 class Grant(NamedTuple):
-    """A link's right to act. ``secret``: the page sends it with each action. ``repository``: the shared git dir."""
+    """A link's permission to perform actions.
+
+    Attributes:
+        secret: the page sends this with each action.
+        repository: the repository's common git dir.
+    """
 
     secret: str
     repository: str
 
 
 def grant(env: Mapping[str, str], token: str, repository: str) -> str:
-    """Let the link with ``token`` act, and return its secret. Raises: Refused, if an agent runs this; OSError."""
-    if agent_names.by_agent(env):  # a command that the person types there with `!` passes, as for `undo`
+    """Allow the link with ``token`` to perform actions in ``repository``, and return the link's secret.
+
+    Raises:
+        Refused: if an agent runs this process.
+        OSError: if the grant cannot be stored.
+    """
+    # The user may type the command in an agent's window after `!`. That is allowed, as it is for `undo`.
+    if agent_names.by_agent(env):
         pending_calls.require_person(env, "let the page act", "synapse-git web")
     path = _path(env, token)
     folder = os.path.dirname(path)
@@ -40,7 +52,7 @@ def grant(env: Mapping[str, str], token: str, repository: str) -> str:
 
 
 def take(env: Mapping[str, str], token: str) -> Grant | None:
-    """Read and delete the grant of a link. None if it has none, or the file is damaged or newer."""
+    """Read and delete a link's grant. Return None if there is none, or its file is damaged or of a newer format."""
     path = _path(env, token)
     try:
         fields = FORMAT.read(path)

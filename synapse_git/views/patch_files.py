@@ -1,4 +1,4 @@
-"""Split a patch into its files, and their lines with numbers."""
+"""Parse a patch into its files and their numbered lines."""
 
 from __future__ import annotations
 
@@ -17,7 +17,12 @@ _NOTES = {"new file": "new", "deleted": "deleted", "Binary": "binary", "new mode
 
 
 class PatchLine(NamedTuple):
-    """``sign``: as in the patch, ``@`` between two hunks. ``number``: in the new file, 0 for none."""
+    """One line of a file's patch.
+
+    Attributes:
+        sign: ``+``, ``-`` or a space, as in the patch, or ``@`` for the separator between two hunks.
+        number: the line's number in the new file, or 0 if it has none.
+    """
 
     sign: str
     number: int
@@ -26,9 +31,12 @@ class PatchLine(NamedTuple):
 
 @dataclass
 class PatchFile:
-    """``old_path``: '' unless it was renamed. ``words``: the changed ones, by the index of their line.
+    """The changes to one file in a patch.
 
-    ``rows``: likewise, where each line of text is in the patch.
+    Attributes:
+        old_path: the previous path if the file was renamed, and otherwise ''.
+        words: the ranges of changed words, by the line's index in ``lines``.
+        rows: each line's index in the whole patch, by its index in ``lines``. Separators have no entry.
     """
 
     path: str
@@ -42,21 +50,24 @@ class PatchFile:
 
 
 def sections(patch: str) -> list[str]:
-    """The text of each file's patch. A file that several patches change has several."""
+    """Split a patch into one text for each file. A file that several joined patches change appears several times."""
     return re.split(f"^(?={_HEADER})", patch, flags=re.MULTILINE)[1:]
 
 
 def parse(patch: str, words: Mapping[int, Ranges] | None = None) -> list[PatchFile]:
-    """Split a patch into its files. ``words``: as `changed_words.find` gives them."""
+    """Parse a patch into its files. ``words`` is the result of `changed_words.find` for this patch."""
     files: list[PatchFile] = []
     number = None
     for at, line in enumerate(patch.split("\n")):
         if line.startswith(_HEADER):
-            names = line.removeprefix(_HEADER)  # without a rename, both halves are the same name
+            # The header is `diff --git a/NAME b/NAME`. Without a rename, both halves have the same name, so take the
+            # second half. For a rename, `_read_header` corrects the path.
+            names = line.removeprefix(_HEADER)
             files.append(PatchFile(unquoted(names[(len(names) + 1) // 2 :])[2:]))
             number = None
         elif files and (hunk := _HUNK.match(line)):
-            files[-1].lines += [PatchLine("@", 0, hunk[2])] if number is not None else []
+            if number is not None:
+                files[-1].lines.append(PatchLine("@", 0, hunk[2]))
             number = int(hunk[1])
         elif files and number is None:
             _read_header(files[-1], line)
@@ -73,7 +84,10 @@ def parse(patch: str, words: Mapping[int, Ranges] | None = None) -> list[PatchFi
 
 
 def _each_once(files: Sequence[PatchFile]) -> list[PatchFile]:
-    """The patches of several turns follow each other, and may change the same file."""
+    """Merge the entries that have the same path.
+
+    The text may consist of the patches of several of an agent's turns, which can change the same file.
+    """
     by_path: dict[str, PatchFile] = {}
     for file in files:
         first = by_path.setdefault(file.path, file)

@@ -1,4 +1,4 @@
-"""File names as Git writes them in a patch."""
+"""Decode file names as Git writes them in a patch."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What to call the person: "you", or "the user" if a coding agent reads the text."""
+"""Choose how a text refers to the user: as "you", or as "the user" if a coding agent reads the text."""
 
 from __future__ import annotations
 
@@ -12,7 +12,10 @@ from synapse_git.client.caller import Caller
 
 
 class Reader(NamedTuple):
-    """``person``: the name under which the person claims, such as ``ana@laptop``."""
+    """Whoever reads a text: the user or a coding agent.
+
+    ``person`` is the name under which the user holds claims, such as ``ana@laptop``.
+    """
 
     person: str = ""
     is_agent: bool = False
@@ -25,10 +28,11 @@ class Reader(NamedTuple):
             return cls(agent_names.person(caller.env))
 
     def is_person(self, name: str) -> bool:
+        """Return true if ``name`` stands for the user."""
         return name in (self.person, "you", "")
 
     def name(self, name: str) -> str:
-        """A writer's or a claim holder's."""
+        """Return the name of an agent or the user as this reader should see it."""
         if self.is_person(name):
             return "the user" if self.is_agent else "you"
         if self.is_agent and name.endswith(" or you"):
@@ -36,10 +40,10 @@ class Reader(NamedTuple):
         return texts.safe(name)
 
     def whose(self, name: str) -> str:
-        """``your``, ``claude-1's``."""
+        """Return the possessive form of a name, such as ``your`` or ``claude-1's``."""
         return "your" if self.name(name) == "you" else f"{self.name(name)}'s"
 
     def work_of(self, names: Sequence[str]) -> str:
-        """``your work``, ``work of claude-1 and you``."""
+        """Return a phrase such as ``your work`` or ``work of claude-1 and you``."""
         shown = [self.name(name) for name in sorted(names, key=self.is_person)]
         return "your work" if shown == ["you"] else f"work of {' and '.join(shown)}"

@@ -1,4 +1,8 @@
-"""Refusals in the journal. One refused call can leave two events: that of the claim in its way, then the rule's."""
+"""Interpret the refusals in the hub's journal.
+
+One refused tool call can leave two events. The first says that somebody else's claim (a lock on paths or names) was in
+the way. The second comes from the rule that then refused the call.
+"""
 
 from __future__ import annotations
 
@@ -11,10 +15,16 @@ _SAME_CALL_S = 1.0
 
 
 def is_wait(worktree: str, task_id: str) -> bool:
-    """Is a refused claim only that of a command, such as `land`, which then waits in the queue for a name?"""
+    """Return true if a refused claim only means that a command, such as `land`, now waits in the queue for a name."""
     return worktree == NAMES_TREE and ClaimKind.of(task_id) is ClaimKind.COMMAND
 
 
 def is_same_call(seconds_later: float, holders: Iterable[str], reason: str) -> bool:
-    """Does a refusal for ``reason`` only explain the same agent's previous one, which these ``holders`` caused?"""
+    """Return true if a refusal only explains the same agent's previous refusal.
+
+    Args:
+        seconds_later: the time between the two refusals.
+        holders: the agents whose claims caused the previous refusal.
+        reason: the text of the later refusal.
+    """
     return seconds_later < _SAME_CALL_S and any(holder in reason for holder in holders)

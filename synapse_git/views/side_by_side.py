@@ -1,4 +1,4 @@
-"""Read several worktrees at once, so that a slow one holds up no other."""
+"""Read several worktrees in parallel, so that a slow worktree does not delay the others."""
 
 from __future__ import annotations
 
@@ -14,9 +14,10 @@ _PATIENCE_S = 2.0
 
 
 def read_each(roots: Collection[str], read: Callable[[str], T]) -> dict[str, T]:
-    """By root. Those are left out that are still being read two seconds after the last other one.
+    """Call ``read`` for each root in its own thread, and return the results by root.
 
-    The threads are daemons, since a disk that hangs must not keep the program from ending. Raises: what ``read`` does.
+    Wait for the first result without a limit. After that, give up on the remaining roots once no result has arrived for
+    two seconds. An exception from ``read`` is raised again here.
     """
     answers = queue.SimpleQueue[tuple[str, T] | Exception]()
 
@@ -26,6 +27,7 @@ def read_each(roots: Collection[str], read: Callable[[str], T]) -> dict[str, T]:
         except Exception as error:  # noqa: BLE001 - the caller raises it
             answers.put(error)
 
+    # Use daemon threads, so that a hanging disk does not keep the program from exiting.
     for root in roots:
         threading.Thread(target=contextvars.copy_context().run, args=(run, root), daemon=True).start()
     results: dict[str, T] = {}

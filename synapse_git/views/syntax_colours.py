@@ -1,7 +1,9 @@
-"""Find the keywords, strings and comments in a patch, for the page. The result has positions, never markup.
+"""Find the keywords, strings and comments in a patch, for syntax highlighting on the web page.
 
-Pygments runs in a child process. Its patterns can take minutes on unusual text, and would hold
-the hub's interpreter lock for that long.
+The result consists of positions, never of markup.
+
+Pygments runs in a child process. Its patterns can take minutes on unusual text, and would hold the interpreter lock of
+the hub (the server process) for that long.
 """
 
 from __future__ import annotations
@@ -19,12 +21,12 @@ if TYPE_CHECKING:
     from pygments.lexer import Lexer
 
 Colours = dict[int, list[tuple[int, int, str]]]
-"""By the index of a line in the patch: start, end and kind. Positions are as in `changed_words`."""
+"""The (start, end, kind) spans, by line index in the patch. Positions count code points, without the leading sign."""
 
 _TIMEOUT_S = 3.0
-# A longer line is generated or minified.
+# A longer line is probably generated or minified, and gets no colours.
 _MAX_LINE_LENGTH = 1000
-# By the start of the name of a token's type.
+# Maps a prefix of Pygments' token type to the kind of colour. The first match wins.
 _KINDS = {
     "Token.Comment.Preproc": "keyword",
     "Token.Comment": "comment",
@@ -62,9 +64,9 @@ def find(patch: str) -> Colours:
 
 
 def _sides(patch: str) -> Iterator[tuple[str, dict[int, str]]]:
-    """Yield the old and the new side of each hunk: the file's name, and the lines by their index.
+    """Yield the old and the new side of each hunk, each as the file's name and the lines by their index.
 
-    Each is lexed by itself, so that a quote in a removed line does not colour the added ones.
+    Each side is lexed separately, so that a quote in a removed line does not colour the added lines.
     """
     name, in_hunk = "", False
     old: dict[int, str] = {}

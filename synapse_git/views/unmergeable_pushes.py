@@ -1,6 +1,7 @@
-"""List the pushed branches that Git cannot merge into their base, as items that need the person.
+"""List the pushed branches that Git cannot merge into their base, as items that need the user's attention.
 
-A forge refuses such a pull request even if only the changelog conflicts, and its agent has often finished by then.
+A host such as GitHub refuses to merge such a pull request even if only the changelog conflicts. By then, the agent that
+pushed the branch has often finished.
 """
 
 from __future__ import annotations
@@ -26,7 +27,10 @@ class _PushedBranch(NamedTuple):
 
 
 def by_branch(repository: str, roots: Mapping[str, str]) -> dict[str, Item]:
-    """Make the items of a repository. ``roots``: its worktrees, by branch. Raises: CheckoutError."""
+    """Return an item for each unmergeable pushed branch, by branch name.
+
+    ``roots`` maps a branch's name to the root of its worktree. Raises: CheckoutError.
+    """
     known = Bases(Mainlines(repository, branch_refs.read(repository, LOCAL, FETCHED)))
     candidates = [*_pushed_branches(known, roots)]
     if not candidates:
@@ -43,22 +47,25 @@ def by_branch(repository: str, roots: Mapping[str, str]) -> dict[str, Item]:
 
 
 def _pushed_branches(known: Bases, roots: Mapping[str, str]) -> Iterator[_PushedBranch]:
-    """Find those that have a worktree or a recent commit, and a base that is certain."""
-    lines = known.mainlines
-    for local in lines.refs.values():
+    """Yield the pushed branches that have a worktree or a recent commit, and whose base is known for certain."""
+    mainlines = known.mainlines
+    for local in mainlines.refs.values():
         if not local.name.startswith(LOCAL) or not (local.is_recent or local.short in roots):
             continue
         remote_branch = pushed_branches.find(known, local.short)
-        if remote_branch is None or remote_branch.ref not in lines.refs:
+        if remote_branch is None or remote_branch.ref not in mainlines.refs:
             continue
         inferred = known.of(local.name, local.commit)
-        chosen = lines.refs.get(FETCHED + lines.setting(local.short, REMEMBERED_KEY))
+        chosen = mainlines.refs.get(FETCHED + mainlines.setting(local.short, REMEMBERED_KEY))
         if base := chosen or (inferred.is_clear and inferred.line.remote):
-            yield _PushedBranch(local, lines.refs[remote_branch.ref], base)
+            yield _PushedBranch(local, mainlines.refs[remote_branch.ref], base)
 
 
 def _is_merged(known: Bases, branch: _PushedBranch) -> bool:
-    """Has the base got the branch, on the remote or by a local landing? Git often cannot merge that again."""
+    """Return true if the base already has the branch's changes, on the remote or through a local `synapse-git land`.
+
+    Merging such a branch a second time often conflicts, but that needs no report.
+    """
     bases = [branch.base, *known.of(branch.local.name, branch.local.commit).line.refs]
     common_dir = known.mainlines.common_dir
     tips = {branch.pushed.commit, branch.local.commit}
@@ -66,7 +73,10 @@ def _is_merged(known: Bases, branch: _PushedBranch) -> bool:
 
 
 def _is_own_proposal(known: Bases, branch: _PushedBranch) -> bool:
-    """False for a copy of somebody's branch, and for one that is stacked on a branch that may be its real base."""
+    """Return true unless the branch is a copy of somebody else's branch, or is stacked on another pushed branch.
+
+    The other branch may be the real base of a stacked branch.
+    """
     from synapse_git.merging import inherited_commits  # `status` starts sooner without it
 
     local, _, base = branch
@@ -82,5 +92,6 @@ def _item(repository: str, root: str, branch: _PushedBranch, paths: Sequence[str
         text += f". It has {texts.count(unpushed, 'unpushed commit')}"
     advice = f"Update and push it: synapse-git land --pr {texts.shell_operand(local.short)}"
     key = marks.key("unmergeable push", repository, local.short)
-    # It has no marks, so `seen` does not dismiss it: the pull request stays blocked until somebody acts.
+    # The item has no marks, so `synapse-git seen` cannot dismiss it. The pull request stays blocked until somebody
+    # acts.
     return Item(Kind.CONFLICT, key, max(pushed.committed_at, base.committed_at), repository, root, text, advice)

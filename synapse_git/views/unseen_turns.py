@@ -1,7 +1,8 @@
-"""The finished turns with changes that the person has neither seen nor dealt with.
+"""Find the finished turns with changes that the user has neither seen nor dealt with.
 
-A turn is seen after `seen` or the next prompt. It is dealt with once the person has committed, undone or landed it.
-A turn that the agent has committed is old news once it is pushed, or after a day.
+A "turn" is an agent's work on one prompt. It counts as seen after `synapse-git seen`, or once the user sends the next
+prompt. It is dealt with once the user has committed, undone or landed its changes. If the agent has committed the turn
+itself, the turn is listed until it is pushed, and for a day at most.
 """
 
 from __future__ import annotations
@@ -30,14 +31,18 @@ from synapse_git.views.branch_states import BranchState
 _COMMITTED_SHOWN_S = 86_400.0
 
 Branches = Callable[[], Mapping[str, BranchState]]
-"""Gives `branch_states.read`. That runs Git, so it is called only for a turn whose agent has committed."""
+"""A function that returns `branch_states.read`. That runs Git, so it is called only if an agent has committed."""
 
 
 class UnseenTurn(NamedTuple):
-    """A finished turn that awaits the person's review.
+    """A finished turn that awaits the user's review.
 
-    ``key``: for `marks`. ``at``: when it ended, in Unix seconds. ``root``: the checkout of its last change.
-    ``has_failed``: an error has cut it short. ``was_interrupted``: the agent was stopped, closed or killed in it.
+    Attributes:
+        key: the key under which the turn is marked as seen (see `marks`).
+        at: when the turn ended, in Unix seconds.
+        root: the checkout of the turn's last change.
+        has_failed: an error has cut the turn short.
+        was_interrupted: the agent was stopped, closed or killed during the turn.
     """
 
     turn: Turn
@@ -58,20 +63,23 @@ def find(env: Mapping[str, str], store: Store, common_dir: str, branches: Branch
     seen = marks.SEEN.read(env)
     live = KnownActors(env).not_ended({end.agent for end in ends if not end.at})
     repository = _Repository(store, common_dir, branches or (lambda: branch_states.read(common_dir)))
-    found = []
+    unseen_turns = []
     for end in ends:
         key = marks.key("turn", end.agent, end.number, end.session, os.fsdecode(end.root))
         seen_at = seen.get(key, 0.0)
-        is_finished = bool(end.at) or end.agent not in live  # no hook reports the end of a session that was killed
-        if is_finished and not 0 < end.at <= seen_at and (unseen := repository.unseen(end, key, seen_at)):
-            found.append(unseen)
-    return found
+        # No hook reports the end of a killed session. Its last turn has no end time, but is finished too.
+        is_finished = bool(end.at) or end.agent not in live
+        was_seen = 0 < end.at <= seen_at
+        if is_finished and not was_seen and (unseen := repository.unseen(end, key, seen_at)):
+            unseen_turns.append(unseen)
+    return unseen_turns
 
 
 def close_those_of_removed_worktrees(env: Mapping[str, str], store: Store, common_dir: str) -> None:
-    """Forget the settled turns of removed worktrees.
+    """Delete the end records of turns in removed worktrees, unless a turn is unseen, failed or still running.
 
-    No prompt answers them any more, so `find` would check each until it expires. Raises: CheckoutError.
+    No further prompt will close these turns, so `find` would check each of them until it expires. Raises:
+    CheckoutError.
     """
     removed = [end for end in turn_ends.read(store) if not os.path.lexists(end.root + b"/.git") and not end.error]
     if not removed:
@@ -84,6 +92,8 @@ def close_those_of_removed_worktrees(env: Mapping[str, str], store: Store, commo
 
 
 class _Repository:
+    """The look-ups that `find` needs in one repository, cached for the duration of one call."""
+
     def __init__(self, store: Store, common_dir: str, branches: Branches) -> None:
         self._store = store
         self._common_dir = common_dir
@@ -92,6 +102,7 @@ class _Repository:
         self._commit_times = cache(self._read_commit_times)
 
     def unseen(self, end: TurnEnd, key: str, seen_at: float) -> UnseenTurn | None:
+        """Return the turn that ``end`` belongs to if it still needs a review, and otherwise None."""
         turn = turns.numbered(self._store, end.agent, end.number)
         if turn is None:  # it has expired
             return None
@@ -125,7 +136,11 @@ class _Repository:
         return os.path.lexists(f"{self._root_of(worktree)}/.git")
 
     def _has_open_commits(self, turn: Turn, last: Stored, ended_at: float) -> bool:
-        """Has the agent committed the turn itself, less than a day ago, with no push, landing or merge since?"""
+        """Return true if the agent has committed the turn itself, and the commits still await the user.
+
+        They do if the turn ended less than a day ago, they are not pushed, and no landing or merge has happened since
+        the turn ended. ``last`` is the turn's last change.
+        """
         if ended_at < time.time() - _COMMITTED_SHOWN_S:
             return False
         commits = [commit for commit, at in self._commit_times(turn.agent).items() if turn.start <= at < turn.end]
@@ -138,7 +153,8 @@ class _Repository:
         for result in reversed(results.read(self._common_dir)):
             is_own_branch = result.branch in (last.entry.branch, self._root_of(last.worktree))
             if is_own_branch and not result.failure and result.at > last.entry.at:
-                return result.at <= ended_at  # then the agent has landed it
+                # If the branch landed before the turn ended, the agent has landed it, and the user has not seen it yet.
+                return result.at <= ended_at
         return branch is not None and (branch.is_long_lived or bool(branch.ahead))
 
     def _are_pushed(self, commits: Sequence[str]) -> bool:
