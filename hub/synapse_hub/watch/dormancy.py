@@ -32,7 +32,8 @@ from synapse_hub.watch.watched_checkout import WatchedCheckout
 AWAKE_S = 3600.0
 # Less than an hour, because the inspections of many large worktrees take minutes.
 INSPECT_EVERY_S = 2700.0
-# After each inspection the thread sleeps this many times as long, so that it works at most a fifth of the time.
+# After each inspection the thread sleeps this many times as long as the inspection took, up to `_MAX_REST_S`. The aim
+# is to work at most a fifth of the time.
 _REST_FACTOR = 4
 _MAX_REST_S = 3.0
 
