@@ -55,8 +55,8 @@ _DELETING_PROGRAM = re.compile(r"\b(rm|unlink|rimraf|trash|shred|truncate)\b")
 _GREPS = ("grep", "egrep")
 _BRANCHES = ("elif_clause", "else_clause", "case_item")
 _CONSTANT_CONDITIONS = {"true": True, ":": True, "false": False}
-# `READERS` are programs that write no file, so wildcards in their arguments are usually not worth expanding. These are
-# the exceptions.
+# `READERS` are programs that write no file, so wildcards in their arguments are usually not worth expanding. The
+# arguments of these programs are needed anyway. `_needs_arguments` has further exceptions.
 _NEED_ARGUMENTS = ("cd", "pushd", "echo", "printf", "set", "realpath", "readlink", "dirname", "basename", "env", "exec")
 
 
@@ -467,7 +467,7 @@ class _Shell:
     def _holds(self, condition: Sequence[Node]) -> bool | None:
         """Run the condition of an ``if``. Return whether it succeeds, or None if that is unknown."""
         succeeds = self._sequence(condition).succeeds
-        # Only a bare `true` counts as constant, because `sudo -n true` or `true <a` can fail.
+        # Only a bare `true`, `:` or `false` counts as constant, because `sudo -n true` or `true <a` can fail.
         match [part for part in condition if part.is_named]:
             case [only] if only.type == "command" and text_of(only) not in self._scope.functions:
                 return _CONSTANT_CONDITIONS.get(text_of(only), succeeds)

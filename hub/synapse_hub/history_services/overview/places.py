@@ -69,7 +69,8 @@ class Places:
         self._day = day
         self._details = details
         self._seen = dict(checkouts.present(time.time()))
-        # A claim request that is waiting (it has a `task`) can outlast its session, so it is listed even then.
+        # Leave out the waits of sessions that have ended. The exception is a waiting claim request (it has a `task`),
+        # which can outlast its session.
         self._waits = [
             msgspec.structs.replace(wait, agent=self._name(wait.agent), holder=self._name(wait.holder))
             for wait in waits
