@@ -132,8 +132,8 @@ def _has(given: Arguments, *options: str) -> bool:
 def _deletes_local_branch(given: Arguments) -> bool:
     """Return true if ``gh pr merge`` or ``gh pr close`` may delete the local branch.
 
-    With ``--repo``, only the remote branch is deleted. ``--auto`` is no exception, because it merges at once if the
-    checks have passed.
+    With ``--repo``, only the remote branch is deleted. A merge with ``--auto`` may delete the local branch too, because
+    it merges at once if the checks have passed.
     """
     return _has(given, "d", "delete-branch") and not _has(given, "R", "repo", "disable-auto")
 
