@@ -1,4 +1,7 @@
-"""A private copy of one commit with a checkout's environment, for a single command."""
+"""Make a temporary copy of one commit, in which a single command can run.
+
+The copy also gets a checkout's "environment": ignored files that the command needs, such as installed dependencies.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +20,10 @@ from synapse_git.repo.git_objects import GITLINK, GitObjects
 
 @contextmanager
 def temporary(root: str, commit: str, env: Mapping[str, str]) -> Iterator[PrivateCopy]:
-    """Copy ``commit`` with the environment of the checkout at ``root``. Raises: CheckoutError, OSError."""
+    """Yield a copy of ``commit`` with the environment of the checkout at ``root``, and delete it afterwards.
+
+    Raises: CheckoutError, OSError.
+    """
     root = os.path.realpath(root)
     with places.reserved(env, checkout.shared(checkout.at(root)), root, [commit]) as folder:
         try:
@@ -34,7 +40,7 @@ def temporary(root: str, commit: str, env: Mapping[str, str]) -> Iterator[Privat
 
 
 def _contents(root: str, prefix: str, commit: str, stack: ExitStack) -> Iterator[Content]:
-    """The checkout, and then those of its submodules that ``commit`` has too."""
+    """Yield the `Content` of the checkout at ``commit``, and then that of each submodule that ``commit`` has too."""
     git_dir = checkout.at(root)
     tree = WorkingTree(root, git_dir, stack.enter_context(closing(GitObjects(checkout.shared(git_dir)))))
     yield Content(tree, prefix, commit, (), differences.of_commits(root, "HEAD", commit))
@@ -42,7 +48,10 @@ def _contents(root: str, prefix: str, commit: str, stack: ExitStack) -> Iterator
 
 
 def submodules(tree: WorkingTree, prefix: str, commit: str, stack: ExitStack) -> Iterator[Content]:
-    """List the checked-out submodules as ``commit``, which may be a tree, has them. They stay open with ``stack``."""
+    """Yield the `Content` of each checked-out submodule, at the version that ``commit`` records.
+
+    ``commit`` may also be the id of a tree. The submodules' repositories stay open until ``stack`` is closed.
+    """
     for path in tree.submodules():
         entry = tree.objects.entry(commit, path)
         if entry and entry.mode == GITLINK:

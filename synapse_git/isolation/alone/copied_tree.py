@@ -1,6 +1,10 @@
-"""Keep the files of one checkout's private copy equal to a commit plus some changes.
+"""Keep the files in a private copy of a checkout equal to a commit plus some uncommitted changes.
 
-Git does that with the original's git dir, so that its filters and ignore rules apply, and with an index of ours.
+The copy is reused from one command to the next. A "refresh" rewrites only the files that differ from what is wanted. It
+is split into `CopiedTree.start_refresh` and `CopiedTree.finish_refresh`, so that Git can scan in the background.
+
+Git runs with the original's git dir, so that the original's filters and ignore rules apply. But it uses a separate
+index file, which belongs to the copy.
 """
 
 from __future__ import annotations
@@ -23,7 +27,7 @@ from synapse_git.isolation.files import mirror
 from synapse_git.repo import git, no_hooks, refs
 
 _VERSION = 1
-# Filters may have large files to convert.
+# The timeout is long, because filters may have large files to convert.
 _TIMEOUT_S = 3600.0
 _SETTINGS = (
     "core.splitIndex=false",
@@ -34,15 +38,18 @@ _SETTINGS = (
     "submodule.recurse=false",
     "checkout.workers=0",
 )
-# It saves what it has learned in our index, which makes the next one quick.
+# `git status` caches what it finds in the copy's index, which makes the next call fast.
 _STATUS = ("status", "--porcelain=v1", "-z", "--no-renames", "--ignore-submodules=all")
 
 
 class _State(msgspec.Struct, frozen=True):
-    """Paths are bytes, since they need not be text.
+    """What is stored about a copy between runs. Paths are bytes, because they need not be valid text.
 
-    ``head``: the commit that the index has, None before the first checkout. ``links``: its symbolic links.
-    ``placed``: what we have put there besides, which Git may take for ignored.
+    Attributes:
+        head: the commit that the copy's index has, or None before the first checkout.
+        links: the symbolic links in that commit.
+        placed: the paths that were put into the copy on top of the commit. Git may ignore them, so they must be
+            remembered in order to be removed.
     """
 
     version: int = _VERSION
@@ -52,16 +59,17 @@ class _State(msgspec.Struct, frozen=True):
 
 
 class FileStatus(NamedTuple):
-    """The files that differ, and the new ones that Git does not ignore."""
+    """The tracked files that have changed, and the new files that Git does not ignore."""
 
     changed: list[str]
     untracked: list[str]
 
 
 class CopiedTree:
-    """The copy of ``original`` at ``root``. Its own files begin with ``state_path``.
+    """The copy at ``root`` of the files of one repository, ``original``.
 
-    Methods may raise `CheckoutError` and `OSError`.
+    The copy's index and state are stored in files whose paths begin with ``state_path``. Methods may raise
+    `CheckoutError` and `OSError`.
     """
 
     def __init__(self, original: WorkingTree, root: str, state_path: str) -> None:
@@ -80,20 +88,24 @@ class CopiedTree:
         return [*map(os.fsdecode, self._state.links)]
 
     def start_refresh(self, head: str) -> None:
-        """Git compares the files with ``head`` from now on, while the caller does other work."""
+        """Start comparing the files with the commit ``head`` in the background, and rewrite the copy's ``.git``."""
         if self._is_at(head):
             mirror.remove(f"{self._index_file}.lock")
-            self._comparison = self._ask(*_STATUS)
+            self._comparison = self._start_git(*_STATUS)
         own_repository.write(self._original, self.root, head)
 
     def cancel(self) -> None:
-        """End what `start_refresh` has started, unless it was finished."""
+        """Stop the comparison that `start_refresh` has started, if it is still running."""
         if self._comparison:
             self._comparison.cancel()
 
     def finish_refresh(self, head: str, changes: Sequence[OwnChange], spared: Collection[str]) -> None:
-        """Ignored files stay, so builds keep their caches. ``spared``: the paths that the caller fills."""
-        seen = _parsed(self._answer(self._comparison)) if self._comparison else None
+        """Make the copy's files equal to the commit ``head`` plus ``changes``.
+
+        Ignored files are left in place, so that builds keep their caches. So are the paths in ``spared``, which the
+        caller fills itself.
+        """
+        scan = _parse_status(self._wait_for(self._comparison)) if self._comparison else None
         changed = {change.path for change in changes}
         placed = [*map(os.fsencode, [*changed, *spared])]
         obsolete = [*map(os.fsdecode, {*self._state.placed}.difference(placed))]
@@ -105,15 +117,17 @@ class CopiedTree:
         if not is_at_head:
             self._git("read-tree", *(["--reset", "-u", head] if head else ["--empty"]))
             self._save(_State(head=head, links=self._list_links(), placed=placed))
-        earlier = {path: self._stamp(path) for path in changed}
+        old_stamps = {path: self._stamp(path) for path in changed}
         for change in changes:
             own_changes.write(change, self._original.root, self.root)
         self._stamps = {path: self._stamp(path) for path in changed}
         self._changes = changes
-        rewritten = [path for path in changed if earlier[path] != self._stamps[path]]
-        # A new file may have taken the place of a directory, or the reverse.
-        is_as_seen = not (obsolete or _has_ignore_file(rewritten)) and all(earlier[path] for path in rewritten)
-        repaired = self._repair((is_as_seen and seen) or self._status(), changed, {*spared})
+        rewritten = [path for path in changed if old_stamps[path] != self._stamps[path]]
+        # The background scan ran before the changes above. It is out of date if paths were removed, if a .gitignore was
+        # rewritten, or if a file is new: that file may have taken the place of a directory, or the reverse.
+        is_scan_valid = not (obsolete or _has_ignore_file(rewritten)) and all(old_stamps[path] for path in rewritten)
+        status = scan if is_scan_valid and scan else self._status()
+        repaired = self._repair(status, changed, {*spared})
         if _has_ignore_file(repaired):
             self._repair(self._status(), changed, {*spared})
         own_repository.put_index(self.root, self._index_file)
@@ -121,7 +135,7 @@ class CopiedTree:
             self._remove_bytecode(path)
 
     def has_new_commits(self) -> bool:
-        """Has HEAD of the copy's own repository moved since the refresh?"""
+        """Return true if HEAD of the copy's own repository has moved since the refresh."""
         return refs.head(f"{self.root}/.git") not in ("", self._state.head)
 
     def status_since_refresh(self) -> FileStatus:
@@ -130,7 +144,7 @@ class CopiedTree:
         changed = [path for path in status.changed if path not in self._stamps]
         for change in self._changes:
             is_touched = self._stamp(change.path) != self._stamps[change.path]
-            # An installer rewrites its lock file even if nothing in it changes.
+            # Compare the content too. An installer rewrites its lock file even if nothing in it changes.
             if is_touched and not own_changes.is_intact(change, self._original.root, self.root):
                 changed.append(change.path)
         placed = {*map(os.fsdecode, self._state.placed)}
@@ -140,7 +154,10 @@ class CopiedTree:
         return self._state.head == head and os.path.exists(self._index_file)
 
     def _repair(self, status: FileStatus, changed: Collection[str], spared: Collection[str]) -> list[str]:
-        """Take back what differs from the commit, but for those paths. Returns what that was."""
+        """Delete or restore each file that differs from the commit, apart from ``changed`` and ``spared``.
+
+        Return the paths that were deleted or restored.
+        """
         strays = [path for path in status.untracked if path not in changed and not is_within(path, spared)]
         for path in strays:
             mirror.remove_below(self.root, path)
@@ -152,7 +169,10 @@ class CopiedTree:
         return [*strays, *outdated]
 
     def _remove_bytecode(self, path: str) -> None:
-        """Python takes a source for unchanged if it has the same size, and was written in the same second."""
+        """Delete the cached bytecode of a Python file that was replaced or removed.
+
+        Python would use the stale bytecode if the new source has the same size, and was written in the same second.
+        """
         folder, name = os.path.split(path)
         cache = os.path.join(folder, "__pycache__")
         if name.endswith(".py") and mirror.is_directory(f"{self.root}/{cache}"):
@@ -161,22 +181,22 @@ class CopiedTree:
                     mirror.remove_below(self.root, f"{cache}/{compiled}")
 
     def _status(self, *options: str) -> FileStatus:
-        return _parsed(self._git(*_STATUS, *options))
+        return _parse_status(self._git(*_STATUS, *options))
 
     def _list_links(self) -> list[bytes]:
         rows = self._git("ls-files", "--stage", "-z").split(b"\0")
         return [row.partition(b"\t")[2] for row in rows if row.startswith(b"%o " % stat.S_IFLNK)]
 
     def _git(self, *arguments: str) -> bytes:
-        return self._answer(self._ask(*arguments))
+        return self._wait_for(self._start_git(*arguments))
 
-    def _ask(self, *arguments: str) -> git.GitProcess:
+    def _start_git(self, *arguments: str) -> git.GitProcess:
         env = git.scrubbed(os.environ) | self._variables()
         return git.GitProcess(["-C", self.root, *self._options(), *arguments], env, owns_index=True)
 
-    def _answer(self, question: git.GitProcess) -> bytes:
+    def _wait_for(self, process: git.GitProcess) -> bytes:
         with git.deadline(_TIMEOUT_S):
-            return question.result()
+            return process.result()
 
     def _options(self) -> list[str]:
         return [*no_hooks.OPTIONS, *(word for setting in _SETTINGS for word in ("-c", setting))]
@@ -185,6 +205,7 @@ class CopiedTree:
         return {"GIT_DIR": self._original.git_dir, "GIT_WORK_TREE": self.root, "GIT_INDEX_FILE": self._index_file}
 
     def _stamp(self, path: str) -> tuple[int, ...]:
+        """Return values from ``stat`` that change when the file is rewritten, or () if no file is at ``path``."""
         with suppress(OSError):
             status = os.lstat(f"{self.root}/{path}")
             if not stat.S_ISDIR(status.st_mode):
@@ -192,7 +213,7 @@ class CopiedTree:
         return ()
 
     def _read_state(self) -> _State:
-        """Raises: OSError, for one that is damaged or of another release."""
+        """Read the stored state. Raises: OSError, if the file is damaged or has another release's format."""
         try:
             state = msgspec.json.decode(mirror.read(self._state_file), type=_State)
         except FileNotFoundError:
@@ -208,7 +229,7 @@ class CopiedTree:
         mirror.put_file(self._state_file, msgspec.json.encode(state), 0o600)
 
 
-def _parsed(listed: bytes) -> FileStatus:
+def _parse_status(listed: bytes) -> FileStatus:
     rows = [(row[1], row[3:].rstrip("/")) for row in os.fsdecode(listed).split("\0")[:-1]]
     changed = [path for letter, path in rows if letter not in " ?"]
     return FileStatus(changed, [path for letter, path in rows if letter == "?"])

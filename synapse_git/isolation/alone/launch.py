@@ -1,4 +1,8 @@
-"""The command line and the variables of a command in a private copy, with what led into the original relocated."""
+"""Adapt a command and its environment variables to run in a private copy of a checkout.
+
+Paths that lead into the original checkout, as in PATH or PYTHONPATH, are changed to lead into the copy. A virtualenv is
+replaced by a "thin" one, which finds the copy's sources first and the original virtualenv's packages after them.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +20,12 @@ from synapse_git.isolation.toolchains import cargo, editable_installs, virtualen
 
 
 class Launch(NamedTuple):
-    """``warnings``: what still leads into the original."""
+    """A command that is ready to run in the copy.
+
+    Attributes:
+        words: the program and its arguments.
+        warnings: messages about paths that still lead into the original checkout.
+    """
 
     words: list[str]
     directory: str
@@ -25,14 +34,17 @@ class Launch(NamedTuple):
 
 
 def prepare(copy: PrivateCopy, words: Sequence[str], directory: str, env: Mapping[str, str]) -> Launch:
-    """``directory``: in the original. Raises: CheckoutError."""
+    """Return the command ``words``, adapted to run in ``copy``. Raises: CheckoutError.
+
+    ``directory`` is the command's working directory in the original checkout.
+    """
     sources = copy.sources
     try:
         prefixes = editable_installs.prefixes_in_use(env, words)
         thin = _thin_virtualenvs(copy, prefixes, env)
-        there = os.path.normpath(f"{copy.root}/{os.path.relpath(os.path.realpath(directory), copy.original)}")
-        if there != copy.root:
-            mirror.make_directory(mirror.make_parents(copy.root, os.path.relpath(there, copy.root)))
+        cwd = os.path.normpath(f"{copy.root}/{os.path.relpath(os.path.realpath(directory), copy.original)}")
+        if cwd != copy.root:
+            mirror.make_directory(mirror.make_parents(copy.root, os.path.relpath(cwd, copy.root)))
         installations = [prefix for prefix in prefixes if not virtualenvs.is_virtualenv(prefix)]
         imported, warnings = _installed_without_virtualenv(installations, sources)
     except OSError as error:
@@ -41,20 +53,25 @@ def prepare(copy: PrivateCopy, words: Sequence[str], directory: str, env: Mappin
     if thin:
         programs = Relocation({f"{original}/bin": f"{path}/bin" for original, path in thin.items()})
         words = [*map(programs.text, words)]
-    moved = variables.relocated(env, relocation)
-    for name in cargo.shared_directories(copy.root, there, moved):
-        moved[name] = f"{copy.state_folder}/cargo"
+    new_env = variables.relocated(env, relocation)
+    for name in cargo.shared_directories(copy.root, cwd, new_env):
+        new_env[name] = f"{copy.state_folder}/cargo"
     if any(not repo_paths.covers(copy.original, original) for original in copy.virtualenvs):
-        moved["POETRY_VIRTUALENVS_IN_PROJECT"] = "true"  # a setting may tell Poetry to pass over the thin one
+        # The virtualenv lies outside the checkout. Without this variable, a setting may make Poetry ignore the thin
+        # one.
+        new_env["POETRY_VIRTUALENVS_IN_PROJECT"] = "true"
     if search_path := [*(env["PYTHONPATH"].split(":") if env.get("PYTHONPATH") else ()), *imported]:
-        moved["PYTHONPATH"] = ":".join(map(sources.path, search_path))
+        new_env["PYTHONPATH"] = ":".join(map(sources.path, search_path))
     if named := [word for word in words[1:] if copy.relocation.text(word) != word]:
         warnings.append(f"the command names the original checkout: {texts.safe(named[0], most=80)}. Use relative paths")
-    return Launch([relocation.path_if_there(words[0]), *words[1:]], there, moved | {"PWD": there}, warnings)
+    return Launch([relocation.path_if_there(words[0]), *words[1:]], cwd, new_env | {"PWD": cwd}, warnings)
 
 
 def _thin_virtualenvs(copy: PrivateCopy, prefixes: Sequence[str], env: Mapping[str, str]) -> dict[str, str]:
-    """Make one for each virtualenv outside the checkout. Returns all that there are, by their originals."""
+    """Make a thin virtualenv for each of ``prefixes`` that is a virtualenv outside the checkout.
+
+    Return the paths of all thin virtualenvs, including those that the copy had already, by the path of each original.
+    """
     thin = {os.path.realpath(original): path for original, path in copy.virtualenvs.items()}
     for prefix in filter(virtualenvs.is_virtualenv, prefixes):
         real = os.path.realpath(prefix)
@@ -67,7 +84,11 @@ def _thin_virtualenvs(copy: PrivateCopy, prefixes: Sequence[str], env: Mapping[s
 
 
 def _installed_without_virtualenv(prefixes: Sequence[str], sources: Relocation) -> tuple[list[str], list[str]]:
-    """Editable installs in conda's, the user's or the system's packages: what PYTHONPATH must have, and warnings."""
+    """Find editable installs of the original checkout among conda's, the user's or the system's packages.
+
+    Return the directories whose copies must be put on PYTHONPATH, and warnings for installs that cannot be redirected
+    that way.
+    """
     directories, warnings = [], []
     for site in (site for prefix in prefixes for site in editable_installs.site_packages(prefix)):
         startup = editable_installs.startup_files(site)

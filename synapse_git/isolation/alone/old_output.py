@@ -1,6 +1,7 @@
-"""Find build output that a private copy has kept from a run on other sources.
+"""Find stale build output in a private copy of a checkout.
 
-Ignored files stay between runs, so that builds are incremental. Tests that do not build would pass on old code.
+The copy keeps its ignored files between runs, so that builds are incremental. But if the sources have changed and a
+command runs the tests without building, they could pass on the old code.
 """
 
 from __future__ import annotations
@@ -19,18 +20,24 @@ from synapse_git.isolation.alone.planned_tree import PlannedTree
 from synapse_git.isolation.environment.foreign_output import PROSE
 from synapse_git.isolation.files import mirror
 
-# These rebuild what is out of date before they run it, and write nothing if all is current.
+# These programs rebuild outdated output before they run it. They write nothing if all is current, so old files are no
+# sign of trouble.
 _BUILDING_PROGRAMS = frozenset({"cargo", "go", "gradle", "gradlew", "mvn", "mvnw", "mix", "swift", "bazel"})
 
 
 def is_rebuilt_by(words: Sequence[str]) -> bool:
-    """Does this command keep its build output up to date by itself?"""
+    """Return true if the command ``words`` keeps its build output up to date by itself."""
     return os.path.basename(words[0]) in _BUILDING_PROGRAMS
 
 
 def record_sources(state_folder: str, tree: WorkingTree, sources: PlannedTree) -> None:
-    """Store the copy's sources if they have changed, so that the file's mtime says since when. Raises: OSError."""
-    with suppress(OSError, CheckoutError, msgspec.DecodeError):  # unknown sources count as changed
+    """Store a description of the copy's sources if they have changed. Raises: OSError.
+
+    The stored file's modification time then tells when they last changed. Changes to Markdown and reStructuredText
+    files do not count.
+    """
+    # If the earlier sources cannot be read, they count as changed.
+    with suppress(OSError, CheckoutError, msgspec.DecodeError):
         earlier = msgspec.json.decode(mirror.read(_file(state_folder)), type=PlannedTree)
         if all(path.endswith(PROSE) for path in planned_tree.differences(tree, earlier, sources)):
             return
@@ -44,12 +51,14 @@ def select(state_folder: str, root: str, outputs: Iterable[str]) -> list[str]:
 
 
 def _is_older(top: str, changed_at: float) -> bool:
+    """Return true if ``top`` is or contains a file, and nothing in it has changed since ``changed_at``."""
     has_files = False
     waiting = [top]
     while waiting:
         path = waiting.pop()
         with suppress(OSError):
-            if os.lstat(path).st_ctime >= changed_at:  # a build may preserve the mtime of what it copies
+            # Use ctime, because a build may preserve the mtime of the files that it copies.
+            if os.lstat(path).st_ctime >= changed_at:
                 return False
             if mirror.is_directory(path):
                 waiting += [f"{path}/{name}" for name in os.listdir(path)]

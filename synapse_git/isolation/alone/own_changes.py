@@ -1,4 +1,7 @@
-"""The files that make HEAD into one writer's checkout, in the form that they have in a worktree."""
+"""Work out and write the files that turn a copy of HEAD into a checkout with only one agent's or user's changes.
+
+The files have the form that they have in a worktree, such as CRLF line endings, not the form in which Git stores them.
+"""
 
 from __future__ import annotations
 
@@ -18,9 +21,13 @@ from synapse_git.repo.git_objects import GITLINK
 
 
 class OwnChange(NamedTuple):
-    """``path``: relative, as the system spells it. ``mode``: as `os.lstat` gives it, 0 for a deleted file.
+    """One file to write or delete in the copy.
 
-    ``content``: for a link, its target. None for a large file, which is copied from the original.
+    Attributes:
+        path: the relative path, as the file system spells it.
+        mode: the mode as `os.lstat` gives it, or 0 for a deleted file.
+        content: the file's content, or a symlink's target. None for a large file, which is copied from the original
+            checkout.
     """
 
     path: str
@@ -29,13 +36,19 @@ class OwnChange(NamedTuple):
 
 
 def changes(parts: Sequence[Part], chosen: Chosen) -> list[OwnChange]:
-    """Deletions come first, since a directory may take a file's place. Submodules are left out."""
+    """Return the changes for ``parts``, which are the file versions that the ``chosen`` authors would commit.
+
+    Deletions come first, because a directory may take a deleted file's place. Submodules are left out.
+    """
     in_files = [change_of(part, chosen) for part in parts if part.blob.mode != GITLINK]
     return sorted(in_files, key=lambda change: bool(change.mode))
 
 
 def write(change: OwnChange, original: str, root: str) -> None:
-    """Make the change below ``root``, where nothing is anybody's work. Raises: OSError."""
+    """Apply ``change`` in the copy at ``root``. Raises: OSError.
+
+    This overwrites whatever is in the way, so ``root`` must not contain anybody's work.
+    """
     if not change.mode:
         mirror.remove_below(root, change.path)
         return
@@ -49,7 +62,7 @@ def write(change: OwnChange, original: str, root: str) -> None:
 
 
 def is_intact(change: OwnChange, original: str, root: str) -> bool:
-    """Is there a regular file below ``root`` with the content and executable bit that `write` gave it?"""
+    """Return true if the copy has a regular file with the content and executable bit that `write` gave it."""
     file = f"{root}/{change.path}"
     try:
         mode = os.lstat(file).st_mode
@@ -63,19 +76,23 @@ def is_intact(change: OwnChange, original: str, root: str) -> bool:
 
 
 def change_of(part: Part, chosen: Chosen) -> OwnChange:
-    """If somebody else has renamed the file, it is under its old name."""
+    """Return the change for one file. If somebody other than ``chosen`` has renamed the file, use its old name."""
     file = part.file
     path = index.argument(file.place_for(chosen).path if part.partial else file.path)
     if not part.blob.mode:
         return OwnChange(path, 0, b"")
-    mode, seen = file.state.copy.mode, file.load(file.state.copy.blob) if file.content is not None else None
+    mode = file.state.copy.mode
+    on_disk = file.load(file.state.copy.blob) if file.content is not None else None
     if not part.partial:
-        return OwnChange(path, mode, seen)
+        return OwnChange(path, mode, on_disk)
     content = part.blob.content or b""
-    if file.state.stored:  # a divided file has no filter, so only its line ends are converted
-        content = line_ends.candidates(content, seen, size=0)[0]
+    # `stored` is set if Git stores the file in another form than it has on disk. A file whose changes were divided
+    # between authors has no filter, so only its line endings need to be converted.
+    if file.state.stored:
+        content = line_ends.candidates(content, on_disk, size=0)[0]
     return OwnChange(path, _with_mode_of(part.blob, mode) if part.blob.mode != file.mode else mode, content)
 
 
 def _with_mode_of(blob: Blob, mode: int) -> int:
+    """Return ``mode`` with the executable bits cleared, or, if ``blob`` is executable, set for all who may read."""
     return mode | (mode & 0o444) >> 2 if blob.mode & stat.S_IXUSR else mode & ~0o111

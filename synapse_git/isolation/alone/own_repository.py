@@ -1,6 +1,7 @@
-"""The ``.git`` of a private copy. It borrows the original's objects, and has its refs but no remotes and no hooks.
+"""Write the ``.git`` directory of a private copy of a checkout, so that commands can use Git there.
 
-It is written anew for each run, so whatever a command does with Git there has no lasting effect.
+That repository borrows the original's objects and has copies of its refs, but has no remotes and no hooks. It is
+written anew for each run, so whatever a command does with Git there has no lasting effect.
 """
 
 from __future__ import annotations
@@ -15,12 +16,16 @@ from synapse_git.isolation.files import mirror
 from synapse_git.repo import branch_refs, filter_state, git_config, refs
 from synapse_git.repo.settings import SETUP_EXCLUDE
 
+# Matches the keys of the Git settings that the copy takes over from the original.
 _SETTINGS = r"^(user\.|filter\.|core\.(autocrlf|eol|filemode|symlinks|ignorecase|precomposeunicode|excludesfile)$)"
 _SHARED_FILES = ("shallow", "info/exclude", "info/attributes")
 
 
 def write(original: WorkingTree, root: str, head: str) -> None:
-    """All but the index. ``head``: the commit, '' for none. Raises: CheckoutError, OSError."""
+    """Write all of ``root/.git`` except the index. Raises: CheckoutError, OSError.
+
+    ``head`` is the commit for HEAD, or '' if there is no commit yet.
+    """
     git_dir, common_dir = f"{root}/.git", original.common_dir
     branch = refs.branch(original.git_dir) if head == refs.head(original.git_dir) else ""
     packed, symbolic = _refs(original)
@@ -32,7 +37,8 @@ def write(original: WorkingTree, root: str, head: str) -> None:
         "objects/info/alternates": f"{common_dir}/objects\n",
         **({f"refs/heads/{branch}": f"{head}\n"} if branch and head else {}),
     }
-    # Replacing the directory would change the root's modification time, and Git would then rewrite our index.
+    # Empty the directory, but keep it. Replacing it would change the modification time of `root`, and Git would then
+    # rewrite the copy's index.
     mirror.make_empty(git_dir)
     os.mkdir(f"{git_dir}/refs")
     for path, text in contents.items():
@@ -44,7 +50,7 @@ def write(original: WorkingTree, root: str, head: str) -> None:
 
 
 def put_index(root: str, index_file: str) -> None:
-    """Raises: OSError."""
+    """Copy ``index_file`` into the copy's repository as its index. Raises: OSError."""
     mirror.copy_file(index_file, f"{root}/.git/index")
 
 
@@ -60,8 +66,10 @@ def _refs(original: WorkingTree) -> tuple[str, dict[str, str]]:
 
 
 def _configuration(original: WorkingTree) -> str:
+    """Return the text of the copy's ``config`` file."""
     entries = git_config.read(original.root, os.environ).entries
     settings = {entry.key: entry.value for entry in entries if re.match(_SETTINGS, entry.key)}
+    # Keep `synapse-git setup` from treating the copy as a repository to protect.
     settings[SETUP_EXCLUDE.key] = "*"
     if (object_format := index.object_format(original)) != "sha1":
         settings |= {"core.repositoryformatversion": "1", "extensions.objectformat": object_format}

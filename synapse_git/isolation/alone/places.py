@@ -1,7 +1,10 @@
-"""Where private copies lie, who uses which, and when they are removed.
+"""Allocate, lock and clean up the directories that hold the private copies of checkouts.
 
-They are in a temporary directory: a sandbox can write there, and its path has neither a space nor a hidden directory,
-which break some tools.
+Each checkout gets a separate copy for each set of "writers", which are the agents or users whose changes the copy has.
+A copy's folder is locked while a command uses it.
+
+The copies are in a temporary directory, for two reasons. A sandbox can write there. And its path has neither a space
+nor a hidden directory, which break some tools.
 """
 
 from __future__ import annotations
@@ -20,13 +23,18 @@ from synapse_git.isolation.files import mirror
 
 MAX_UNUSED_S = 3 * 86400
 
-# /var/tmp is on a disk, while /tmp often is in memory. A sandbox may leave only /dev/shm.
+# In order of preference. /var/tmp is on a disk, while /tmp often is in memory. A sandbox may allow only /dev/shm.
 _SYSTEM_PLACES = ("/var/tmp", "/tmp", "/dev/shm")  # noqa: S108 - `_top` checks the owner
 _BLOCK_BYTES = 512
 
 
 class DiskUse(NamedTuple):
-    """``size_bytes``: reflinks count in full. ``is_complete``: False if the count was cut short."""
+    """The disk space that the private copies take.
+
+    Attributes:
+        size_bytes: the total size. A reflink (a copy-on-write clone) counts with its full size.
+        is_complete: false if the count ran out of time.
+    """
 
     copies: int
     size_bytes: int
@@ -44,13 +52,13 @@ class DiskUse(NamedTuple):
 
 @contextmanager
 def reserved(env: Mapping[str, str], common_dir: str, root: str, writers: Sequence[str]) -> Iterator[str]:
-    """The folder for these writers' copy of the checkout at ``root``, locked. A second one, if that is in use.
+    """Lock and yield the folder for these writers' copy of the checkout at ``root``.
 
-    Raises: CheckoutError, OSError.
+    If another command is using that folder, take a further one. Raises: CheckoutError, OSError.
     """
-    start = f"{_top(env)}/{_name(common_dir, root, writers)}"
+    prefix = f"{_top(env)}/{_name(common_dir, root, writers)}"
     for number in count(1):
-        folder = f"{start}-{number}"
+        folder = f"{prefix}-{number}"
         with suppress(FileExistsError):
             os.mkdir(folder, 0o700)
         with _locked(folder) as is_ours:
@@ -61,20 +69,20 @@ def reserved(env: Mapping[str, str], common_dir: str, root: str, writers: Sequen
 
 
 def existing(env: Mapping[str, str], common_dir: str, root: str, writers: Sequence[str]) -> list[str]:
-    """The folders that `reserved` has given out for these writers."""
+    """List the folders that `reserved` has created for these writers."""
     name = _name(common_dir, root, writers)
     return [folder for folder in _folders(env) if os.path.basename(folder).startswith(f"{name}-")]
 
 
 def remove_old(env: Mapping[str, str]) -> None:
-    """The copies of all repositories that nobody has used for `MAX_UNUSED_S`."""
+    """Remove the copies, of any repository, that nobody has used for `MAX_UNUSED_S` seconds."""
     for folder in _folders(env):
         if files.written_at(folder) < time.time() - MAX_UNUSED_S:
             _remove_unless_in_use(folder)
 
 
 def remove_all(env: Mapping[str, str], common_dir: str) -> list[str]:
-    """The copies of one repository. Returns those that stay, since a command runs in them."""
+    """Remove the copies of one repository. Return the folders that remain because a command is running in them."""
     key = _key(os.path.realpath(common_dir))
     folders = [folder for folder in _folders(env) if os.path.basename(folder).startswith(f"{key}-")]
     for folder in folders:
@@ -83,7 +91,10 @@ def remove_all(env: Mapping[str, str], common_dir: str) -> list[str]:
 
 
 def disk_use(env: Mapping[str, str], patience_s: float = 2.0) -> DiskUse:
-    """Of the copies of all repositories. A file that is a hard link takes no space of its own."""
+    """Measure the copies of all repositories, for at most about ``patience_s`` seconds.
+
+    A file with several hard links is not counted, because it takes no extra space.
+    """
     deadline = time.monotonic() + patience_s
     folders = sorted(_folders(env))
     tops = [*dict.fromkeys(map(os.path.dirname, folders))]
@@ -108,17 +119,19 @@ def _key(*parts: str) -> str:
     return hashlib.sha256(os.fsencode("\0".join(parts))).hexdigest()[:10]
 
 
-def _in(place: str) -> str:
+def _copies_dir_in(place: str) -> str:
     return f"{os.path.realpath(place)}/synapse-git-alone-{os.geteuid()}"
 
 
-def _places(env: Mapping[str, str]) -> list[str]:
+def _temp_dirs(env: Mapping[str, str]) -> list[str]:
     return [place for place in (env.get("TMPDIR", ""), *_SYSTEM_PLACES) if place.startswith("/")]
 
 
 def _top(env: Mapping[str, str]) -> str:
-    """In a checkout, the copy would count as somebody's work, and tools would find that checkout's files above it."""
-    for top in map(_in, _places(env)):
+    """Choose and create the directory that holds this user's copies. Raises: CheckoutError."""
+    for top in map(_copies_dir_in, _temp_dirs(env)):
+        # Skip a directory inside a checkout. There the copy would count as somebody's uncommitted work, and tools that
+        # search parent directories would find that checkout's files.
         if not any(layout.projects_around(top)):
             with suppress(OSError):
                 os.makedirs(top, 0o700, exist_ok=True)
@@ -128,10 +141,10 @@ def _top(env: Mapping[str, str]) -> str:
 
 
 def _folders(env: Mapping[str, str]) -> Iterator[str]:
-    """Also those in the temporary directory that Claude Code gives to its sandbox."""
+    """Yield the folders of all copies, including those in the temporary directory of Claude Code's sandbox."""
     parents = {env.get("CLAUDE_CODE_TMPDIR") or "/tmp", "/tmp"}  # noqa: S108 - the owner is checked
     of_sandbox = [f"{parent}/{name}" for parent in parents for name in ("", "claude", f"claude-{os.geteuid()}")]
-    for top in filter(hub_process.owned_private, {*map(_in, [*_places(env), *of_sandbox])}):
+    for top in filter(hub_process.owned_private, {*map(_copies_dir_in, [*_temp_dirs(env), *of_sandbox])}):
         with suppress(OSError):
             yield from [f"{top}/{name}" for name in os.listdir(top)]
 
@@ -144,7 +157,10 @@ def _remove_unless_in_use(folder: str) -> None:
 
 @contextmanager
 def _locked(folder: str) -> Iterator[bool]:
-    """False if somebody else has the lock, or has just removed the folder. Raises: OSError."""
+    """Try to lock ``folder`` for the duration of the block. Raises: OSError.
+
+    Yield false if somebody else holds the lock, or has just removed the folder.
+    """
     try:
         descriptor = os.open(folder, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW)
     except FileNotFoundError:

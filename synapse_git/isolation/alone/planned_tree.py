@@ -1,4 +1,7 @@
-"""Describe and compare trees that are not committed. Nothing is written to the repository, which a sandbox forbids."""
+"""Describe and compare trees that are not committed.
+
+Nothing is written to the repository, because a sandbox may forbid that.
+"""
 
 from __future__ import annotations
 
@@ -20,9 +23,12 @@ _HASH_TIMEOUT_S = 600.0
 
 
 class PlannedTree(msgspec.Struct, frozen=True):
-    """The commit ``head`` ('' on an unborn branch) with ``changes`` on top.
+    """A tree that consists of a commit with some changes on top.
 
-    Paths are bytes, since they need not be text. A deleted file has the entry None.
+    Attributes:
+        head: the commit, or '' on a branch that has no commit yet.
+        changes: the new entry for each changed path, or None for a deleted file. Paths are bytes, because they need not
+            be valid text.
     """
 
     head: str
@@ -30,21 +36,24 @@ class PlannedTree(msgspec.Struct, frozen=True):
 
 
 def of(tree: WorkingTree, head: str, parts: Sequence[Part]) -> PlannedTree:
-    """Describe ``head`` plus ``parts``. Raises: CheckoutError, OSError."""
+    """Describe the commit ``head`` with the file versions in ``parts`` on top. Raises: CheckoutError, OSError."""
     algorithm = index.object_format(tree)
     changes = {repo_paths.to_bytes(part.file.path): _entry_of(tree, part, algorithm) for part in parts}
     return PlannedTree(head, changes)
 
 
 def differences(tree: WorkingTree, first: PlannedTree, second: PlannedTree) -> list[str]:
-    """List the files whose content or mode differs, no matter how much of each is committed. Raises: CheckoutError."""
+    """List the files whose content or mode differs between two trees. Raises: CheckoutError.
+
+    It does not matter whether a tree has a file's version in its commit or in its changes.
+    """
     paths = set(between_commits(tree, first.head, second.head))
     paths.update(map(repo_paths.from_bytes, [*first.changes, *second.changes]))
     return sorted(path for path in paths if _entry_at(tree, first, path) != _entry_at(tree, second, path))
 
 
 def between_commits(tree: WorkingTree, first: str, second: str) -> list[str]:
-    """List the files that differ between two commits. '' stands for an empty one. Raises: CheckoutError."""
+    """List the files that differ between two commits. '' stands for a commit without files. Raises: CheckoutError."""
     if first == second:
         return []
     if first and second:
@@ -73,6 +82,7 @@ def _entry_of(tree: WorkingTree, part: Part, algorithm: str) -> TreeEntry | None
         return TreeEntry(mode, blob_id(content, algorithm))
     if stat.S_ISLNK(mode):
         return TreeEntry(mode, blob_id(os.fsencode(os.readlink(file)), algorithm))
-    # The history has no copy of a large file. A filter such as that of LFS would write to the repository.
+    # The edit history has no copy of a large file, so hash the file on disk. Skip the filters, because a filter such as
+    # Git LFS would write to the repository.
     with git.deadline(_HASH_TIMEOUT_S):
         return TreeEntry(mode, git.output(tree.root, "hash-object", "--no-filters", "--", file))

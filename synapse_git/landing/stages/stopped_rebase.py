@@ -1,7 +1,10 @@
-"""Begin the rebase of ``land --rebase``, which may stop at a conflict, and go on with it when that is repeated.
+"""Run the rebase of ``land --rebase``, which may stop at a conflict, and continue it when the command is repeated.
 
-This is an ordinary rebase of Git's, so ``git rebase --abort`` and ``--continue`` work too. Our record of it is in Git's
-folder for that rebase, and ends with it.
+`begin` starts the rebase. On a repeat, `own_start` checks that the caller may continue it, `check_resolved` checks the
+resolution, and `go_on` continues.
+
+This is an ordinary Git rebase, so ``git rebase --abort`` and ``--continue`` work too. Our record of who started it is a
+file in Git's folder for that rebase, and so disappears when the rebase ends.
 """
 
 from __future__ import annotations
@@ -26,9 +29,11 @@ from synapse_git.merging import taken_sides
 from synapse_git.repo import ancestry, commit_lists, git, left_markers, operations, refs, uncommitted
 from synapse_git.repo.checkout import Checkout
 
-# If Git fails without a conflict, as when a hook refuses a commit, the rebase is given up. But an abort would reset a
-# file that somebody has saved meanwhile, so then the rebase stays.
-# The script writes the record, since `land` may have been killed by then. It must not claim somebody else's rebase.
+# Start the rebase. `${record%/*}` is Git's folder for it. If that folder exists already, the rebase belongs to somebody
+# else, and must not get our record.
+# If Git fails without a conflict, as when a hook refuses a commit, abort the rebase. But an abort would reset a file
+# that somebody has saved meanwhile, so in that case the rebase stays unfinished.
+# The script itself writes the record, because `land` may have been killed by the time that Git stops.
 _BEGIN = f"""
 [ -e "${{record%/*}}" ] && exit 1
 git $options {combine.REBASE_ARGUMENTS} >&2 && exit
@@ -36,7 +41,9 @@ git $options {combine.REBASE_ARGUMENTS} >&2 && exit
 git diff --quiet --ignore-submodules && [ -z "$(git ls-files --unmerged)" ] && git rebase --abort && exit 1
 printf '%s\\0%s\\0%s' "$ref" "$start" "$agent" >"$record"
 false"""
-# After a conflict, Git would take a line of the message such as "#12 Add a cart" for a comment, and remove it.
+# Continue the rebase. If $original is set, first give that commit's message back to the last commit (see
+# `_misnamed_commit`). After a conflict, Git would treat a message line such as "#12 Add a cart" as a comment, and
+# remove it. So if the message has such a line, the script commits the resolution itself, with the message unchanged.
 _GO_ON = """
 export GIT_EDITOR=true
 [ -z "$original" ] || git commit --quiet --amend --only --allow-empty --no-verify -C "$original" >&2 || exit
@@ -48,31 +55,33 @@ then
         git commit --quiet --no-verify --cleanup=verbatim -C REBASE_HEAD >&2) || exit
 fi
 git rebase --continue >&2"""
-# In these states of a conflict, one side lacks the file.
+# The `git status` letters of the conflicts in which at least one side lacks the file.
 _ONE_SIDED = ("DD", "DU", "UD", "AU", "UA")
 _OVERRIDE = "SYNAPSE_OVERRIDE"
 
 
 class Stopped(NotLanded):
-    """The rebase is unfinished, and waits for the caller."""
+    """The error when the rebase is left unfinished, for the caller to fix something and continue."""
 
 
 def begin(invocation: LandContext, steps: Steps, pull: Pull, plan: PullPlan, *, may_move_others: bool) -> list[str]:
-    """Rebase in the checkout itself, and return notes for the report. Raises: Stopped, NotLanded, CheckoutError.
+    """Rebase in the caller's checkout, and return notes for the report. Raises: Stopped, NotLanded, CheckoutError.
 
-    ``may_move_others``: the setting ``rebase.updateRefs`` applies.
+    If ``may_move_others`` is false, the setting ``rebase.updateRefs`` is turned off.
     """
     record = f"{invocation.checkout.git_dir}/{operations.LAND_RECORD}"
-    given = {"base": plan.fetched.commit, "last": plan.cut, "record": record}
-    given |= {"ref": pull.ref, "start": plan.local.commit, "agent": invocation.caller.agent}
-    given["options"] = "" if may_move_others else "-c rebase.updateRefs=false"
-    return _run(invocation, steps, pull._replace(local=plan.local), plan.fetched, _BEGIN, given)
+    variables = {"base": plan.fetched.commit, "last": plan.cut, "record": record}
+    variables |= {"ref": pull.ref, "start": plan.local.commit, "agent": invocation.caller.agent}
+    variables["options"] = "" if may_move_others else "-c rebase.updateRefs=false"
+    return _run(invocation, steps, pull._replace(local=plan.local), plan.fetched, _BEGIN, variables)
 
 
 def own_start(invocation: LandContext, pull: Pull) -> str:
-    """Find the commit at which the stopped rebase began; '' if no rebase is unfinished.
+    """Return the commit at which the unfinished rebase began, or '' if no rebase is unfinished.
 
-    Raises: NotLanded, if `land` may not go on with that rebase; CheckoutError.
+    Raises:
+        NotLanded: if `land` may not continue that rebase.
+        CheckoutError: if the repository cannot be read.
     """
     here = invocation.checkout
     onto = operations.rebase_base(here.git_dir)
@@ -84,19 +93,21 @@ def own_start(invocation: LandContext, pull: Pull) -> str:
         if _may_continue(invocation, record.agent):
             if record.ref != pull.ref and base != onto:
                 stopped = pull._replace(ref=record.ref)
-                fix = f"Finish it first: {command(invocation, stopped)}\n  {_giving_up(invocation)}"
+                fix = f"Finish it first: {command(invocation, stopped)}\n  {_abort_advice(invocation)}"
                 raise NotLanded(Reason.BUSY, f"its rebase on {repo_paths.show(stopped.name)} is unfinished", fix)
             return record.start
     elif start := operations.plain_rebase_start(here.git_dir):
+        # Somebody ran `git rebase` directly. Continue that rebase only if it goes onto a commit of the same base.
         is_on_base = base and ancestry.contains(here.common_dir, base, onto)
         if is_on_base and _may_continue(invocation, _starter(invocation)):
             return start
-    going_on = f"GIT_EDITOR=true {invocation.command_start('git')} rebase --continue"
-    fix = f"If you are meant to finish it, resolve and stage the files. Then: {going_on}\n  {_giving_up(invocation)}"
+    resume = f"GIT_EDITOR=true {invocation.command_start('git')} rebase --continue"
+    fix = f"If you are meant to finish it, resolve and stage the files. Then: {resume}\n  {_abort_advice(invocation)}"
     raise NotLanded(Reason.BUSY, "another rebase is unfinished here", fix)
 
 
 def _check_not_cut_off(invocation: LandContext, pull: Pull, output: Sequence[str] = ()) -> None:
+    """Raise NotLanded if the rebase is in the middle of a step, because Git was killed or is still running."""
     if operations.is_rebase_cut_off(invocation.checkout.git_dir):
         again = f"{invocation.command_start('git')} rebase --abort && {command(invocation, pull)}"
         fix = (
@@ -107,7 +118,7 @@ def _check_not_cut_off(invocation: LandContext, pull: Pull, output: Sequence[str
 
 
 def _starter(invocation: LandContext) -> str:
-    """Name who has typed the unfinished ``git rebase``: the person, unless the hub has recorded an agent."""
+    """Return who ran the unfinished ``git rebase``. That is the user, unless the hub has recorded an agent."""
     git_dir = invocation.checkout.git_dir
     key = operations.key(git_dir, operations.detached_at(git_dir))
     with approval.applicant(invocation) as caller:
@@ -116,7 +127,10 @@ def _starter(invocation: LandContext) -> str:
 
 
 def _may_continue(invocation: LandContext, starter: str) -> bool:
-    """The person may continue any agent's rebase. Another agent may do so once the starter's session has ended."""
+    """Return true if the caller may continue a rebase that ``starter`` began.
+
+    The starter and the user always may. Another agent may once the starter's session has ended.
+    """
     caller = invocation.caller
     if agent_names.related(starter, caller.agent) or caller.agent == agent_names.person(caller.hub):
         return True
@@ -130,7 +144,7 @@ def check_resolved(invocation: LandContext, pull: Pull) -> None:
     if markers and not invocation.caller.env.get(_OVERRIDE, "").strip():
         places = texts.few([f"{repo_paths.show(marker.path)}:{marker.line}" for marker in markers], 10)
         paths = [marker.path for marker in markers]
-        stopped = _at_conflict(invocation, pull, f"conflict markers are left in {places}", paths)
+        stopped = _conflict_error(invocation, pull, f"conflict markers are left in {places}", paths)
         stopped.fix += f'\n  If these lines belong in the file, stage it. Then: {_OVERRIDE}="why" '
         stopped.fix += command(invocation, pull)
         raise stopped
@@ -141,32 +155,35 @@ def check_resolved(invocation: LandContext, pull: Pull) -> None:
         detail = f"Git cannot go on with unstaged edits in {people.with_owners(invocation, here.root, others)}"
         fix = (
             "They had no conflict. If they are somebody else's, ask that they be put aside. If they are yours:\n"
-            f"    {_going_on(invocation, pull, unstaged)}"
+            f"    {_continue_command(invocation, pull, unstaged)}"
         )
         raise Stopped(Reason.UNCOMMITTED, detail, fix, paths=others)
     if unstaged:
-        raise _at_conflict(invocation, pull, f"your resolution is not staged in {_names(unstaged)}", unstaged)
+        raise _conflict_error(invocation, pull, f"your resolution is not staged in {_names(unstaged)}", unstaged)
 
 
 def _check_no_side_taken(invocation: LandContext, pull: Pull) -> None:
-    """Stop an agent once if it has resolved a file by taking one side, and so drops work that had merged cleanly.
+    """Raise Stopped if an agent has resolved a conflict by taking one side's whole file, and so dropped changes.
 
-    Our Git hook checks that too. But if nothing is left to commit, Git drops the commit and runs no hook.
+    Taking a whole file also drops the other side's changes that had merged cleanly. The agent is stopped only once, and
+    may then repeat the command.
+
+    Our Git hook makes the same check. But if nothing is left to commit, Git drops the commit and runs no hook.
     """
     here, caller = invocation.checkout, invocation.caller
     if caller.agent == agent_names.person(caller.hub) or caller.env.get(_OVERRIDE, "").strip():
         return
     taken = taken_sides.find(here)
     if taken_sides.first_refusal(here, taken):
-        going_on = f"After that, or if you do mean to drop those changes: {command(invocation, pull)}"
-        fix = f"{taken_sides.way_back(here, taken)}\n  {going_on}"
+        next_step = f"After that, or if you do mean to drop those changes: {command(invocation, pull)}"
+        fix = f"{taken_sides.way_back(here, taken)}\n  {next_step}"
         raise Stopped(Reason.CONFLICT, taken_sides.problem(taken), fix, paths=[side.path for side in taken])
 
 
 def go_on(invocation: LandContext, steps: Steps, pull: Pull) -> list[str]:
-    """Commit the staged resolution, copy the remaining commits, and return notes for the report.
+    """Commit the staged resolution, rebase the remaining commits, and return notes for the report.
 
-    ``pull`` has the branch as it was before the rebase. Raises: Stopped, NotLanded, CheckoutError.
+    ``pull.local`` is the branch as it was before the rebase. Raises: Stopped, NotLanded, CheckoutError.
     """
     here = invocation.checkout
     base = Branch(pull.name, operations.rebase_base(here.git_dir), "", "", pull.ref)
@@ -174,9 +191,11 @@ def go_on(invocation: LandContext, steps: Steps, pull: Pull) -> list[str]:
 
 
 def _misnamed_commit(here: Checkout, start: str) -> str:
-    """Find the commit at which Git has stopped, if its resolution was committed with the message of ``start``.
+    """Return the commit at which the rebase stopped, if its resolution was committed with the wrong message, or ''.
 
-    That happens when an agent repeats its whole line, with the ``git commit -m`` of its last commit. '' otherwise.
+    Say an agent runs ``git commit -m "Add cart" && synapse-git land --rebase main``, and the rebase stops at an earlier
+    commit. The agent resolves the conflict, and repeats the whole command line. The resolution of the earlier commit
+    now has the message "Add cart", which belongs to ``start``, the branch's tip before the rebase.
     """
     stopped_at = refs.pseudo_ref(here.git_dir, "REBASE_HEAD")
     if stopped_at == start:
@@ -189,23 +208,29 @@ def _misnamed_commit(here: Checkout, start: str) -> str:
 def _run(
     invocation: LandContext, steps: Steps, pull: Pull, base: Branch, script: str, variables: Mapping[str, str]
 ) -> list[str]:
-    """Run a script that rebases, with our changelog driver. Return notes, with the output of Git and its hooks."""
+    """Run a rebase script with our merge driver for changelogs.
+
+    Return notes for the report, which include the output of Git and its hooks.
+    """
     here = invocation.checkout
     changelogs = [*filter(sharing.is_changelog, branches.changes(here, pull.local.commit, base.commit))]
-    kept = []
+    merged_changelogs = []
     with ExitStack() as stack:
         if changelogs:
             from synapse_git.landing.stages import changelog_entries  # loads pygit2
 
-            kept = changelog_entries.mergeable_by_commit(here, pull.local, base)
-            steps = stack.enter_context(changelog_entries.merging(here, steps, checked=kept, strict=changelogs))
+            merged_changelogs = changelog_entries.mergeable_by_commit(here, pull.local, base)
+            steps = stack.enter_context(
+                changelog_entries.merging(here, steps, checked=merged_changelogs, strict=changelogs)
+            )
         done = steps.run(here.root, script, **variables)
     _check_finished(invocation, pull, done)
-    notes = [f"kept the new entries of both in {repo_paths.show(path)}" for path in kept]
+    notes = [f"kept the new entries of both in {repo_paths.show(path)}" for path in merged_changelogs]
     return notes + [f"| {line}" for line in done.errors if line.strip()]
 
 
 def _check_finished(invocation: LandContext, pull: Pull, done: Done) -> None:
+    """Raise Stopped if the rebase script has stopped halfway, or NotLanded if it has failed in another way."""
     here = invocation.checkout
     if done.ok:
         return
@@ -214,41 +239,46 @@ def _check_finished(invocation: LandContext, pull: Pull, done: Done) -> None:
         raise NotLanded(Reason.GIT, "Git could not rebase it", fix, output=done.errors)
     _check_not_cut_off(invocation, pull, done.errors)
     if unmerged := [path for path, state in changed_files(here).items() if state in conflict_lines.UNMERGED]:
-        raise _at_conflict(invocation, pull, f"it has stopped at a conflict in {_names(unmerged)}", unmerged)
-    fix = f"Mend that, then repeat this, which goes on: {command(invocation, pull)}\n  {_giving_up(invocation)}"
+        raise _conflict_error(invocation, pull, f"it has stopped at a conflict in {_names(unmerged)}", unmerged)
+    fix = f"Mend that, then repeat this, which goes on: {command(invocation, pull)}\n  {_abort_advice(invocation)}"
     raise Stopped(Reason.GIT, "Git has stopped in the middle", fix, output=done.errors)
 
 
-def _at_conflict(invocation: LandContext, pull: Pull, detail: str, paths: Sequence[str]) -> Stopped:
+def _conflict_error(invocation: LandContext, pull: Pull, detail: str, paths: Sequence[str]) -> Stopped:
+    """Build the error that shows the conflicts in ``paths``, and says how to continue or abort."""
     states = changed_files(invocation.checkout)
     unstaged = [path for path in left_markers.conflicts(invocation.checkout.root) if states.get(path, "  ")[1] != " "]
     lines = conflict_lines.of_files(invocation.checkout, {path: states.get(path, "") for path in paths})
     fix = (
         f"The side of HEAD has {repo_paths.show(pull.name)}, and the other side is your commit. "
         "Resolve the files. Then go on with this, which needs no `git commit` before it:\n"
-        f"    {_going_on(invocation, pull, sorted({*paths, *unstaged}))}\n"
-        f"  {_giving_up(invocation)}"
+        f"    {_continue_command(invocation, pull, sorted({*paths, *unstaged}))}\n"
+        f"  {_abort_advice(invocation)}"
     )
     return Stopped(Reason.CONFLICT, detail, fix, paths=paths, output=lines)
 
 
 def command(invocation: LandContext, pull: Pull) -> str:
-    """Spell the command that begins the rebase, and goes on with it."""
+    """Return the ``land --rebase`` command, which both starts the rebase and continues it."""
     return f"{invocation.command_start('synapse-git')} land --rebase {texts.shell_operand(pull.name)}"
 
 
-def _going_on(invocation: LandContext, pull: Pull, paths: Sequence[str]) -> str:
-    """Spell the line that stages ``paths`` and goes on. ``git add -u`` would also take back a submodule's update."""
+def _continue_command(invocation: LandContext, pull: Pull, paths: Sequence[str]) -> str:
+    """Return the command line that stages ``paths`` and continues the rebase.
+
+    It names the paths, because ``git add -u`` would also revert an update of a submodule.
+    """
     here = invocation.checkout
     states = changed_files(here)
-    if any(states.get(path) in _ONE_SIDED for path in paths):  # `git add` would fail after the user's `git rm`
+    # The user may have resolved such a conflict with `git rm`, after which `git add` would fail for that path.
+    if any(states.get(path) in _ONE_SIDED for path in paths):
         stage = f"git -C {texts.shell(here.root)} update-index --add --remove -- {' '.join(map(texts.shell, paths))}"
     else:
         stage = f"{invocation.command_start('git')} {uncommitted.add_arguments(paths)}"
     return f"{stage} && {command(invocation, pull)}"
 
 
-def _giving_up(invocation: LandContext) -> str:
+def _abort_advice(invocation: LandContext) -> str:
     return f"To give up: {invocation.command_start('git')} rebase --abort"
 
 
@@ -258,7 +288,8 @@ def changed_files(here: Checkout) -> dict[str, str]:
     states = {}
     for entry in git.output(here.root, "status", *options).split("\0")[:-1]:
         state, path = entry[:2], entry[3:]
-        is_moved_submodule = state == " M" and os.path.isdir(f"{here.root}/{path}")  # no obstacle for Git
+        # A submodule that is checked out at another commit shows as modified, but does not stop a rebase.
+        is_moved_submodule = state == " M" and os.path.isdir(f"{here.root}/{path}")
         if not is_moved_submodule:
             states[path] = state
     return states

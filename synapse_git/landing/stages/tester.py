@@ -1,4 +1,11 @@
-"""Test a branch with main in the branch's worktree, and any other commit in a private copy."""
+"""Run the project's test command for a landing.
+
+The branch, rebased onto main or merged with it, is tested in the branch's worktree. Every other run, such as one of
+main alone, happens in a private copy: a temporary checkout that nobody else uses. Start reading at
+`Tester.run_together`.
+
+"Green" means that the tests pass, and "red" that they fail.
+"""
 
 from __future__ import annotations
 
@@ -20,11 +27,12 @@ from synapse_git.landing.model.steps import Steps, last_lines
 from synapse_git.landing.stages import checks, combine, own_sources, remarks, submodules
 from synapse_git.repo import checkout, refs, settings
 
-# Tests go on for this long at most after `land` was killed.
+# The longest time for which the tests can keep running after `land` was killed.
 _ORPHANED_TESTS_S = 3.0
 _MAX_REMEMBERED_OUTPUT = 1000
 _POLL_S = 0.25
-# Reads a pipe from `land`. Unless that says "done" before it closes, the tests' process group is ended.
+# The watchdog ends the tests if `land` dies or gives up on them. From a pipe, it reads the id of the tests' process
+# group, and then waits for a line "done" from `land`. If the pipe closes without that line, it kills the group.
 _WATCHDOG = """
 read -r group || exit
 read -r _ && exit
@@ -32,7 +40,8 @@ kill -s TERM -- "-$group"
 for _ in 1 2 3 4 5 6 7 8 9 10; do kill -s 0 -- "-$group" || exit; sleep 0.2; done
 kill -s KILL -- "-$group"
 """
-# The tests name their own process group before they start, so there is no moment at which nobody would end them.
+# Starts the tests. The shell first writes its own process group id to the watchdog's pipe, which is its file descriptor
+# 0. So the tests never run without the watchdog knowing them.
 _ANNOUNCED = 'echo $$ >&0 && exec /bin/sh -c "$1" </dev/null'
 
 
@@ -47,7 +56,10 @@ class _Result(NamedTuple):
 
 
 class _Watch(NamedTuple):
-    """``on_output`` is called whenever the tests have printed something. After ``timeout_s`` they are ended."""
+    """The callbacks and the time limit for one test run.
+
+    ``on_output`` is called whenever the tests have printed something. After ``timeout_s`` seconds the tests are killed.
+    """
 
     progress: Progress
     on_output: Callable[[], None]
@@ -55,11 +67,16 @@ class _Watch(NamedTuple):
 
 
 class RedTests(NotLanded):
-    """The tests ran to their end, and failed."""
+    """The error when the tests ran to their end and failed."""
 
 
 class _PrivateRun(NamedTuple):
-    """``written``: the files that the tests changed or made. ``left_out``: the ignored files that the copy lacked."""
+    """The result of a test run in a private copy.
+
+    Attributes:
+        written: the files that the tests changed or created.
+        left_out: the ignored files of the worktree that the copy lacked.
+    """
 
     result: _Result
     written: Sequence[str]
@@ -67,7 +84,11 @@ class _PrivateRun(NamedTuple):
 
 
 class Tester:
-    """``remembered`` is shared with the caller. It is written before and after each run, in case `land` is killed."""
+    """The test runner for one run of `land`.
+
+    ``lock`` is the file descriptor of the landing lock. ``remembered`` is shared with the caller. It is saved before
+    and after each run in a worktree, in case `land` is killed.
+    """
 
     def __init__(self, invocation: LandContext, steps: Steps, lock: int, remembered: state.LandingState) -> None:
         self._invocation = invocation
@@ -89,10 +110,11 @@ class Tester:
     def run_together(self, branch: Branch, main: Branch, combined: str, outcome: LandResult) -> None:
         """Test the commit ``combined``, which the branch's worktree has checked out. Raises: NotLanded.
 
-        ``outcome.tested`` ends up false if the superproject's command does not work in this submodule.
+        A submodule without its own test command uses the superproject's. If that command does not work in the
+        submodule, the branch may land untested, and ``outcome.tested`` ends up false.
         """
         own_sources.check(self._invocation, branch.root)
-        earlier = self._state.leftovers.get(branch.root, {})
+        earlier_leftovers = self._state.leftovers.get(branch.root, {})
         result = self._run_in_worktree(branch, f"{branch.shown} with {main.shown}")
         outcome.tested = True
         if result.is_timed_out:
@@ -116,10 +138,13 @@ class Tester:
             fix = f"Fix the branch on top of {main.shown}, then land again: {command}"
             raise RedTests(Reason.TESTS, detail, fix, output=result.output)
         if outcome.root:
-            self._check_uncommitted(branch, combined, earlier)
+            self._check_uncommitted(branch, combined, earlier_leftovers)
 
     def is_red_alone(self, branch: Branch, main: Branch, notes: list[str]) -> bool:
-        """Is main known to fail without the branch too? One more run, unless that commit's result is known."""
+        """Return true if the tests are known to fail on main too, without the branch.
+
+        This runs the tests on main in a private copy, unless the result for that commit is already known.
+        """
         if self._state.green == [main.commit, self._command]:
             return False
         if main.commit not in self._runs_of_main:
@@ -132,37 +157,42 @@ class Tester:
         if run.result.is_green:
             self.remember_green(main.commit)
             return False
+        # The copy lacked some ignored files, which may be the only reason why the tests failed there.
         if run.left_out:
             notes.append(f"the tests also fail on {main.shown} alone, in a copy that lacks {_listed(run.left_out)}")
             return False
         return True
 
     def _fails_alike_on_main(self, branch: Branch, main: Branch, result: _Result) -> bool:
+        """Return true if the tests fail on main alone with the same exit status as in ``result``."""
         if not self.is_red_alone(branch, main, notes=[]):
             return False
-        # Another status suggests that main's copy only lacks a script of the superproject.
+        # A different status suggests another cause: the copy of main may just lack a script of the superproject.
         return self._runs_of_main[main.commit].result.status == result.status
 
     def remember_green(self, commit: str) -> None:
-        """Main passes at ``commit``, so it need not be tested alone there."""
+        """Record that the tests pass on main at ``commit``, so that this commit need not be tested alone later."""
         self._state.green = [commit, self._command]
 
     def _check_uncommitted(self, branch: Branch, combined: str, earlier: Mapping[str, int]) -> None:
-        """Make sure that green tests do not depend on a file that somebody saved while they ran.
+        """Raise NotLanded if the passing tests may depend on a file that somebody saved while they ran.
 
-        ``earlier``: the files that appeared during the last run. The tests' own have been written again by now.
+        ``earlier`` has the files that appeared during the previous test run, with their modification times.
         """
-        known = set(self._state.test_output)
-        doubtful = [path for path in uncommitted_files.changed_paths(branch.root, {}) if path not in known]
-        if not doubtful:
+        known_output = set(self._state.test_output)
+        unexplained = [path for path in uncommitted_files.changed_paths(branch.root, {}) if path not in known_output]
+        if not unexplained:
             return
+        # If the tests themselves created a file in the previous run, they have now written it again. A file from that
+        # run that is still unchanged must have been saved by somebody.
         rewritten = set(uncommitted_files.changed_paths(branch.root, earlier))
-        if saved := [path for path in doubtful if path not in rewritten]:
+        if saved := [path for path in unexplained if path not in rewritten]:
             detail = f"its worktree has uncommitted work: {_listed(saved)}"
             fix = "\n  ".join(checks.ways_to_clear(self._invocation, branch.root, saved))
             raise NotLanded(Reason.UNCOMMITTED, detail, fix, paths=saved)
-        run = self._run_in_copy(branch, combined, f"again in a copy, since {_listed(doubtful)} changed meanwhile")
-        saved = sorted(set(doubtful).difference(run.written))
+        # The remaining files may be test output or somebody's work. To find out, test the commit in a private copy.
+        run = self._run_in_copy(branch, combined, f"again in a copy, since {_listed(unexplained)} changed meanwhile")
+        saved = sorted(set(unexplained).difference(run.written))
         if saved and not run.result.is_green:
             detail = f"the tests fail without what was saved while they ran: {_listed(saved)}"
             fix = "The branch must pass its tests without uncommitted files. Mend that, then land again"
@@ -182,7 +212,7 @@ class Tester:
                 self._note_leftovers()
 
     def _run_in_copy(self, branch: Branch, commit: str, subject: str) -> _PrivateRun:
-        """Nobody else knows the copy, so what appears there is the tests' own. Raises: CheckoutError."""
+        """Test ``commit`` in a private copy. Raises: CheckoutError."""
         from synapse_git.isolation.alone import commit_copy, launch  # slow to load, and seldom needed
 
         self._reporter.message(f"testing {subject}: {texts.safe(self._command)}")
@@ -192,6 +222,7 @@ class Tester:
                 prepared = launch.prepare(copy, ["/bin/sh", "-c", self._command], branch.root, env)
                 log = state.log_file(self._here, in_copy=True)
                 result = self._run(prepared.words[-1], prepared.directory, prepared.env, log)
+                # Nobody else knows the copy, so every file that appears there was created by the tests.
                 made = uncommitted_files.untracked_until(copy.root, float("inf"))
                 output = dict.fromkeys([*made, *self._state.test_output])
                 self._state.test_output = [*output][:_MAX_REMEMBERED_OUTPUT]
@@ -206,7 +237,10 @@ class Tester:
             return _run_command(command, directory, env, log, self._lock, watch)
 
     def _note_leftovers(self, overrun_s: float = 0.0) -> None:
-        """Note the files that appeared during the tests, so that they do not keep the next landing from starting."""
+        """Record the files that appeared during the tests, so that they do not block the next landing.
+
+        ``overrun_s`` is how long the tests may have kept running after they were last watched.
+        """
         running = self._state.running
         if running is None:
             return
@@ -217,7 +251,10 @@ class Tester:
         state.write(self._here, self._state)
 
     def _return_to_branch(self, running: state.Running) -> None:
-        """Up to release 0.5.0, main was tested alone in the branch's worktree, where a kill left it checked out."""
+        """Check out the branch again in a worktree that a killed landing has left on main's commit.
+
+        Only releases up to 0.5.0 leave a worktree like that, because they test main in the branch's worktree.
+        """
         git_dir = checkout.at(running.root)
         if refs.branch(git_dir):
             return
@@ -232,12 +269,15 @@ def _listed(paths: Sequence[str]) -> str:
 
 
 def _run_command(command: str, root: str, env: Mapping[str, str], log: str, lock: int, watch: _Watch) -> _Result:
-    """Run ``command`` in ``root`` with its output in ``log``. The watchdog holds ``lock`` until they end."""
+    """Run ``command`` in ``root``, and write its output to the file ``log``.
+
+    The watchdog inherits the file descriptor ``lock``, and so holds the landing lock until the tests have ended.
+    """
     reading, writing = os.pipe()
     null = subprocess.DEVNULL
     with (
-        open(log, "wb", opener=files.private) as written,
-        open(log, "rb") as shown,
+        open(log, "wb", opener=files.private) as log_writer,
+        open(log, "rb") as log_reader,
         subprocess.Popen(
             ["/bin/sh", "-c", _WATCHDOG], cwd="/", stdin=reading, stderr=null, pass_fds=[lock], start_new_session=True
         ),
@@ -249,23 +289,23 @@ def _run_command(command: str, root: str, env: Mapping[str, str], log: str, lock
             cwd=root,
             env=env,
             stdin=to_watchdog,
-            stdout=written,
-            stderr=written,
+            stdout=log_writer,
+            stderr=log_writer,
             start_new_session=True,
         ) as tests:
             try:
-                has_ended = _wait(tests, shown, watch)
+                has_ended = _wait(tests, log_reader, watch)
                 if has_ended:
                     to_watchdog.write(b"done\n")
             finally:
                 to_watchdog.close()
                 tests.wait()
                 os.utime(log)
-        return _Result(tests.returncode, last_lines(shown), not has_ended)
+        return _Result(tests.returncode, last_lines(log_reader), not has_ended)
 
 
 def _wait(tests: subprocess.Popen[bytes], log: IO[bytes], watch: _Watch) -> bool:
-    """Report on the tests until they end. False if their time runs out first."""
+    """Wait for the tests to end, and report their progress. Return false if the timeout expires first."""
     began, printed_bytes = time.monotonic(), -1
     while not _ends_soon(tests):
         os.utime(log.name)
@@ -282,6 +322,7 @@ def _wait(tests: subprocess.Popen[bytes], log: IO[bytes], watch: _Watch) -> bool
 
 
 def _ends_soon(tests: subprocess.Popen[bytes]) -> bool:
+    """Wait for one polling interval, and return true if the tests have ended."""
     try:
         tests.wait(_POLL_S)
     except subprocess.TimeoutExpired:

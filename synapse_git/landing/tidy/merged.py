@@ -1,4 +1,8 @@
-"""Which worktrees' work is merged, by what was last fetched. `status` shows them, and `tidy` removes them."""
+"""Find the branches and worktrees that are merged, as of the last fetch.
+
+`status` shows them, and `tidy` removes them. A branch also counts as merged if its base got the changes by a squash or
+a rebase. Start reading at `find`.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +18,10 @@ from synapse_git.repo.mainlines import Mainline
 
 
 class Graph:
-    """The commits of ``heads`` that ``base`` lacks. One Git process lists those of all. Raises: CheckoutError."""
+    """The commits that any of ``heads`` has and ``base`` lacks.
+
+    A single Git process lists them for all heads. Raises: CheckoutError.
+    """
 
     def __init__(self, common_dir: str, heads: Collection[str], base: str) -> None:
         self._common_dir = common_dir
@@ -24,7 +31,7 @@ class Graph:
         self.commits = {commit.id: commit for commit in listed}
 
     def ahead(self, head: str) -> set[str]:
-        """The commits of ``head`` that ``base`` lacks."""
+        """Return the commits of ``head`` that ``base`` lacks."""
         seen, waiting = set[str](), [head]
         while waiting:
             commit = waiting.pop()
@@ -34,21 +41,24 @@ class Graph:
         return seen
 
     def unmerged(self, head: str) -> set[str]:
-        """`ahead`, without the commits that ``base`` got by a squash or a rebase. Raises: CheckoutError."""
+        """Return the commits of `ahead`, except those that ``base`` got by a squash or a rebase.
+
+        Raises: CheckoutError.
+        """
         ahead = self.ahead(head)
         if not ahead or self.is_on_top(head):
             return ahead
         return ahead - self.ahead(merged_branches.merged_part(self._common_dir, head, self.base).last)
 
     def is_on_top(self, head: str) -> bool:
-        """Does ``head`` contain ``base``, and more?"""
+        """Return true if ``head`` contains ``base`` and has further commits."""
         return any(self.base in self.commits[commit].parents for commit in self.ahead(head))
 
 
 def by_base(known: Bases, candidates: Collection[Branch]) -> dict[Mainline, list[Branch]]:
-    """Group branches by the long-lived branch that they lead to. Raises: CheckoutError.
+    """Group branches by their base, which is the long-lived branch that they lead to. Raises: CheckoutError.
 
-    A branch whose base is not clear is in several groups. A long-lived branch is in none.
+    A branch whose base is not clear is in several groups. A long-lived branch is in no group.
     """
     known.preload([(branch.ref, branch.commit) for branch in candidates])
     groups: dict[Mainline, list[Branch]] = {}
@@ -60,7 +70,8 @@ def by_base(known: Bases, candidates: Collection[Branch]) -> dict[Mainline, list
 
 
 def find(common_dir: str, candidates: Collection[Branch], graph: Graph) -> set[str]:
-    """The names of those whose changes ``graph.base`` has. A new branch is not among them. Raises: CheckoutError."""
+    """Return the names of the ``candidates`` whose changes are all in ``graph.base``. Raises: CheckoutError."""
+    # The base also contains a new branch that has no commits yet. Such a branch does not count as merged.
     contained = [branch for branch in candidates if branch.commit not in graph.commits]
     names = own_commits.having_any(common_dir, contained)
     for branch in candidates:
@@ -71,16 +82,20 @@ def find(common_dir: str, candidates: Collection[Branch], graph: Graph) -> set[s
 
 
 def partly_taken_back(common_dir: str, branch: Branch, main: str) -> MergedPart | None:
-    """How ``main`` got a merged branch, if it has undone some of its changes since. Raises: CheckoutError."""
+    """Return the merged part of a merged branch if ``main`` has since reverted some of its changes, or else None.
+
+    Raises: CheckoutError.
+    """
     part = _as_merged(common_dir, branch, main)
     return part if part and part.taken_back else None
 
 
 def _as_merged(common_dir: str, branch: Branch, main: str) -> MergedPart | None:
-    """How ``main`` got the whole branch, perhaps after reviewers added commits to it on the remote."""
+    """Return the `MergedPart` that shows that ``main`` has the whole branch, or None if it does not."""
     part = merged_branches.merged_part(common_dir, branch.commit, main)
     if part.last == branch.commit:
         return part
+    # Reviewers may have added commits to the branch on the remote before it was merged. So try the upstream too.
     if not branch.upstream.startswith("refs/remotes/"):
         return None
     for reviewed in ref_lists.tips(common_dir, branch.upstream, containing=[branch.commit]).values():

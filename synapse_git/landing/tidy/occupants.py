@@ -1,4 +1,4 @@
-"""Find who still needs a worktree that `tidy` would remove."""
+"""Find the agents that still need a worktree that `tidy` would remove."""
 
 from __future__ import annotations
 
@@ -9,12 +9,14 @@ from synapse_git.landing.stages.people import people_in
 
 
 def people_still_in(invocation: LandContext, root: str) -> list[str]:
-    """List `people_in`, without the sessions that have only visited the worktree and are done there.
+    """List the agents in the worktree, except for sessions that have only visited it and are done there.
 
-    A visitor is done when that turn is over, or when it runs `tidy` itself.
+    A visitor is a session whose main directory is another checkout. It is done once it has finished the prompt during
+    which it visited, or when it runs `tidy` itself.
     """
     caller = invocation.caller
     names = people_in(invocation, root)
+    # The agents that have moved on to another worktree, and when each was last active in this one.
     away: dict[str, float] = {}
     if names and (tree := invocation.checkout_at(root).tree()):
         for worktree in caller.query("/v2/worktrees", worktree=tree).document["worktrees"]:

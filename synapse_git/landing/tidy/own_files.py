@@ -1,6 +1,7 @@
-"""Sort out a worktree's uncommitted files before it is removed.
+"""Find the uncommitted files that would be lost if a worktree were removed.
 
-Only what exists elsewhere, or can certainly be rebuilt, may be deleted. A name such as ``build`` is no proof of that.
+A file may be deleted only if it exists elsewhere, or can certainly be rebuilt. A directory name such as ``build`` does
+not prove that, so such a directory is saved for a while ("set aside").
 """
 
 from __future__ import annotations
@@ -21,35 +22,46 @@ from synapse_git.merging import worktree_changes
 from synapse_git.repo import git
 
 _DISPOSABLE_ENDINGS = (".pyc", ".pyo", ".class", ".DS_Store")
+# Directories that an installer or interpreter can recreate.
 _INSTALLED = ("node_modules", "bower_components", ".pnpm-store", "__pycache__")
-# Anything else in a virtualenv may be work, such as the clone of an editable install in src.
+# The standard entries of a virtualenv. Anything else in it may be somebody's work, such as the clone that an editable
+# install puts into src.
 _OF_VIRTUALENV = ("bin", "include", "lib", "lib64", "share", "pyvenv.cfg", "CACHEDIR.TAG", ".gitignore", ".lock", STAMP)
 _SUBMODULE = "160000"
 _UNTRACKED = ("ls-files", "-z", "--others", "--exclude-standard")
 
 
 class OwnFiles(NamedTuple):
-    """What exists nowhere else. ``work`` keeps the worktree. ``doubtful`` looks like output, and is set aside."""
+    """The files of a worktree that exist nowhere else.
+
+    Attributes:
+        work: files that may be somebody's work. They prevent the worktree's removal.
+        doubtful: files that look like build output. They are set aside, and the worktree is removed.
+    """
 
     work: list[str]
     doubtful: list[str]
 
 
 def find(root: str, main_root: str) -> OwnFiles:
-    """Compare the worktree at ``root`` with main's checkout. Raises: CheckoutError, OSError."""
-    found = OwnFiles([one.path for one in worktree_changes.find(root) if one.mode is not None], [])
+    """Return the files that only the worktree at ``root`` has, compared with main's checkout at ``main_root``.
+
+    Raises: CheckoutError, OSError.
+    """
+    found = OwnFiles([change.path for change in worktree_changes.find(root) if change.mode is not None], [])
     tracked = []
-    for entry in _listed(root, "ls-files", "-z", "-v", "--stage"):
+    for entry in _git_entries(root, "ls-files", "-z", "-v", "--stage"):
         facts, _, path = entry.partition("\t")
         letter, mode, *_ = facts.split()
         if mode == _SUBMODULE and not os.path.lexists(f"{root}/{path}/.git"):
             continue
         tracked.append(path)
-        # Edits that `git status` hides: skip-worktree is S, assume-unchanged is in lower case.
-        if letter != "H" and os.path.lexists(f"{root}/{path}") and not _has_twin(root, main_root, path):
+        # `git status` hides edits in files that are marked skip-worktree (letter S) or assume-unchanged (a lower-case
+        # letter). A normal file has the letter H.
+        if letter != "H" and os.path.lexists(f"{root}/{path}") and not _exists_in_main(root, main_root, path):
             found.work.append(path)
-    untracked = _listed(root, *_UNTRACKED)
-    ignored = _listed(root, *_UNTRACKED, "--ignored", "--directory")
+    untracked = _git_entries(root, *_UNTRACKED)
+    ignored = _git_entries(root, *_UNTRACKED, "--ignored", "--directory")
     unlisted = unlisted_files.find(root, [path.removesuffix("/") for path in (*tracked, *untracked, *ignored)])
     found.work.extend(path for path in sorted(unlisted) if not path.endswith(_DISPOSABLE_ENDINGS))
     for path in untracked:
@@ -60,9 +72,10 @@ def find(root: str, main_root: str) -> OwnFiles:
 
 
 def _add_ignored(root: str, main_root: str, ignored: list[str], found: OwnFiles) -> None:
+    """Add to ``found`` those ``ignored`` paths that may not simply be deleted."""
     rules = selection.RecordingRules.read(root)
     listed = {path.removesuffix("/") for path in ignored}
-    # Git may list both a directory and what is in it.
+    # Git may list both a directory and its contents. Start from the topmost paths only.
     waiting = sorted(path for path in listed if listed.isdisjoint(repo_paths.upwards(os.path.dirname(path))))
     while waiting:
         path = waiting.pop()
@@ -89,21 +102,22 @@ def _add_ignored(root: str, main_root: str, ignored: list[str], found: OwnFiles)
 def _is_disposable_file(root: str, main_root: str, path: str) -> bool:
     if path.endswith(_DISPOSABLE_ENDINGS) or own_hooks.is_our_file(root, path):
         return True
-    return _has_twin(root, main_root, path)
+    return _exists_in_main(root, main_root, path)
 
 
-def _has_twin(root: str, main_root: str, path: str) -> bool:
-    """Has main's checkout the same file, or is it still the copy that `prepare` has made of that?"""
-    full, twin = f"{root}/{path}", f"{main_root}/{path}"
-    if not os.path.exists(twin) or repo_paths.covers(os.path.realpath(root), os.path.realpath(twin)):
+def _exists_in_main(root: str, main_root: str, path: str) -> bool:
+    """Return true if main's checkout has the same file, or if this is an unchanged copy that `prepare` made of it."""
+    full, in_main = f"{root}/{path}", f"{main_root}/{path}"
+    if not os.path.exists(in_main) or repo_paths.covers(os.path.realpath(root), os.path.realpath(in_main)):
         return False
-    if databases.standing_logs(full):  # the file alone is not the database's state
+    # A database with a non-empty journal or write-ahead log has data that a comparison of the main file would miss.
+    if databases.standing_logs(full):
         return False
     with suppress(OSError):
-        if filecmp.cmp(full, twin, shallow=False):
+        if filecmp.cmp(full, in_main, shallow=False):
             return True
     return prepared_state.is_as_carried(root, path)
 
 
-def _listed(root: str, *arguments: str) -> list[str]:
+def _git_entries(root: str, *arguments: str) -> list[str]:
     return git.output(root, *arguments).split("\0")[:-1]

@@ -1,4 +1,7 @@
-"""Find the commits that would go with a worktree: those of its private refs, and those in its submodules."""
+"""Find the commits that would be lost if a worktree were removed.
+
+Git deletes a worktree's private refs, and the repositories of its submodules, along with the worktree.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +16,7 @@ _PRIVATE_REFS = ("refs/worktree/", "refs/bisect/", "refs/rewritten/")
 
 
 def private_refs(branch: Branch) -> list[str]:
-    """The worktree's own refs that hold something which no branch or tag has. Raises: CheckoutError."""
+    """List the worktree's private refs that reach objects which no branch or tag has. Raises: CheckoutError."""
     found = []
     for ref in ref_lists.tips(branch.root, *_PRIVATE_REFS):
         others = ("--not", branch.commit, "--branches", "--tags", "--remotes")
@@ -23,13 +26,14 @@ def private_refs(branch: Branch) -> list[str]:
 
 
 def submodule_with_commits(root: str, main_root: str, submodules: Sequence[str]) -> tuple[str, str] | None:
-    """The name of a submodule with commits that may exist nowhere else, and the newest. Raises: CheckoutError.
+    """Find a submodule with commits that may exist nowhere else. Return its name and its newest such commit, or None.
 
-    ``submodules``: the paths of those that are checked out. The repositories of the others go with the worktree too.
+    ``submodules`` has the paths of the checked-out submodules. The repositories of the other submodules are checked
+    too, since they are also deleted with the worktree. Raises: CheckoutError.
     """
     modules = f"{checkout.at(root)}/modules"
-    inner = {checkout.at(f"{root}/{path}") for path in submodules}
-    for git_dir in sorted(inner.union(_repositories_in(modules))):
+    checked_out_git_dirs = {checkout.at(f"{root}/{path}") for path in submodules}
+    for git_dir in sorted(checked_out_git_dirs.union(_repositories_in(modules))):
         name = os.path.relpath(git_dir, modules)
         if commits := _own_commits(git_dir, f"{checkout.at(main_root)}/modules/{name}"):
             return name, commits[0]
@@ -37,6 +41,7 @@ def submodule_with_commits(root: str, main_root: str, submodules: Sequence[str])
 
 
 def _repositories_in(folder: str) -> Iterator[str]:
+    """Yield the git dirs below ``folder``, including those of nested submodules."""
     for directory, folders, names in os.walk(folder):
         if "HEAD" in names and "objects" in folders:
             yield directory
@@ -44,11 +49,12 @@ def _repositories_in(folder: str) -> Iterator[str]:
 
 
 def _own_commits(git_dir: str, other_git_dir: str) -> list[str]:
-    """Its commits that are neither on its remotes' branches nor on a ref of the other repository, newest first.
+    """List the commits in ``git_dir`` that are on no remote branch and on no ref of ``other_git_dir``, newest first.
 
-    A tag is no proof that a commit was pushed: Git does not record where a tag came from.
+    A tag does not prove that a commit was pushed, because Git does not record where a tag came from.
     """
-    # A submodule's HEAD is detached, so `git submodule update` leaves a new commit in the reflog alone.
+    # A submodule's HEAD is usually detached. If somebody commits there and then runs `git submodule update`, only the
+    # reflog still has that commit.
     log = reflogs.described(_submodule(git_dir), "HEAD")
     left_behind = [commit.id for (_, later), (commit, how) in pairwise(log) if _is_left_behind(how, later)]
     unpushed = commit_lists.ids(_submodule(git_dir), "--all", *left_behind, "--not", "--remotes", missing="skip")
@@ -59,6 +65,7 @@ def _own_commits(git_dir: str, other_git_dir: str) -> list[str]:
 
 
 def _is_left_behind(message: str, next_message: str) -> bool:
+    """Return true if these consecutive reflog messages show a new commit, and then a checkout."""
     return message.startswith(("commit", "cherry-pick")) and next_message.startswith("checkout:")
 
 

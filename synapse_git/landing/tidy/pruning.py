@@ -1,6 +1,6 @@
-"""Delete the remote-tracking refs of worktrees' branches that the remote has deleted, as ``git fetch --prune`` would.
+"""Delete the remote-tracking ref of a worktree's branch once the remote has deleted that branch.
 
-Other remote-tracking refs stay: whether to prune them is the user's choice.
+This is ``git fetch --prune`` for those branches only. Whether to prune other remote-tracking refs is the user's choice.
 """
 
 from __future__ import annotations
@@ -23,7 +23,8 @@ def pushed_copies(here: Checkout) -> dict[Branch, RemoteBranch]:
     known, copies = bases.read(here.common_dir), {}
     for branch in branches.read(here).values():
         pushed = pushed_branches.find(known, branch.name) if branch.root else None
-        # With a separate address for pushes, the remote that we can ask never has the branch.
+        # If the remote has a separate address for pushes, the branch never appears at the address that we can query. It
+        # would wrongly look deleted.
         is_pushed_elsewhere = pushed and remotes.setting(here.common_dir, f"remote.{pushed.remote}.pushurl")
         if pushed and pushed.ref in known.mainlines.refs and not is_pushed_elsewhere:
             copies[branch] = pushed
@@ -31,13 +32,14 @@ def pushed_copies(here: Checkout) -> dict[Branch, RemoteBranch]:
 
 
 def prune(here: Checkout, network: Network, copies: dict[Branch, RemoteBranch], removed: Collection[str]) -> list[str]:
-    """Prune those of ``copies`` that are gone, and return a note for each failure. Raises: CheckoutError.
+    """Prune the refs in ``copies`` whose branches the remote has deleted. Return a note for each failure.
 
-    ``removed``: the names of the merged branches that `tidy` has removed.
+    ``removed`` has the names of the merged branches that `tidy` has removed. Raises: CheckoutError.
     """
     by_remote: dict[str, list[RemoteBranch]] = {}
     for branch, pushed in copies.items():
-        # If a reviewer has added commits, only this ref has them. It may also prove the merge to a later `tidy`.
+        # If a reviewer has added commits on the remote, only the remote-tracking ref still has them, and a later `tidy`
+        # may need it to prove that the branch is merged. So keep such a ref as long as the local branch exists.
         tip = git.commit_id(here.common_dir, pushed.ref)
         if tip and (branch.name in removed or ancestry.contains(here.common_dir, branch.commit, tip)):
             by_remote.setdefault(pushed.remote, []).append(pushed)

@@ -1,4 +1,8 @@
-"""``tidy``: remove the worktrees whose work is merged, with their branches."""
+"""Choose which merged worktrees and branches the ``tidy`` command removes.
+
+`find` lists the branches that are merged into their base, which is a long-lived branch such as main. `judge` then
+checks whether each worktree can be removed without loss.
+"""
 
 from __future__ import annotations
 
@@ -21,10 +25,14 @@ from synapse_git.repo.remotes import RemoteBranch
 
 
 class Merged(NamedTuple):
-    """``branches``: those that their bases have. ``into``: main as they were compared with it, such as ``origin/main``.
+    """The merged branches of a repository.
 
-    ``begun``: the names of those with a commit of their own. ``main_root``: the checkout of main, or ''.
-    ``held_back``: the ones that are merged somewhere, but must stay.
+    Attributes:
+        into: the name of the version of main that the branches were compared with, such as ``origin/main``.
+        branches: the branches whose changes are in their base.
+        begun: the names of those branches on which a commit was made.
+        main_root: the checkout of main, or ''.
+        held_back: the branches that are merged somewhere but must be kept, each with the reason.
     """
 
     into: str
@@ -35,39 +43,45 @@ class Merged(NamedTuple):
 
 
 def remote_bases(here: Checkout, *, with_branches: bool) -> dict[RemoteBranch, list[Branch]]:
-    """What to fetch before `find`: main and the other bases, each with its branches. Raises: CheckoutError."""
+    """Return the remote branches to fetch before calling `find`. Raises: CheckoutError.
+
+    These are main and the other bases. Each is mapped to the local branches that lead to it.
+    """
     known = bases.read(here.common_dir)
-    lines = known.mainlines
-    found: dict[RemoteBranch, list[Branch]] = {lines.remote_main: []} if lines.remote_main else {}
-    if lines.main is None:
-        return found
-    groups = {lines.main: list[Branch]()} | merged.by_base(
+    long_lived = known.mainlines
+    to_fetch: dict[RemoteBranch, list[Branch]] = {long_lived.remote_main: []} if long_lived.remote_main else {}
+    if long_lived.main is None:
+        return to_fetch
+    groups = {long_lived.main: list[Branch]()} | merged.by_base(
         known, _candidates(known, branches.read(here), with_branches=with_branches)
     )
     for line, members in groups.items():
-        if line.remote and (remote := lines.remote_branch(line.remote.name)):
-            found[remote] = members
-    return found
+        if line.remote and (remote := long_lived.remote_branch(line.remote.name)):
+            to_fetch[remote] = members
+    return to_fetch
 
 
 def find(here: Checkout, *, with_branches: bool = False) -> Merged:
-    """By each branch's base on the remote, as last fetched. Without one, by the local base. Raises: CheckoutError.
+    """Find the branches that are merged into their base on the remote, as of the last fetch.
 
-    ``with_branches``: also those that have no worktree.
+    If a base has no remote branch, the local base counts. Branches without a worktree are included only if
+    ``with_branches`` is true. Raises: CheckoutError.
     """
     local, known = branches.read(here), bases.read(here.common_dir)
     main = known.of("", "").line
-    found, held_back = {}, {}
+    removable, held_back = {}, {}
     merged_in = defaultdict[Branch, list[Mainline]](list)
     for line, members in merged.by_base(known, _candidates(known, local, with_branches=with_branches)).items():
         published = _merged_into(here, known, members, line.published.commit)
         for branch in published:
             merged_in[branch].append(line)
+        # A branch that only the local base has, and the remote base still lacks, is kept.
         if line.local and line.local.commit != line.published.commit:
             rest = [branch for branch in members if branch not in published]
             for branch in _merged_into(here, known, rest, line.local.commit):
                 held_back[branch] = _only_landed(branch, line, line.local.short)
     for branch, lines in merged_in.items():
+        # If the branch's base is not clear, every possible base must have its changes.
         if others := [line for line in known.of(branch.ref, branch.commit).lines if line not in lines]:
             held_back[branch] = _in_doubt(branch, lines[0], others[0])
         elif why := why_it_stays(
@@ -75,14 +89,14 @@ def find(here: Checkout, *, with_branches: bool = False) -> Merged:
         ):
             held_back[branch] = TidyDecision(branch, why)
         else:
-            found[branch.name] = branch
+            removable[branch.name] = branch
     main_root = branches.of_ref(main.local, local).root if main.local else ""
-    begun = own_commits.having_any(here.common_dir, found.values())
-    return Merged(main.published.short, [*found.values()], begun, main_root, [*held_back.values()])
+    begun = own_commits.having_any(here.common_dir, removable.values())
+    return Merged(main.published.short, [*removable.values()], begun, main_root, [*held_back.values()])
 
 
 def why_it_stays(here: Checkout, lines: Mainlines, branch: Branch, merged_into: Sequence[Branch]) -> str:
-    """Why a merged branch may not be removed, whatever is in its worktree; '' if it may. Raises: CheckoutError."""
+    """Return why a merged branch must be kept whatever its worktree contains, or ''. Raises: CheckoutError."""
     if mainlines.is_permanent(branch.name):
         return "a branch of that name is never tidied"
     if lines.unreadable_list:
@@ -94,12 +108,14 @@ def why_it_stays(here: Checkout, lines: Mainlines, branch: Branch, merged_into: 
 
 
 def _candidates(known: Bases, local: Mapping[str, Branch], *, with_branches: bool) -> list[Branch]:
-    """Deleting a symbolic ref would delete the branch that it points to."""
+    """List the local branches that `tidy` considers."""
+    # Leave out symbolic refs. Deleting one would delete the branch that it points to.
     aliases = {ref.name for ref in known.mainlines.refs.values() if ref.leads_to}
     return [branch for branch in local.values() if (branch.root or with_branches) and branch.ref not in aliases]
 
 
 def _only_landed(branch: Branch, base: Mainline, local_name: str) -> TidyDecision:
+    """Return the decision to keep a branch that has landed on the local base, but is not in the remote base yet."""
     local = repo_paths.show(local_name)
     why = f"it has landed on {local}, but {repo_paths.show(base.published.short)} lacks it"
     into = "" if base.is_main else f" --into {texts.shell(local_name)}"
@@ -108,6 +124,7 @@ def _only_landed(branch: Branch, base: Mainline, local_name: str) -> TidyDecisio
 
 
 def _in_doubt(branch: Branch, having: Mainline, lacking: Mainline) -> TidyDecision:
+    """Return the decision to keep a branch that is merged into ``having``, but may be meant for ``lacking``."""
     name = having.published.short
     why = f"{repo_paths.show(name)} has it, but it may be meant for {repo_paths.show(lacking.published.short)}"
     way = "--pr" if having.remote else "--no-pr"
@@ -116,8 +133,11 @@ def _in_doubt(branch: Branch, having: Mainline, lacking: Mainline) -> TidyDecisi
 
 
 def _merged_into(here: Checkout, known: Bases, candidates: Sequence[Branch], base: str) -> list[Branch]:
+    """Select the ``candidates`` that are merged into the commit ``base``."""
     graph = merged.Graph(here.common_dir, [branch.commit for branch in candidates], base)
     names = merged.find(here.common_dir, candidates, graph)
+    # `merged.find` wants a reflog entry for a commit on the branch. A branch without a worktree needs none: it counts
+    # as merged if the base contains it, unless it is only a bookmark.
     contained = [branch for branch in candidates if not branch.root and branch.commit not in graph.commits]
     known.origins.preload([branch.ref for branch in contained])
     names |= {branch.name for branch in contained if not _is_bookmark(known, branch)}
@@ -125,17 +145,27 @@ def _merged_into(here: Checkout, known: Bases, candidates: Sequence[Branch], bas
 
 
 def _is_bookmark(known: Bases, branch: Branch) -> bool:
-    """Was it only created, to mark a commit or to begin work? An old branch has no reflog any more, and is none."""
+    """Return true if the branch was created and has never moved, as to mark a commit or to begin work later.
+
+    An old branch whose reflog has expired is not a bookmark. Neither is one that was created from a remote branch of
+    the same name.
+    """
     log = [move for move in known.origins.log(branch.ref) if not move.message.startswith("Branch: renamed ")]
     start = reflogs.created_from(log)
     return len(log) == 1 and bool(start) and not start.endswith(f"/{branch.name}")
 
 
 def judge(here: Checkout, found: Merged, people_in: Callable[[str], Sequence[str]]) -> Iterator[TidyDecision]:
-    """Lazily, so that each worktree is checked just before it is removed. A nested one comes first."""
+    """Yield the decision for each merged branch, or for each of its worktrees.
+
+    The decisions are made lazily, so that each worktree is checked just before the caller removes it. A nested worktree
+    comes before the worktree that contains it.
+    """
     worktrees = []
-    for one in found.branches:
-        worktrees += [one._replace(root=root) for root in branches.worktrees_of(here, one)] if one.root else [one]
+    for member in found.branches:
+        worktrees += (
+            [member._replace(root=root) for root in branches.worktrees_of(here, member)] if member.root else [member]
+        )
     for branch in sorted(worktrees, key=lambda branch: (-branch.root.count("/"), branch.root)):
         if branch.root and branch.name not in found.begun:
             yield TidyDecision(branch, "it has had no commit of its own")
@@ -149,8 +179,8 @@ def judge(here: Checkout, found: Merged, people_in: Callable[[str], Sequence[str
 
 
 def foreseen(verdicts: Sequence[TidyDecision]) -> Iterator[TidyDecision]:
-    """``verdicts`` as `removal.carry_out` would return them, one after the other."""
+    """Yield, for a dry run, the results that `removal.carry_out` would return for ``verdicts`` in this order."""
     for index, verdict in enumerate(verdicts):
-        standing = [*(earlier for earlier in verdicts[:index] if earlier.kept), *verdicts[index + 1 :]]
-        also_in = [other.branch.root for other in standing if other.branch.name == verdict.branch.name]
+        still_present = [*(earlier for earlier in verdicts[:index] if earlier.kept), *verdicts[index + 1 :]]
+        also_in = [other.branch.root for other in still_present if other.branch.name == verdict.branch.name]
         yield verdict._replace(also_in=also_in)

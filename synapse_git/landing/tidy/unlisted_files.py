@@ -12,7 +12,10 @@ from contextlib import suppress
 
 
 def find(root: str, listed: Collection[str]) -> Iterator[str]:
-    """Paths relative to ``root``. ``listed``: files, and directories that are checked elsewhere. Raises: OSError."""
+    """Yield the paths, relative to ``root``, of the files that ``listed`` does not account for. Raises: OSError.
+
+    ``listed`` has the files that Git lists, and the directories whose contents are checked elsewhere.
+    """
     known = {".git", *listed}
     spellings = {_folded(path): path for path in known}
     waiting = [""]
@@ -33,7 +36,10 @@ def find(root: str, listed: Collection[str]) -> Iterator[str]:
 
 
 def _is_spelled_otherwise(root: str, entry: os.DirEntry[str], listed_as: str | None) -> bool:
-    """On macOS, Git and the disk may differ in the case or the Unicode form of one file's name."""
+    """Return true if ``entry`` is the same file as the one that Git lists under the name ``listed_as``.
+
+    On macOS, Git and the disk may spell one file's name with different letter case or Unicode normalisation.
+    """
     if listed_as is not None:
         with suppress(FileNotFoundError, NotADirectoryError):
             return os.path.samestat(entry.stat(follow_symlinks=False), os.lstat(f"{root}/{listed_as}"))
