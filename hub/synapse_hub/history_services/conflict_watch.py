@@ -26,8 +26,8 @@ from synapse_hub.watch.surveyed_repository import Findings, SurveyedRepository
 
 # A repository that nobody needs any more is surveyed for this long, so that a repeated `status` finds it cached.
 _LINGER_S = 60.0
-# While no file changes anywhere, only a fetch can change the result, so the surveys run only this often. Hooks and
-# `status` do not wait for this poll.
+# While no file changes anywhere, only a fetch can change the result. So a repository that is not in a team is then
+# surveyed only this often. Hooks and `status` do not wait for this poll.
 _ASLEEP_POLL_S = 30.0
 
 
@@ -71,7 +71,7 @@ class ConflictWatch:
     # ---- on the event loop ----
 
     def keep(self, wanted: Collection[str]) -> None:
-        """Keep surveying the ``wanted`` repositories, and stop the surveys that nobody needs any more."""
+        """Keep surveying the ``wanted`` repositories. Wake the surveys that are due, and stop unneeded ones."""
         for common_dir in wanted:
             self.of(common_dir)
             # A worktree may have been registered since these conflicts were found.

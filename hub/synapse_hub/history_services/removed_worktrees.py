@@ -91,8 +91,8 @@ class RemovedWorktrees:
 
     def _removed(self, repository: str, entries: Sequence[WorktreeRegistered]) -> list[WorktreeRegistered]:
         """Return the ``entries`` whose worktrees have been removed."""
-        # An entry is suspect if its directory is gone, or if another entry has the same path. A new worktree at the
-        # path of an old one has a different id.
+        # An entry is suspect if its `.git` is gone, or if another entry has the same path. Two entries can share a path
+        # because a new worktree at the path of an old one gets a different id.
         entries_per_root = Counter(map(_root, entries))
         suspects = [
             one for one in entries if entries_per_root[_root(one)] > 1 or not os.path.lexists(f"{_root(one)}/.git")

@@ -95,9 +95,10 @@ def _is_in_lock_queue(event: Event) -> bool:
 
 
 def _is_allowed_user_edit(event: ForeignEditSeen) -> bool:
-    """Return true if the user changed files that agents had claimed only automatically, by editing them.
+    """Return true if the user made this edit, and all claims on the files are automatic.
 
-    The user may change what their agents wrote. If that loses any changes, a `WorkLost` event reports it.
+    An agent gets an automatic claim by editing a file. The user may change what their agents wrote. If that loses any
+    changes, a `WorkLost` event reports it.
     """
     return not event.agent and all(holder.kind is ClaimKind.AUTOMATIC for holder in event.holders)
 
