@@ -1,4 +1,8 @@
-"""What the caller of `commit` typed, for advice that repeats it with other writers or files."""
+"""Keep the arguments of a `commit` command, and read its commit message.
+
+When a commit is refused, the advice repeats the caller's command with other writers or files. `CommitCall` builds those
+commands. A "writer" is an agent or the user, and a "turn" is an agent's work on one prompt.
+"""
 
 from __future__ import annotations
 
@@ -14,16 +18,21 @@ from synapse_git.base.errors import UsageError
 from synapse_git.cli.common.command_lines import CommandLine, repeated
 
 ANY_MESSAGE = ("-m", "TEXT")
-# The messages of a joint commit must fit into one argument together.
+# Agents whose changes depend on each other get one joint commit. All their messages must fit into a single command-line
+# argument.
 _MAX_MESSAGE_BYTES = 32_000
-# For `-F`. Git would read an endless file until the memory is full.
+# The limit for the file given with `-F`. Without it, Git would read an endless file until the memory is full.
 _MAX_FILE_BYTES = 16 << 20
 
 
 class CommitCall(NamedTuple):
-    """``message``: the options that give it. ``flags``: all other options. ``directory``: the value of ``-C``.
+    """The arguments of one `commit` command.
 
-    ``amended``: the id of the commit that ``--amend`` replaces, '' for a new commit.
+    Attributes:
+        message: the options that give the commit message, such as ``["-m", "Fix"]``.
+        flags: all other options.
+        directory: the value of ``-C``.
+        amended: the id of the commit that ``--amend`` replaces, or '' for a new commit.
     """
 
     writers: Sequence[str]
@@ -43,24 +52,30 @@ class CommitCall(NamedTuple):
         return CommandLine([*words, *choice, *self.message, *self.flags], self.paths, self.directory)
 
     def of(self, writers: Sequence[str]) -> CommandLine:
+        """Return the same command line for other ``writers``."""
         return self._replace(writers=writers).line
 
     def as_new_commit(self) -> CommitCall:
-        """The same call without ``--amend``. A new commit has no message to keep."""
+        """Return the same call without ``--amend``."""
+        # `--no-edit` keeps the amended commit's message, but a new commit has no message to keep.
         if "--no-edit" in self.message:
             return self.without_message()
         return self._replace(amended="")
 
     def without_message(self) -> CommitCall:
-        """For a new commit of other changes, which the caller's message does not describe, nor its tests cover."""
+        """Return the call for a new commit of other changes, with a placeholder as its message.
+
+        The caller's message does not describe those changes. Its tests do not cover them either, so ``--if-tested`` is
+        dropped.
+        """
         flags = [flag for flag in self.flags if flag != "--if-tested"]
         return self._replace(message=ANY_MESSAGE, flags=flags, amended="")
 
 
 def message_options(messages: Sequence[str], file: str | None, directory: str) -> Sequence[str]:
-    """The options that give the same message. A placeholder, if it came from a pipe or has several lines.
+    """Return the options with which a suggested command can repeat the caller's commit message.
 
-    Raises: UsageError.
+    Return a placeholder if the message came from a pipe or has several lines. Raises: UsageError.
     """
     if messages and file:
         raise UsageError("give the message with -m or with -F, not with both")
@@ -74,9 +89,10 @@ def message_options(messages: Sequence[str], file: str | None, directory: str) -
 
 @contextmanager
 def rereadable(options: Sequence[str]) -> Iterator[Sequence[str]]:
-    """Give options of `git commit` that can be used twice: a message from a pipe is kept in a file.
+    """Yield these options of `git commit` in a form that can be used twice.
 
-    Raises: UsageError, if the message is too large.
+    A pipe can be read only once, so a message from a pipe is saved in a temporary file. Raises: UsageError, if the
+    message is too large.
     """
     others = [option for option in options if not option.startswith("--file=")]
     path = next((option.removeprefix("--file=") for option in options if option not in others), "")
@@ -93,7 +109,10 @@ def rereadable(options: Sequence[str]) -> Iterator[Sequence[str]]:
 
 
 def _read_if_piped(path: str) -> bytes | None:
-    """Check the size of the message at ``path``. Return it, or None if Git can read it there. Raises: UsageError."""
+    """Return the message at ``path``, or None if Git can read that file itself.
+
+    Raises: UsageError, if the message is too large in either case.
+    """
     is_standard_input = path in ("-", "/dev/stdin")
     try:
         with nullcontext(sys.stdin.buffer) if is_standard_input else open(path, "rb") as file:
@@ -108,9 +127,10 @@ def _read_if_piped(path: str) -> bytes | None:
 
 
 def read_message(options: Sequence[str]) -> tuple[str, list[str]]:
-    """Read the message that these options of `git commit` give; '' if they give none. Raises: UsageError.
+    """Return the commit message that these options of `git commit` give ('' for none), and equivalent options.
 
-    A pipe can be read only once, so this also returns options that have the text in the file's place.
+    A pipe can be read only once, so the returned options have ``--message=TEXT`` in place of ``--file``. Raises:
+    UsageError.
     """
     paragraphs, others = [], []
     for option in options:
@@ -118,14 +138,14 @@ def read_message(options: Sequence[str]) -> tuple[str, list[str]]:
         if name == "--message":
             paragraphs.append(value)
         elif name == "--file":
-            paragraphs.append(_read(value))
+            paragraphs.append(_read_message_file(value))
         else:
             others.append(option)
     message = os.fsencode("\n\n".join(paragraphs)).decode(errors="replace").strip()
     return message, [*(f"--message={text}" for text in paragraphs), *others]
 
 
-def _read(path: str) -> str:
+def _read_message_file(path: str) -> str:
     try:
         with open(path, "rb") as file:
             content = file.read(_MAX_MESSAGE_BYTES + 1)

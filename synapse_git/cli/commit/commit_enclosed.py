@@ -1,4 +1,7 @@
-"""Tell of the lines that a commit has left out between an agent's own. Their writer may have been misjudged."""
+"""Warn about lines that a commit has left out, although they lie between lines of the committing agent.
+
+Such "enclosed" lines may really be the agent's, if the edit history has attributed them to the wrong writer.
+"""
 
 from __future__ import annotations
 
@@ -35,12 +38,13 @@ def mention(context: Context, work: Work, agent: str, enclosed: Sequence[Enclose
 
 
 def _may_be_misjudged(writer: Writer) -> bool:
-    """Is there no proof of this writer? A change counts as the person's whenever no call explains it."""
+    """Return true if there is no proof that this writer made the change."""
+    # A writer without agents is the user. A change is attributed to the user whenever no tool call explains it.
     return not writer.agents or writer.is_guess or writer.is_uncertain
 
 
 def document(enclosed: Sequence[EnclosedLines]) -> list[dict[str, object]]:
-    """The same for JSON."""
+    """Describe the enclosed lines for the JSON output."""
     return [
         {"path": repo_paths.to_wire(lines.path), "line": lines.number, "writers": names_of(lines.writers)}
         for lines in enclosed

@@ -1,4 +1,8 @@
-"""The project's pre-commit hook in `commit`: where it runs, and what to say if it fails."""
+"""Run the project's pre-commit hook for `commit`, and explain a failure.
+
+The checkout may also contain other writers' uncommitted changes, which the hook could fail on or stage. So the hook can
+run in a private copy of the checkout that lacks those changes.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +22,10 @@ _FAILED = "git commit failed. Nothing was committed, and the index is unchanged"
 
 
 def run_in_copy(context: Context, commit: StagedCommit) -> HookResult | None:
-    """This is `CommitSetup.pre_commit`. Raises: CheckoutError."""
+    """Run the pre-commit hook in a private copy. Return None if the project has no such hook.
+
+    This is the callback for `CommitSetup.pre_commit`. Raises: CheckoutError.
+    """
     here = _checkout(commit.work)
     if not _has_hook(here, commit.env):
         return None
@@ -28,7 +35,11 @@ def run_in_copy(context: Context, commit: StagedCommit) -> HookResult | None:
 
 
 def needs_repeat(work: Work, invocation: CommitSetup, outcome: CommitResult) -> bool:
-    """Has the hook staged others' work in the checkout, and is the copy still to be tried? Raises: CheckoutError."""
+    """Return true if the commit should be tried again with the hook in a private copy.
+
+    That is so if the hook has staged other writers' changes in the checkout, and the copy has not been tried yet.
+    Raises: CheckoutError.
+    """
     is_stopped = outcome.status > 0 and bool(outcome.staged_whole)
     has_tried = invocation.always_in_copy or outcome.hook is not None
     if not is_stopped or has_tried or "--no-verify" in invocation.options:
@@ -73,20 +84,26 @@ def refusal(context: Context, outcome: CommitResult, chosen: Chosen) -> Refused:
 
 
 def _failure_in_copy(hook: HookResult) -> tuple[str, str]:
-    """Return what has happened, and what to do."""
+    """Return two texts about a hook that failed in the private copy: what has happened, and what to do."""
     if hook.cleared:
         detail = (
             f"the pre-commit hook has emptied or deleted {output.listed(hook.cleared)} in a private copy. "
             "Nothing was committed, and your files are unchanged"
         )
-        return detail, f"If that change is right, make it yourself and repeat the command. {_gaps_of_copy(hook)}"
+        return (
+            detail,
+            f"If that change is right, make it yourself and repeat the command. {_explain_what_copy_lacks(hook)}",
+        )
     if hook.fixed:
         detail = f"the pre-commit hook has changed {output.listed(hook.fixed)}, and failed. Nothing was committed"
         return detail, "Its fixes are in your files. Mend whatever else it reports, and repeat the command"
-    return _FAILED, f"The pre-commit hook has failed in a private copy. Mend what it reports. {_gaps_of_copy(hook)}"
+    return (
+        _FAILED,
+        f"The pre-commit hook has failed in a private copy. Mend what it reports. {_explain_what_copy_lacks(hook)}",
+    )
 
 
-def _gaps_of_copy(hook: HookResult) -> str:
+def _explain_what_copy_lacks(hook: HookResult) -> str:
     """Say why a hook that works in the checkout may fail in the copy, and how to give it what it needs."""
     gaps = (
         "The copy lacks the others' uncommitted changes, untracked code, some ignored folders, "
@@ -101,6 +118,7 @@ def _gaps_of_copy(hook: HookResult) -> str:
 
 
 def _by_writer(context: Context, drafts: Sequence[FileWork], chosen: Chosen) -> str:
+    """List the files in ``drafts`` for each writer who is not ``chosen``, as in ``a.py by ana; b.py by ben``."""
     paths: dict[str, list[str]] = {}
     for file in drafts:
         for name in names_of(file.others(chosen)):
@@ -113,7 +131,9 @@ def _checkout(work: Work) -> Checkout:
 
 
 def _has_hook(here: Checkout, env: Mapping[str, str]) -> bool:
-    """Will Git run a pre-commit hook that we can find? ``env`` may lead it away from the project's script."""
+    """Return true if Git will run a pre-commit hook that we can find."""
+    # If the environment overrides `core.hooksPath`, Git looks elsewhere than at the project's script. Then only hooks
+    # that are defined in Git's settings count.
     settings = (value for name, value in env.items() if name.startswith("GIT_CONFIG_"))
     if any(project_hooks.KEY in setting.lower() for setting in settings):
         return bool(project_hooks.commands_for(here, "pre-commit"))

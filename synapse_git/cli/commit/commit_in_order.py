@@ -1,4 +1,11 @@
-"""An agent's `commit` waits for the working agents on whose work it builds. A circle goes in once all have asked."""
+"""Make an agent's `commit` wait for the working agents whose uncommitted changes it depends on.
+
+If Ana's code calls a function that Ben has not committed yet, her commit waits until he has committed. If each depends
+on the other (a "circle"), neither can go first. Once all agents of the circle have run `commit`, one of them makes a
+joint commit for all. The others are that agent's "partners".
+
+Start at `CommitInOrder.await_turn`. `commit_wait` decides whom to wait for.
+"""
 
 from __future__ import annotations
 
@@ -38,9 +45,12 @@ _SHOWN_LINES = 10
 
 
 class CommitInOrder:
-    """One `commit` of an agent's own work, which has turned out to be tied.
+    """One `commit` of an agent's own changes, which has turned out to depend on other writers' changes.
 
-    ``message``: '' if it is not known in advance. ``partners``: whose work the next attempt commits too.
+    ``message`` is the commit message, or '' if it is not known in advance.
+
+    Attributes:
+        partners: the requests of the agents whose changes the next attempt commits too.
     """
 
     def __init__(self, context: Context, work: Work, request: CommitSpec, call: CommitCall, message: str) -> None:
@@ -55,12 +65,15 @@ class CommitInOrder:
         self.partners: Sequence[CommitRequest] = ()
 
     def start_from(self, plan: Plan, head: str) -> None:
-        """See `CommitWait.start_from`."""
+        """Reuse the ``plan`` that the first attempt has made at the commit ``head``."""
         self._wait.start_from(plan, head)
         self._first_head = head
 
     def await_turn(self) -> JointResult | None:
-        """Return when another attempt can pass, or with the commit that a partner has made. Raises: SynapseError."""
+        """Wait until another attempt to commit can succeed, and return None.
+
+        If a partner has committed this agent's changes meanwhile, return that result. Raises: SynapseError.
+        """
         while True:
             progress = self._poll()
             if isinstance(progress, JointResult):
@@ -70,6 +83,8 @@ class CommitInOrder:
                 raise commit_wait_advice.outdated_request()
             match progress:
                 case Ready(partners):
+                    # The dependency has gone although nobody has committed. The other agent has changed or removed the
+                    # code that this commit needed.
                     if self._announced and not partners and refs.head(self._work.tree.git_dir) == self._first_head:
                         raise commit_wait_advice.work_withdrawn(self._announced.agents)
                     self.partners = partners
@@ -86,11 +101,16 @@ class CommitInOrder:
                 case Waiting():
                     self._keep_waiting(progress, self._deadline - time.monotonic())
                 case BeingJoined():
-                    pass  # leaving now would stop that commit halfway through its hooks
+                    # A partner is committing for this agent. Giving up now would stop that commit halfway through its
+                    # hooks.
+                    pass
             time.sleep(_POLL_S)
 
     def is_still_wanted(self, head: str, plan: Plan) -> bool:
-        """Check again, with the index locked, that ``plan`` is what this agent and each partner have asked for."""
+        """Return true if ``plan`` is still what this agent and each partner have asked for.
+
+        Call this with the index locked.
+        """
         if not self._wait.stands(self._wait.request):
             return False
         for partner in self.partners:
@@ -100,13 +120,13 @@ class CommitInOrder:
         return True
 
     def joint_options(self) -> list[str]:
-        """The options of `git commit` for the whole circle."""
+        """Return the options of `git commit` for the joint commit of the whole circle."""
         members = joint.in_writing_order(self._context.hub, self._work, [self._wait.request, *self.partners])
         quiet = ["--quiet"] if "--quiet" in self._call.flags else []
         return [*joint.git_options([member.terms for member in members]), *quiet]
 
     def report(self, commit: str, plan: Plan) -> None:
-        """Tell everybody of the joint commit that this agent has made."""
+        """Print the report of the joint commit that this agent has made, and leave one at the hub for each partner."""
         maker = self._wait.request.agent
         members = (maker, *(partner.agent for partner in self.partners))
         files = tuple(commit_report.file_document(part, written_by(*members)) for part in plan.parts)
@@ -117,19 +137,27 @@ class CommitInOrder:
         output.message(_report(maker, members, commit, plan))
 
     def report_failure(self) -> None:
-        """Offer to leave the next try to the partners. Only the agent that runs a hook sees its output."""
+        """After a failed joint commit, offer to let the partners make the next attempt.
+
+        A hook may have failed on a partner's lines, but only the agent that runs the hook sees its output.
+        """
         names = [partner.agent for partner in self.partners]
         if self._wait.are_waiting(names):
             self._wait.leave("paused", has_failed=True)
             output.message(commit_wait_advice.after_failure(self._context, self._wait.request, names))
 
     def close(self) -> None:
-        """Withdraw the request, unless it was left for the printed wait."""
+        """Withdraw the request from the hub, unless it was left there for the wait command that a refusal has
+        suggested.
+        """
         if self._wait.request.process:
             self._wait.end()
 
     def _poll(self) -> Progress:
-        """A hub that restarts may miss a poll. Without one that keeps requests, nothing can be waited for."""
+        """Poll once, with retries for a hub that is restarting.
+
+        If the hub does not store the request, the commit cannot wait. The result then depends only on the current plan.
+        """
         for _ in range(_MAX_FAILED_POLLS):
             try:
                 return self._wait.poll()
@@ -141,7 +169,10 @@ class CommitInOrder:
         return Blocked() if self._wait.plan.ties else Ready()
 
     def _keep_waiting(self, waiting: Waiting, left_s: float) -> None:
-        """Raises: Refused, when the time is over, or if the agent may be waiting for its own lines."""
+        """Say whom the commit is waiting for, if that has changed.
+
+        Raises: Refused, if the time is over, or if the lines that the agent waits for may be its own.
+        """
         adoption = commit_refusal.adoption(self._context, self._work, self._wait.plan)
         if left_s <= 0 or adoption:
             self._wait.leave("paused")
@@ -151,7 +182,10 @@ class CommitInOrder:
             self._announced = waiting
 
     def _let_push(self, makers: Sequence[str]) -> None:
-        """Give the calls that have just committed time to push. Of two pushes at the same moment, one fails."""
+        """If this agent is about to push, first give ``makers``, who have just committed, time for their own push.
+
+        Of two pushes at the same moment, one would fail.
+        """
         if not self._is_about_to_push(self._wait.request.agent):
             return
         until = time.monotonic() + _PUSH_S
@@ -166,11 +200,13 @@ class CommitInOrder:
 
 
 def _request_for(context: Context, work: Work, request: CommitSpec, call: CommitCall, message: str) -> CommitRequest:
+    """Build the request with which the agent waits at the hub."""
     (agent,), pathspecs = request.writers, request.pathspecs
     own_paths = [file.path for file in work.files() if any(map(written_by(agent), file.owners))]
     is_whole_work = all(matches(path, pathspecs) for path in own_paths) and not request.without_corrections
     terms = RequestedCommit(
         at=time.time(),
+        # A message lets a partner make the commit, which then has all of this agent's changes.
         message=message if is_whole_work else "",
         flags=tuple(call.flags),
         pathspecs=tuple(repo_paths.paths_to_wire([*pathspecs])),
@@ -186,6 +222,7 @@ def _request_for(context: Context, work: Work, request: CommitSpec, call: Commit
 
 
 def _report(agent: str, members: Sequence[str], commit: str, plan: Plan) -> str:
+    """Describe a joint commit for ``agent``, and list its lines that were replaced and so are not in the commit."""
     others = " and ".join(texts.safe(name) for name in members if name != agent)
     lines = [f"Commit {commit[:7]} has your work and message, with those of {others}: you built on each other."]
     replaced = list(joint.replaced_lines(plan.parts, agent))

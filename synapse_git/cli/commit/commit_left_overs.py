@@ -1,4 +1,8 @@
-"""What an ended session has left, in an agent's `commit`. The hub decides whether the agent may adopt it."""
+"""Handle the uncommitted changes of ended sessions during an agent's `commit`.
+
+If the agent's changes depend on such left-over lines, the agent adopts them, so that they count as its own. The hub
+decides whether it may. Other left-over changes stay uncommitted, and are only mentioned.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +28,7 @@ _MAX_SESSIONS = 2
 
 
 def adopt_needed(context: Context, work: Work, request: commit_plan.CommitSpec) -> None:
-    """Adopt the left-over lines on which the agent's own have built. Raises: CheckoutError."""
+    """Adopt the left-over lines that the agent's own changes depend on. Raises: CheckoutError."""
     if work_access.acting_agent(context) not in request.writers:
         return
     earlier = _earlier_sessions(context, work)
@@ -55,17 +59,17 @@ def mention(context: Context, work: Work, pathspecs: Sequence[str], call: Commit
     for name in earlier:
         paths = [file.path for file in work.files(pathspecs) if any(map(written_by(name), file.owners))]
         if paths:
-            typed = call._replace(turns=(), paths=call.paths if pathspecs else ()).of([name])
+            command = call._replace(turns=(), paths=call.paths if pathspecs else ()).of([name])
             output.message(
                 f"An ended session, {texts.safe(name)}, has left changes in {output.listed(paths, most=_SHOWN)}. "
-                f"They stay uncommitted. If the user wants them too: {typed}"
+                f"They stay uncommitted. If the user wants them too: {command}"
             )
 
 
 def mention_in_task(context: Context, work: Work) -> None:
-    """Name what a session that ran beside the agent has left in the agent's task. Raises: CheckoutError.
+    """Name the files that the agent has claimed, and in which a concurrent session has left changes when it ended.
 
-    That counts as the person's work, which an agent commits by naming the files.
+    Those changes count as the user's, which an agent can commit by naming the files. Raises: CheckoutError.
     """
     agent = work_access.acting_agent(context)
     if not agent or work_access.is_elsewhere(context, work):
@@ -77,16 +81,16 @@ def mention_in_task(context: Context, work: Work) -> None:
         has_ended = len(names) == 1 and ended_holders.has_ended(context.hub, names[0])
         if not has_ended or work_access.may_act_for(context, work, names[0]):
             continue
-        if held := _held(context, paths):
-            typed = " ".join(work_access.typed_path(work.tree.full(path)) for path in held)
+        if claimed := _claimed_paths(context, paths):
+            quoted_paths = " ".join(work_access.typed_path(work.tree.full(path)) for path in claimed)
             output.message(
                 f"An ended session, {texts.safe(names[0])}, has left changes in your task. "
-                f"To commit them: git add -- {typed} && git commit -m TEXT -- {typed}"
+                f"To commit them: git add -- {quoted_paths} && git commit -m TEXT -- {quoted_paths}"
             )
 
 
-def _held(context: Context, paths: Sequence[str]) -> list[str]:
-    """Those of ``paths`` that the caller has claimed."""
+def _claimed_paths(context: Context, paths: Sequence[str]) -> list[str]:
+    """Return the ``paths`` that the caller has claimed."""
     scope = set[str]()
     with suppress(HubUnreachable):
         for claim in claims_here(context):
@@ -95,7 +99,10 @@ def _held(context: Context, paths: Sequence[str]) -> list[str]:
 
 
 def _earlier_sessions(context: Context, work: Work) -> list[str]:
-    """Those with changes for which the acting agent may act. None for the person."""
+    """Return the other sessions whose uncommitted changes the calling agent may commit.
+
+    The list is empty if the user runs the command.
+    """
     agent = work_access.acting_agent(context)
     if not agent:
         return []

@@ -1,4 +1,4 @@
-"""An agent's commit of others' changes, to which the person has said yes."""
+"""Find the other writers whose changes an agent may commit because the user has approved it."""
 
 from __future__ import annotations
 
@@ -13,7 +13,10 @@ from synapse_git.cli.common.context import Context
 
 
 def agreed(context: Context, work: Work, writers: Sequence[str], pathspecs: Sequence[str]) -> list[str]:
-    """Those of ``writers`` for all of whose changes in these paths the running call has a yes."""
+    """Return the other ``writers`` whose changes in ``pathspecs`` the user has allowed the running tool call to commit.
+
+    The approval must cover all of a writer's changes in those paths.
+    """
     agent = work_access.acting_agent(context)
     if not agent:
         return []

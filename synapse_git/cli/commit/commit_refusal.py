@@ -1,4 +1,11 @@
-"""Why `commit` cannot leave the other writers' changes out, and the command that works instead."""
+"""Explain why `commit` cannot leave out the other writers' changes, and suggest a command that works.
+
+If Ana's code calls a function that Ben has not committed, her commit alone would be broken. `Plan.ties` lists such
+dependencies. The advice depends on who runs the command, and on whether Ben is still working. Start at `refusal`.
+
+A "writer" is an agent or the user. A "turn" is an agent's work on one prompt, and a `TurnWork` means that only some
+turns are to be committed.
+"""
 
 from __future__ import annotations
 
@@ -30,7 +37,7 @@ _MAX_TYPED_PATHS = 100
 
 
 def refusal(context: Context, work: Work, request: CommitSpec, plan: Plan, call: CommitCall) -> Refused:
-    """The refusal of a ``plan`` with dependencies. Raises: CheckoutError."""
+    """Return the refusal for a ``plan`` that has unmet dependencies. Raises: CheckoutError."""
     own = " and ".join(map(texts.safe, request.writers))
     if isinstance(work, TurnWork):
         own = " and ".join(f"turn {number}" for number in sorted(work.numbers))
@@ -57,7 +64,7 @@ def refused(detail: str, fix: str) -> Refused:
 
 
 def reason(context: Context, own: str, plan: Plan) -> str:
-    """Say where the changes of ``own`` are tied to those of others."""
+    """Say where the changes to commit depend on other writers' changes. ``own`` names their writers or turns."""
     others = work_access.all_called(context, names_of(plan.others))
     places = [f"{dependency.place}: {dependency.detail}" for dependency in plan.ties[:_SHOWN]]
     if len(plan.ties) > _SHOWN:
@@ -68,7 +75,7 @@ def reason(context: Context, own: str, plan: Plan) -> str:
 
 
 def about_force(plan: Plan) -> str:
-    """Say how to overrule ties that are only a guess; '' if any is certain."""
+    """Return the advice to add ``--force`` if all dependencies are only guesses, or else ''."""
     if all(dependency.reason == "name" for dependency in plan.ties):
         return "If the name is also defined elsewhere, add --force."
     if all(dependency.reason in DOUBTS for dependency in plan.ties):
@@ -77,7 +84,10 @@ def about_force(plan: Plan) -> str:
 
 
 def adoption(context: Context, work: Work, plan: Plan) -> str:
-    """Say how the agent takes the uncertain lines that tie its commit, if they may be its own; else return ''."""
+    """Return the advice to run `adopt` if the lines that block the commit may be the agent's own, or else ''.
+
+    That applies to lines whose writer is uncertain, such as ``ana or ben``.
+    """
     tied_to = names_of(writer for writer in plan.others if not writer.is_doubtful)
     for name, paths in work.uncertain([work_access.acting_agent(context)]).items():
         if name in tied_to:
@@ -87,15 +97,19 @@ def adoption(context: Context, work: Work, plan: Plan) -> str:
 
 
 def wait_advice(context: Context, root: str, paths: Sequence[str]) -> str:
-    """Print the wait that works for the calling agent. The command stands last."""
+    """Return the advice on how the calling agent can wait for ``paths``. The text ends with the command."""
     agent = work_access.acting_agent(context)
+    # Some agents are woken when a background command ends. The others have to wait within their turn.
     if background_waits.is_woken(context.hub, agent) or HubActors(context.hub).is_woken(agent):
         return background_waits.without_claiming(root, paths)
     return background_waits.short_advice(PrintedWait(root, tuple(paths)).operands)
 
 
 def _without_parser(context: Context, work: Work, request: CommitSpec, plan: Plan, call: CommitCall) -> Iterator[str]:
-    """The ways to part changes that touch. A command is offered only if its own plan has no obstacle."""
+    """Yield the ways to separate adjacent changes in a file that could not be parsed.
+
+    A command is suggested only if a trial shows that it would not be refused too.
+    """
     is_agent = bool(work_access.acting_agent(context))
     paths = work_access.with_both_names(work, {dependency.path for dependency in plan.ties})
     narrowed = request._replace(pathspecs=work_access.exact_pathspecs(work, paths))
@@ -117,7 +131,10 @@ def _without_parser(context: Context, work: Work, request: CommitSpec, plan: Pla
 
 
 def _commit_of_earlier(work: Work, request: CommitSpec, plan: Plan, call: CommitCall) -> Sequence[str]:
-    """The words that commit what the request is tied to; none if that would be refused too."""
+    """Return the arguments of a command that commits the changes that ``request`` depends on.
+
+    The list is empty if that commit would be refused too.
+    """
     others = names_of(plan.others)
     numbers = sorted(filter(None, map(turn_number, others)))
     if numbers and isinstance(work, TurnWork):
@@ -132,7 +149,7 @@ def _commit_of_earlier(work: Work, request: CommitSpec, plan: Plan, call: Commit
 
 
 def _undo_of_later(work: Work, request: CommitSpec) -> Sequence[str]:
-    """The words that undo the requested changes; none if no single command does."""
+    """Return the arguments of a command that undoes the requested changes. Empty if no single command can."""
     from synapse_git.changes.undo import planning as undo_plan
     from synapse_git.changes.undo import request as undo_request  # slow to load
 
@@ -152,8 +169,10 @@ def _without_turns(work: Work) -> Work:
 
 
 def _for_turns(context: Context, work: Work, request: CommitSpec, plan: Plan, call: CommitCall) -> str:
+    """Return the advice for a commit of chosen turns."""
     needed = [name for name in commit_plan.with_all_needed(work, request, plan) if name not in request.writers]
     numbers = sorted(map(turn_number, needed))
+    # The number 0 means that the commit needs another writer's changes, and not just more turns of this agent.
     if not all(numbers):
         if advice := _for_working_agents(context, _without_turns(work), plan, call):
             return advice
@@ -165,7 +184,7 @@ def _for_turns(context: Context, work: Work, request: CommitSpec, plan: Plan, ca
 
 
 def _for_owner(context: Context, work: Work, request: CommitSpec, plan: Plan, call: CommitCall) -> str:
-    """For a caller who may commit the other changes too."""
+    """Return the advice for a caller who may commit the other writers' changes too."""
     together = _together(context, work, request, plan, call, prerequisites.find(work, request, plan))
     if _can_go_first(work, plan):
         return f"Commit those first, or {together}"
@@ -175,24 +194,29 @@ def _for_owner(context: Context, work: Work, request: CommitSpec, plan: Plan, ca
 def _together(
     context: Context, work: Work, request: CommitSpec, plan: Plan, call: CommitCall, needed: Sequence[WriterInFile]
 ) -> str:
-    """The clause and command for a commit that takes others' changes only from the files where it needs them."""
+    """Suggest a commit that includes other writers' changes, but only in the files where they are ``needed``.
+
+    The text starts with "commit", to continue a sentence such as "You can …", and ends with the command.
+    """
     partners = sorted({change.writer for change in needed}.difference(request.writers))
-    shared = work_access.with_both_names(work, {change.path for change in needed})
-    whose = work_access.all_called(context, partners)
-    taken = f"all changes by {whose} in {output.listed(shared)}"
+    needed_paths = work_access.with_both_names(work, {change.path for change in needed})
+    partner_names = work_access.all_called(context, partners)
+    included_changes = f"all changes by {partner_names} in {output.listed(needed_paths)}"
     words = _words_for(call, [*partners, *request.writers])
-    rest = [part.file for part in plan.parts if part.file.path not in shared]
-    # --of applies to every path, and naming a file takes its uncertain lines. Such files need a commit of their own.
-    owners = NOBODY.union(*(file.owners for file in rest))
+    remaining_files = [part.file for part in plan.parts if part.file.path not in needed_paths]
+    # `--of` applies to every path of the command, and naming a file also takes its lines whose writer is uncertain. If
+    # that would add unneeded changes in the remaining files, those files need a separate commit.
+    owners = NOBODY.union(*(file.owners for file in remaining_files))
     takes_more = any(owner.is_uncertain or written_by(*partners)(owner) for owner in owners)
-    if takes_more or len(rest) > _MAX_TYPED_PATHS:
-        command = work_access.for_files(context, work, words, shared)
-        return f"commit a part together with {taken}, and then try again: {command}"
-    command = work_access.for_files(context, work, words, [*shared, *(file.path for file in rest)])
-    return f"commit all together, with {taken}: {command}"
+    if takes_more or len(remaining_files) > _MAX_TYPED_PATHS:
+        command = work_access.for_files(context, work, words, needed_paths)
+        return f"commit a part together with {included_changes}, and then try again: {command}"
+    command = work_access.for_files(context, work, words, [*needed_paths, *(file.path for file in remaining_files)])
+    return f"commit all together, with {included_changes}: {command}"
 
 
 def _for_agent(context: Context, work: Work, request: CommitSpec, plan: Plan, call: CommitCall) -> str:
+    """Return the advice for an agent that may not commit the other writers' changes."""
     if fix := _for_working_agents(context, work, plan, call) or _for_joined_files(context, work, request, plan, call):
         return fix
     states = agent_states.read(context.hub, HubActors(context.hub))
@@ -207,7 +231,10 @@ def _for_agent(context: Context, work: Work, request: CommitSpec, plan: Plan, ca
 
 
 def _for_working_agents(context: Context, work: Work, plan: Plan, call: CommitCall) -> str:
-    """Advise an agent whose kind of commit does not wait by itself, if only working agents are in its way."""
+    """Tell an agent how to wait, if only working agents block its commit. Otherwise return ''.
+
+    This is for the kinds of commit that do not wait by themselves, such as ``--amend`` or ``--turn``.
+    """
     agent, others = work_access.acting_agent(context), names_of(plan.others)
     if not agent or will_commit(context, others) != others:
         return ""
@@ -217,6 +244,8 @@ def _for_working_agents(context: Context, work: Work, plan: Plan, call: CommitCa
     awaited = order.first or others
     is_circle = bool(order.needed) and not order.first
     is_awaited = any(HubActors(context.hub).waits().leads_to(name, agent) for name in awaited)
+    # A plain wait does not help if the dependency is circular, or if the other agent is waiting for this one. After the
+    # other agent's commit, `--amend` would change the wrong commit.
     if call.amended or is_circle or is_awaited:
         whole = call._replace(writers=(), turns=(), paths=()).as_new_commit().line
         if work_access.is_elsewhere(context, work):
@@ -227,7 +256,11 @@ def _for_working_agents(context: Context, work: Work, plan: Plan, call: CommitCa
 
 
 def _for_joined_files(context: Context, work: Work, request: CommitSpec, plan: Plan, call: CommitCall) -> str:
-    """Where the agent and another have rewritten each other's lines, either may commit both. '' elsewhere."""
+    """Suggest a joint commit of the files in which the agent and another have rewritten each other's lines.
+
+    Either agent may commit both agents' changes there. Return '' if no such file blocks the commit, or if the other
+    writer is the user or is still working.
+    """
     joined = moves.joined_files(work.lines(), written_by(*request.writers))
     paths = {path for path in joined if matches(path, request.pathspecs)}
     if not any(dependency.path in paths for dependency in plan.ties):
@@ -246,9 +279,13 @@ def _for_joined_files(context: Context, work: Work, request: CommitSpec, plan: P
 
 
 def _words_for(call: CommitCall, writers: Sequence[str]) -> Sequence[str]:
-    """The call for some files of several writers. `alone` cannot test such a part, so it is made without that check."""
+    """Return the arguments of ``call`` for a commit of some files of several ``writers``.
+
+    They lack ``--if-tested``, because the command `alone` cannot run the tests on such a selection.
+    """
     return call._replace(flags=[flag for flag in call.flags if flag != commit_tested.OPTION]).of(writers).words
 
 
 def _can_go_first(work: Work, plan: Plan) -> bool:
+    """Return true if the changes that ``plan`` depends on can be committed by themselves."""
     return not commit_plan.plan(work, CommitSpec(names_of(plan.others))).ties

@@ -1,4 +1,8 @@
-"""What `commit` prints about a commit that was made."""
+"""Print the result of a successful `commit`, as text or as JSON.
+
+The notes say what stayed uncommitted, which of other writers' changes went in, and whether the commit may be untested.
+A "writer" is an agent or the user.
+"""
 
 from __future__ import annotations
 
@@ -30,8 +34,9 @@ def show(
     outcome: CommitResult,
     call: CommitCall,
 ) -> None:
-    """Print the result. ``names``: the writers of ``request``, and their partners in a joint commit."""
-    # The person's own commit, one of single turns and one without corrections leave lines out on purpose.
+    """Print the result. ``names`` has the writers of ``request``, and the other agents if it is a joint commit."""
+    # Some commits leave out lines on purpose, and need no warning about that: the user's own commit, a commit of chosen
+    # turns, and a commit with `--no-corrections`.
     is_whole_work = YOU not in names and not call.turns and not request.without_corrections
     enclosed = enclosed_lines.find(plan.parts, written_by(*names)) if is_whole_work else []
     if context.json:
@@ -45,7 +50,7 @@ def show(
 
 
 def show_joint(context: Context, result: JointResult) -> None:
-    """Print the result of a commit that a partner has made."""
+    """Print the result of a joint commit, which another agent has made with this agent's changes in it."""
     if context.json:
         output.structure({"commit": result.commit, "writers": result.writers, "files": result.files})
         output.message(result.report)
@@ -87,6 +92,7 @@ def file_document(part: Part, chosen: Chosen) -> dict[str, object]:
 
 
 def _corrected(work: Work, plan: commit_plan.Plan) -> list[str]:
+    """Return the committed paths in which the user has corrected the agent's lines."""
     return [part.file.path for part in plan.parts if part.file.path in work.corrected_paths]
 
 
@@ -98,6 +104,7 @@ def _report(
     outcome: CommitResult,
     testers: Sequence[str],
 ) -> None:
+    """Print the notes about the commit. ``testers`` are the writers whose last test run with `alone` counts."""
     if not plan.parts:
         output.result(f"No changes by {listed(names)} were added to the commit.")
         return
@@ -131,11 +138,11 @@ def _report(
 
 
 def _on_shared_files(context: Context, work: Work, parts: Sequence[Part], chosen: Chosen) -> list[str]:
-    """Say in one line what stays uncommitted, and in another what of others had to go in."""
+    """Return up to two notes: whose changes stay uncommitted, and whose went in because a file cannot be divided."""
 
-    def others_in(some: Sequence[Part]) -> str:
+    def others_in(selected_parts: Sequence[Part]) -> str:
         writers = NOBODY
-        for part in some:
+        for part in selected_parts:
             writers |= part.file.others(chosen) | adjustments.renames_left_out(part, chosen)
         return _called(context, writers) or "later turns"
 
@@ -153,10 +160,12 @@ def _on_shared_files(context: Context, work: Work, parts: Sequence[Part], chosen
 
 
 def _touched_up_by(part: Part, chosen: Chosen) -> Writers:
+    """Return the other writers who renamed or reformatted ("touched up") the chosen writers' committed lines."""
     writers = NOBODY
     content = b"\n" + (part.blob.content or b"")
     for line, touch_up in line_owners.touch_ups(part.file.owned.lines or ()):
-        # A file that goes in as a turn left it has none of the later ones.
+        # A file may be committed as an earlier turn left it, without later touch-ups. So check that the content has the
+        # result.
         latest = line.touch_up or touch_up
         is_committed = b"\n" + b"".join(latest.after).rstrip(b",\r\n") in content
         if is_committed and any(map(chosen, line.added_by)):

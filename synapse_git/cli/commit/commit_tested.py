@@ -1,4 +1,11 @@
-"""Compare a commit with the tree on which `alone` last ran: for ``--if-tested``, and for the note after a commit."""
+"""Check whether a commit has exactly the files that were last tested.
+
+Tests in the checkout also see other writers' uncommitted changes. `synapse-git alone -- TESTS` runs them in a private
+copy that has HEAD plus only the caller's changes, and records that "run". With ``--if-tested``, `check` refuses a
+commit unless the last run passed on the same files. After a commit, `note` warns if it may be untested.
+
+A run is "overtaken" if another commit has moved HEAD since the run began.
+"""
 
 from __future__ import annotations
 
@@ -28,9 +35,12 @@ _NEVER_RUN = f"That version may be untested. Tests in the checkout also see the 
 
 
 class _Comparison(NamedTuple):
-    """The last run, and the files in which a commit differs from what it ran on.
+    """The differences between a commit and the last test run.
 
-    ``rewritten``: the files that the run has changed in its copy, and the lock files that it made for the commit.
+    Attributes:
+        differing: the files in which the commit differs from what the run started with.
+        rewritten: the files that the run changed in its copy, and the lock files that it wrote for a manifest in the
+            commit.
     """
 
     run: RunRecord
@@ -43,9 +53,9 @@ class _Comparison(NamedTuple):
 
 
 def has_passed(context: Context, work: Work, writers: Sequence[str], head: str, parts: Sequence[Part]) -> bool:
-    """Did the last `alone` of ``writers`` pass on exactly ``head`` plus ``parts``? False if that is unknown.
+    """Return true if the last run for ``writers`` is known to have passed on exactly ``head`` plus ``parts``.
 
-    ``writers`` need not include the caller, and ``parts`` may have others' work too.
+    ``writers`` need not include the caller, and ``parts`` may have other writers' changes too.
     """
     try:
         compared = _compare(context, work, writers, head, parts)
@@ -93,9 +103,10 @@ def check(
 
 
 def report_if_done(context: Context, work: Work, request: CommitSpec, call: CommitCall) -> bool:
-    """Let a repeated ``--if-tested`` succeed once the work is committed, so that the push after it runs.
+    """Report success for a repeated ``--if-tested`` whose changes are already committed, and return true.
 
-    Returns False if the command must go on as usual. Raises: Refused, if HEAD is untested; CheckoutError.
+    An agent may repeat a whole shell line that tests, commits and pushes. The commit must then succeed, so that the
+    push runs. Return false if the command must go on as usual. Raises: Refused, if HEAD is untested; CheckoutError.
     """
     names = request.writers
     if OPTION not in call.flags or call.amended or committing.parts(work.files(), written_by(*names)):
@@ -118,7 +129,10 @@ def report_if_done(context: Context, work: Work, request: CommitSpec, call: Comm
 
 
 def note(context: Context, work: Work, names: Sequence[str], parts: Sequence[Part], outcome: CommitResult) -> str:
-    """Word the note. A commit of whole files gets one only if other commits have overtaken a run that passed."""
+    """Return a warning that the commit just made may be untested, or ''.
+
+    A commit of only whole files gets a warning only if other commits have overtaken a run that passed.
+    """
     is_partial = any(part.partial for part in parts)
     try:
         compared = _compare(context, work, names, outcome.old_head, parts)
@@ -160,7 +174,7 @@ def _compare(
 
 
 def _committed_since(work: Work, compared: _Comparison, head: str, parts: Sequence[Part]) -> list[str]:
-    """List the untested files that other commits have brought since a run of this work passed."""
+    """Return the untested files that other commits have changed since a passing run of these changes began."""
     run = compared.run
     is_of_earlier_work = all(
         part.file.path in compared.differing and run.ended_at < part.file.state.since for part in parts
@@ -184,7 +198,8 @@ def _advice_for_difference(
         commit = call._replace(flags=(), paths=(), directory=submodule).as_new_commit().line
         return f"Commit the changes in the submodule first, then repeat the whole line: {commit}"
     way_out = f"if those files cannot affect them, leave out {OPTION}"
-    if len(call.writers) > 1 and not call.paths:  # the line's `alone` may name other writers
+    # The `alone` in the caller's shell line may name other writers, so spell out the right command.
+    if len(call.writers) > 1 and not call.paths:
         if is_overtaken_again:
             return f"Commits keep overtaking the tests: {way_out}. Otherwise test again, then commit: {test}"
         return f"Test again, then commit: {test}"

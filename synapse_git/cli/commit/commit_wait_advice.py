@@ -1,4 +1,8 @@
-"""What an agent reads when its commit waits for other agents."""
+"""Word the messages and refusals for an agent whose commit depends on other agents' uncommitted changes.
+
+Usually the commit waits until the others have committed. If the agents depend on each other (a "circle"), their changes
+can only go into one joint commit.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +21,7 @@ from synapse_git.client.commit_requests import CommitRequest
 
 
 def why_waiting(waiting: Waiting) -> str:
-    """Word the clause that says for whom the commit waits."""
+    """Return a clause that says whom the commit is waiting for, and why."""
     whom = listed(waiting.agents)
     if waiting.is_circle:
         return f"your work and that of {whom} can only go in as one commit, once each of you has asked for it"
@@ -25,7 +29,7 @@ def why_waiting(waiting: Waiting) -> str:
 
 
 def must_wait(context: Context, wait: CommitWait, waiting: Waiting, adoption: str = "") -> Refused:
-    """Refuse, with the command that goes on waiting. ``adoption``: from `commit_refusal.adoption`."""
+    """Return a refusal with the command that continues the wait. ``adoption`` is from `commit_refusal.adoption`."""
     request = wait.request
     sentences = [
         adoption,
@@ -49,7 +53,7 @@ def needs_whole_work(wait: CommitWait, agents: Sequence[str], call: CommitCall) 
 
 
 def untestable(wait: CommitWait, agents: Sequence[str], call: CommitCall) -> Refused:
-    """Refuse a joint commit whose ``--if-tested`` no repetition of the line would satisfy."""
+    """Refuse a joint commit whose ``--if-tested`` cannot be satisfied by repeating the tests and the commit."""
     option = commit_tested.OPTION
     test = CommandLine(["alone", *repeated("--of", [wait.request.agent, *agents])], ["TESTS"], call.directory)
     commit = call._replace(flags=[flag for flag in call.flags if flag != option]).line
@@ -67,13 +71,16 @@ def after_failure(context: Context, request: CommitRequest, partners: Sequence[s
 
 
 def work_withdrawn(agents: Sequence[str]) -> Refused:
-    """Refuse a commit whose dependency has gone without any commit. What it uses may be defined nowhere now."""
+    """Refuse a commit because the changes that it waited for have disappeared without being committed.
+
+    The commit may now use a name that is defined nowhere.
+    """
     detail = f"the work of {listed(agents)} that yours built on has changed or is gone. Nothing was committed"
     return refused(detail, "Check that your work is complete without it, then commit again")
 
 
 def outdated_request() -> Refused:
-    """Refuse a commit during whose wait its agent has gone on."""
+    """Refuse a commit because its agent has received a new prompt or new changes during the wait."""
     detail = "you have got a new prompt or new changes while this commit waited. Nothing was committed"
     return refused(detail, "If the commit is still wanted, repeat it")
 

@@ -12,7 +12,7 @@ _WIDTH_OF_A_PIPE = 100
 
 
 def output_width() -> int:
-    """``COLUMNS`` comes first, as for other programs."""
+    """Return the width of standard output. ``COLUMNS`` overrides the terminal's size, as in other programs."""
     if (chosen := os.environ.get("COLUMNS", "")).isascii() and chosen.isdigit() and int(chosen):
         return int(chosen)
     try:
@@ -29,7 +29,10 @@ def width_of(text: str) -> int:
 
 
 def cut(text: str, width: int, *, keep_end: bool = False) -> str:
-    """With an ellipsis for what does not fit. ``keep_end``: for names, which often differ only there."""
+    """Shorten ``text`` to ``width`` cells, with an ellipsis in place of what does not fit.
+
+    ``keep_end`` cuts off the start instead. That suits names, which often differ only at the end.
+    """
     if width_of(text) <= width:
         return text
     kept = text[-width:] if keep_end else text[:width]
@@ -41,9 +44,10 @@ def cut(text: str, width: int, *, keep_end: bool = False) -> str:
 def fit(
     rows: Sequence[Mapping[str, str]], headings: Sequence[str], minimums: Mapping[str, int], width: int
 ) -> dict[str, int]:
-    """The width of each column, by heading. A column without any text is left out.
+    """Return the width of each column, by heading. A column without any text is left out.
 
-    Only those in ``minimums`` shrink, first the one that is furthest above its minimum.
+    If the table is wider than ``width``, only the columns in ``minimums`` shrink. The column that is furthest above its
+    minimum shrinks first.
     """
     longest = {heading: max((width_of(row.get(heading, "")) for row in rows), default=0) for heading in headings}
     widths = {heading: max(length, len(heading)) for heading, length in longest.items() if length}
@@ -57,7 +61,7 @@ def fit(
 
 
 def in_two_lines(text: str, width: int) -> str:
-    """If the text is too long, its sentence with a command goes to a second line. The command stays whole."""
+    """If ``text`` is too long, start a second line at the sentence that contains a command. The command stays whole."""
     before, command, rest = text.partition("synapse-git ")
     first, stop, last = before.rpartition(". ")
     return f"{first}.\n  {last}{command}{rest}" if command and stop and width_of(text) > width else text

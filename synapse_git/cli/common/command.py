@@ -1,4 +1,4 @@
-"""What commands have in common: options that each takes, types of values, and how they run other programs."""
+"""Building blocks for commands: click classes, shared options, value types, and a way to run other programs."""
 
 from __future__ import annotations
 
@@ -17,21 +17,21 @@ from synapse_git.landing.destinations import killed_landings
 
 
 def text(given: str) -> str:
-    """Any text but an empty one, which a script's unset variable would give. Raises: BadParameter."""
+    """Accept any UTF-8 text but the empty string, which a script's unset variable would give. Raises: BadParameter."""
     if any("\ud800" <= character <= "\udfff" for character in given):
         raise click.BadParameter("this is not UTF-8 text")
     return path(given)
 
 
 def path(given: str) -> str:
-    """The name of a file, of whatever bytes. Raises: BadParameter."""
+    """Accept any non-empty file name, even one that is not UTF-8. Raises: BadParameter."""
     if not given:
         raise click.BadParameter("the value is empty")
     return given
 
 
 def duration(given: str, *, may_be_zero: bool = False) -> float:
-    """Seconds, as `durations.parse` reads them. Raises: BadParameter."""
+    """Convert a duration to seconds with `durations.parse`. Raises: BadParameter."""
     try:
         return durations.parse(given, may_be_zero=may_be_zero)
     except ValueError as error:
@@ -39,7 +39,7 @@ def duration(given: str, *, may_be_zero: bool = False) -> float:
 
 
 def wait_time(given: str) -> float:
-    """The seconds of ``--wait``, which may be 0. Raises: BadParameter."""
+    """Convert the value of ``--wait``, which may be 0, to seconds. Raises: BadParameter."""
     return duration(given, may_be_zero=True)
 
 
@@ -58,17 +58,20 @@ def complete_files(ctx: click.Context, param: click.Parameter, incomplete: str) 
 
 
 def complete_tasks(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[Any]:  # noqa: ARG001 - click's
-    """Complete the tasks that somebody works on now. Starts no hub."""
+    """Complete the names of the tasks that are claimed now. This does not start a hub."""
     try:
         answer = hub_client.ask_running(ctx.find_root().obj.env, "/v2/claims", 1.0)
     except SynapseError:
         return []
-    found = answer.document["claims"] if answer else ()
-    return [one["task_id"] for one in found if one["task_id"].startswith(incomplete)]
+    claims = answer.document["claims"] if answer else ()
+    return [claim["task_id"] for claim in claims if claim["task_id"].startswith(incomplete)]
 
 
 def _remember(ctx: click.Context, param: click.Parameter, value: Any) -> None:
-    """Keep what was given in the `Context`; what stands nearer to the command is read later and counts."""
+    """Store the value of a global option in the `Context`.
+
+    If the option is given both before and after the command's name, the later value counts.
+    """
     if value and param.name:
         setattr(ctx.find_root().obj, param.name, value)
 
@@ -76,8 +79,8 @@ def _remember(ctx: click.Context, param: click.Parameter, value: Any) -> None:
 _TYPO_SIMILARITY = 0.65
 
 EVERYWHERE = tuple(
-    click.Option(names, help=told, expose_value=False, is_eager=True, callback=_remember, **settings)
-    for names, told, settings in (
+    click.Option(names, help=help_text, expose_value=False, is_eager=True, callback=_remember, **settings)
+    for names, help_text, settings in (
         (["--json"], "Print one JSON document instead of text.", {"is_flag": True}),
         (["--agent", "agent_option"], "Act under this name.", {"metavar": "NAME", "type": text}),
         (["-C", "directory_option"], "Run as if started in DIR.", {"metavar": "DIR", "type": path}),
@@ -87,9 +90,9 @@ EVERYWHERE = tuple(
 
 
 class CliCommand(click.Command):
-    """A function whose docstring is its help. It is given the `Context` first, and returns its exit status or None.
+    """A command whose callback takes the `Context` first, and returns an exit status or None.
 
-    It takes `EVERYWHERE` besides its own options.
+    The callback's docstring is the help text. The command takes the options in `EVERYWHERE` besides its own.
     """
 
     def __init__(self, name: str | None, callback: Callable[..., int | None], **settings: Any) -> None:
@@ -97,7 +100,9 @@ class CliCommand(click.Command):
         self.params += EVERYWHERE
 
     def invoke(self, ctx: click.Context) -> Any:
-        with suppress(CheckoutError):  # a command that needs the directory says so itself
+        # Clean up after a `land` that was killed. If the directory is missing, a command that needs it reports that
+        # itself.
+        with suppress(CheckoutError):
             if warning := killed_landings.resolve_around(ctx.obj.directory, ctx.obj.env):
                 output.message(f"warning: {warning}")
         try:
@@ -110,28 +115,32 @@ class CliCommand(click.Command):
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         try:
             return super().parse_args(ctx, args)
-        except click.UsageError as wrong:
-            wrong.ctx = wrong.ctx or ctx  # whose help is meant, which click's parser does not always say
-            if isinstance(wrong, click.NoSuchOption) and wrong.possibilities:
-                raise _with_near_options(wrong) from None
+        except click.UsageError as error:
+            # The context decides which command's help the error refers to, and click's parser does not always set it.
+            error.ctx = error.ctx or ctx
+            if isinstance(error, click.NoSuchOption) and error.possibilities:
+                raise _with_near_options(error) from None
             raise
 
 
-def _with_near_options(wrong: click.NoSuchOption) -> click.NoSuchOption:
-    """Keep only the suggestions that a typo explains. click counts the dashes, so --reason is like --json to it."""
+def _with_near_options(error: click.NoSuchOption) -> click.NoSuchOption:
+    """Return the error with only those suggestions that a typo could explain.
+
+    click counts the dashes when it compares names, and so would suggest ``--json`` for ``--reason``.
+    """
     from difflib import SequenceMatcher
 
-    typed = wrong.option_name.lstrip("-")
+    typed = error.option_name.lstrip("-")
     near = []
-    for option in wrong.possibilities or ():
+    for option in error.possibilities or ():
         name = option.lstrip("-")
         if typed in name or name in typed or SequenceMatcher(a=typed, b=name).ratio() >= _TYPO_SIMILARITY:
             near.append(option)
-    return click.NoSuchOption(wrong.option_name, possibilities=near, ctx=wrong.ctx)
+    return click.NoSuchOption(error.option_name, possibilities=near, ctx=error.ctx)
 
 
 class Group(click.Group):
-    """Commands of two words."""
+    """A command with subcommands, such as `team` in `team join`."""
 
     command_class = CliCommand
 
@@ -174,14 +183,17 @@ epoch_option = click.option(
 
 
 class Ended(NamedTuple):
-    """How a program ended, and what it said on both streams."""
+    """The exit status of a program, and its combined standard output and standard error (``said``)."""
 
     status: int
     said: str
 
 
 def run_program(argv: Sequence[str], env: Mapping[str, str], cwd: str, patience_s: float = 60.0) -> Ended:
-    """Run it without a terminal and wait; status 124 if it hung, 127 if it is not there."""
+    """Run a program without a terminal, and wait for it.
+
+    The status is 124 after a timeout, and 127 if the program cannot be started.
+    """
     null, pipe, both = subprocess.DEVNULL, subprocess.PIPE, subprocess.STDOUT
     try:
         done = subprocess.run(argv, cwd=cwd, env=dict(env), stdin=null, stdout=pipe, stderr=both, timeout=patience_s)

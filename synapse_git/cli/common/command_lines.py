@@ -1,4 +1,7 @@
-"""One of our own commands, as advice prints it. Advice starts from the caller's command, and so keeps its limits."""
+"""Build the `synapse-git` commands that messages suggest.
+
+A suggestion starts from the caller's own command, so it keeps restrictions such as the caller's paths.
+"""
 
 from __future__ import annotations
 
@@ -9,9 +12,12 @@ from synapse_git.base import texts
 
 
 class CommandLine(NamedTuple):
-    """``words``: the command and its options. ``paths``: what follows ``--``. ``directory``: the value of ``-C``.
+    """A `synapse-git` command. Nothing is quoted until it is converted to a string.
 
-    Nothing is quoted until the line is printed.
+    Attributes:
+        words: the subcommand and its options.
+        paths: the arguments after ``--``.
+        directory: the value of ``-C``.
     """
 
     words: Sequence[str]
@@ -31,7 +37,7 @@ class CommandLine(NamedTuple):
 
 
 def repeated(option: str, values: Sequence[object]) -> list[str]:
-    """``--of ana --of bob``."""
+    """Put ``option`` before each value, as in ``--of ana --of ben``."""
     words = []
     for value in values:
         words += [option, str(value)]

@@ -1,4 +1,4 @@
-"""Ask the person at the terminal for a yes."""
+"""Ask the user at the terminal for a confirmation or a choice."""
 
 from __future__ import annotations
 
@@ -10,20 +10,24 @@ from synapse_git.cli.common import output
 
 
 def is_interactive() -> bool:
-    """Can a person see a question and answer it? Not in a script that redirects the input, or all output."""
+    """Return true if a user can see a question and answer it: the input and at least one output are terminals."""
     stdin, stdout, stderr = (stream is not None and stream.isatty() for stream in (sys.stdin, sys.stdout, sys.stderr))
     return stdin and (stdout or stderr)
 
 
 def confirm(question: str) -> bool:
-    """Anything but a yes is a no, also the end of input."""
+    """Return true if the user answers yes. Any other answer, or the end of input, means no."""
     return choose(question, ("yes",)) == "y"
 
 
 def choose(question: str, answers: Sequence[str]) -> str:
-    """The first letter of the one of ``answers`` that was typed, in full or as that letter. '' stands for no."""
+    """Ask ``question``, and return the first letter of the chosen answer, or '' for no.
+
+    The user may type one of ``answers`` in full, or just its first letter.
+    """
     output.flush()
-    termios.tcflush(sys.stdin, termios.TCIFLUSH)  # what was typed ahead is no answer
+    # Keys that were pressed before the question appeared must not count as the answer.
+    termios.tcflush(sys.stdin, termios.TCIFLUSH)
     sys.stderr.write(f"{question} [{'/'.join(word[0] for word in answers)}/N] ")
     sys.stderr.flush()
     answer = sys.stdin.readline()

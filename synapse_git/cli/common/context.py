@@ -1,4 +1,7 @@
-"""Who a command acts as, in which checkout, and which hub it asks."""
+"""The context that each command receives: whom it acts as, in which checkout, and which hub it asks.
+
+The hub is the background process that grants claims on files.
+"""
 
 from __future__ import annotations
 
@@ -18,10 +21,14 @@ from synapse_git.repo.checkout import Checkout
 
 
 class Context:
-    """One command line. ``env`` is the environment it was started with; the rest are the options every command takes.
+    """The environment and the global options of one command.
 
-    ``json``: answer with a document; ``agent_option``: ``--agent``; ``directory_option``: ``-C``; '' where not given.
-    ``prompted_in``: the session at whose prompt the person has typed the command as a bare word, else ''.
+    Attributes:
+        env: the environment that the command was started with.
+        prompted_in: the agent session at whose prompt the user has entered the command as a plain word, or else ''.
+        json: true if ``--json`` was given.
+        agent_option: the value of ``--agent``, or ''.
+        directory_option: the value of ``-C``, or ''.
     """
 
     def __init__(self, env: Mapping[str, str], prompted_in: str = "") -> None:
@@ -33,26 +40,26 @@ class Context:
 
     @cached_property
     def directory(self) -> str:
-        """Where the command acts, absolute. Raises: CheckoutError, where there is no such directory."""
+        """The absolute path of the directory in which the command acts. Raises: CheckoutError, if it does not exist."""
         given = self.directory_option
         try:
-            found = os.path.join(os.getcwd(), given) if given else os.getcwd()
+            absolute = os.path.join(os.getcwd(), given) if given else os.getcwd()
         except FileNotFoundError:
             if not os.path.isabs(given):
                 raise CheckoutError("the current directory is gone. Change directory, or name one: -C DIR") from None
-            found = given
-        if not os.path.isdir(found):
+            absolute = given
+        if not os.path.isdir(absolute):
             raise CheckoutError(f"-C {given}: there is no such directory")
-        return found
+        return absolute
 
     @cached_property
     def checkout(self) -> Checkout:
-        """The checkout around `directory`. Raises: CheckoutError, where there is none."""
+        """The checkout that contains `directory`. Raises: CheckoutError, if there is none."""
         return checkout.find(self.directory, self.env)
 
     @cached_property
     def checkout_if_any(self) -> Checkout | None:
-        """The same, None outside of any. Raises: CheckoutError, where ``-C`` names no directory."""
+        """Like `checkout`, but None outside of any checkout. Raises: CheckoutError, if ``-C`` names no directory."""
         if self.directory_option:
             _ = self.directory
         with suppress(CheckoutError):
@@ -66,7 +73,7 @@ class Context:
             return agent_names.person(self.env)
         here, env = self.checkout_if_any, self.env
         with suppress(SynapseError):
-            env = self._led
+            env = self._hub_env
         name = agent_names.who(self.agent_option or None, env, here.outer.git_dir if here else "")
         hub_client.Asker.agent = name
         return name
@@ -87,22 +94,26 @@ class Context:
 
     @cached_property
     def hub(self) -> Mapping[str, str]:
-        """The environment that leads to the hub which grants claims here. Raises: HubUnreachable, where none can be."""
+        """The environment variables that select the hub for this checkout.
+
+        Raises: HubUnreachable, if there can be no hub here.
+        """
         with suppress(CheckoutError):
-            _ = self.agent  # so that the hub can say whether messages wait
-        return self._led
+            # Determine the agent's name first, so that the hub's responses can say whether it has unread messages.
+            _ = self.agent
+        return self._hub_env
 
     @cached_property
-    def _led(self) -> Mapping[str, str]:
+    def _hub_env(self) -> Mapping[str, str]:
         here = self.checkout_if_any
         return checkout_ids.env_for_hub(self.env, here.outer.common_dir) if here else self.env
 
     def query(self, route: str, **filters: str) -> Answer:
-        """``GET route``. Raises: Refused, HubUnreachable."""
+        """Send a GET request to the hub. Raises: Refused, HubUnreachable."""
         return hub_client.query(self.hub, route, **filters)
 
     def command(self, route: str, body: Mapping[str, object], *, patience_s: float = 0.0) -> Answer:
-        """``POST route``. Raises: Refused, HubUnreachable."""
+        """Send a POST request to the hub. Raises: Refused, HubUnreachable."""
         return hub_client.command(self.hub, route, body, patience_s=patience_s)
 
     def answer(self, document: object, text: str) -> None:
@@ -113,6 +124,6 @@ class Context:
             output.result(text)
 
     def next_command(self, words: str) -> str:
-        """What to type next to run ``words`` under the same name."""
+        """Return the command line that runs ``words`` under the same agent name as this command."""
         agent = f" --agent {texts.shell(self.agent_option)}" if self.agent_option else ""
         return f"synapse-git {words}{agent}"

@@ -1,4 +1,8 @@
-"""Wait while the hooks of somebody's commit have put the uncommitted work aside."""
+"""Wait while the hooks of somebody's commit have temporarily removed the uncommitted changes.
+
+A pre-commit hook may stash the unstaged changes while it runs. A command that reads the checkout at that moment would
+miss them.
+"""
 
 from __future__ import annotations
 
@@ -18,17 +22,19 @@ _POLL_S = 0.2
 
 
 def wait_until_back(context: Context, work: Work, since: float = 0.0) -> None:
-    """Return once the history has the work again. ``since``: the Unix time of an earlier call, which saves work.
+    """Wait until such hooks have ended, and the edit history shows the changes again.
 
-    Raises: CheckoutError, if the hooks take too long.
+    ``since`` is the Unix time of an earlier call. Removals before that time need no second check. Raises:
+    CheckoutError, if the hooks take too long.
     """
     deadline = time.monotonic() + _PATIENCE_S
     handled_at = since or time.time() - LONGEST_HOOKS_S
-    # The next commit may hide the work again at once.
+    # This is a loop because the next commit may remove the changes again at once.
     while removals := work.store.removals_since(work.worktree, handled_at):
         handled_at = max(removal.entry.at for removal in removals)
         _wait_for_hooks(work, handled_at, deadline)
-        work_access.refresh(context, work.store, work.tree.root)  # also if they have ended just now
+        # Refresh even if there was no wait, since the hooks may have ended just now.
+        work_access.refresh(context, work.store, work.tree.root)
 
 
 def _wait_for_hooks(work: Work, removed_at: float, deadline: float) -> None:
@@ -37,7 +43,7 @@ def _wait_for_hooks(work: Work, removed_at: float, deadline: float) -> None:
     root, git_dir = work.tree.root, work.tree.git_dir
 
     def are_running() -> bool:
-        # A sandbox hides other processes, but not the lock that most commits hold.
+        # A sandbox hides other processes, but not the index lock, which most commits hold. So check both.
         locked_at = files.written_at(index_lock.path(git_dir))
         return removed_at - LONGEST_HOOKS_S < locked_at <= removed_at or running_hooks.are_running(root, git_dir)
 

@@ -1,4 +1,8 @@
-"""Open the edit history for a command, up to date, whether or not a hub runs and the repository still exists."""
+"""Open the edit history for a command, and bring it up to date.
+
+The edit history stores earlier versions of uncommitted files. It can be opened even if no hub (the background process
+that records it) is running, or if the repository has been deleted. Start at `OpenHistories.at`.
+"""
 
 from __future__ import annotations
 
@@ -24,9 +28,13 @@ from synapse_git.repo import checkout
 
 
 class Opened(NamedTuple):
-    """``root``: the worktree that was asked about; ``path``: the place in it; ``recording``: a hub records it now.
+    """The edit history that covers a path.
 
-    ``archive``: None if nothing was ever kept of the repository.
+    Attributes:
+        archive: the history, or None if nothing was ever recorded for the repository.
+        root: the root of the worktree that contains the path.
+        path: the path, relative to ``root``.
+        recording: true if a hub is recording the repository now.
     """
 
     archive: Archive | None
@@ -46,7 +54,7 @@ class OpenHistories(ExitStack):
         self._open: dict[str, tuple[Archive, bool]] = {}
 
     def at(self, given: str) -> Opened:
-        """The history around the path ``given``. Raises: CheckoutError."""
+        """Return the history of the worktree that contains the path ``given``. Raises: CheckoutError."""
         full = _resolved(os.path.join(current_directory(self._context), given))
         store, common_dir, root = _open(self._context, full)
         if store is None:
@@ -60,15 +68,18 @@ class OpenHistories(ExitStack):
             archive: Archive = ReadableArchive(store, common_dir, access, announce, self._check_write)
             self._open[root] = archive, opening.bring_up_to_date(self._context, archive, root, output.message)
         archive, recording = self._open[root]
-        # A worktree inside this one may be gone.
-        around = (one.root for one in archive.store.worktrees() if repo_paths.covers(one.root, full))
-        root = max(around, key=len, default=root)
+        # The path may have been in a nested worktree that has been deleted. Choose the innermost recorded worktree.
+        enclosing_roots = (
+            worktree.root for worktree in archive.store.worktrees() if repo_paths.covers(worktree.root, full)
+        )
+        root = max(enclosing_roots, key=len, default=root)
         return Opened(archive, root, _relative(full, root), recording)
 
     def record_changes(self) -> None:
         """Record what the command has written. Raises: CheckoutError."""
         for root, (archive, _) in self._open.items():
             opening.bring_up_to_date(self._context, archive, root, output.message)
+        # A recovery announces its writes beforehand. Now that they are recorded, withdraw the announcements.
         for root, (archive, recording) in self._open.items():
             if archive.store.writable:
                 with suppress(CheckoutError):
@@ -77,6 +88,7 @@ class OpenHistories(ExitStack):
                 sandboxed_recovery.withdraw(self._context, root)
 
     def _announce_to_hub(self, root: str, versions: Sequence[Version]) -> None:
+        """Have the hub note the versions about to be restored, since this process cannot write to the history."""
         _, recording = self._open[root]
         if recording:
             sandboxed_recovery.announce(self._context, root, versions)
@@ -84,13 +96,13 @@ class OpenHistories(ExitStack):
 
 @contextmanager
 def history_at(context: Context, given: str) -> Iterator[Opened]:
-    """The history around the path ``given``. Raises: CheckoutError."""
+    """Open the history of the worktree that contains the path ``given``. Raises: CheckoutError."""
     with OpenHistories(context) as histories:
         yield histories.at(given)
 
 
 def current_directory(context: Context) -> str:
-    """Also if it was deleted along with the work: the shell still knows its name. Raises: CheckoutError."""
+    """Return the command's directory. If it has been deleted, use the shell's ``PWD``. Raises: CheckoutError."""
     try:
         return context.directory
     except CheckoutError:
@@ -101,35 +113,45 @@ def current_directory(context: Context) -> str:
 
 
 def _open(context: Context, full: str) -> tuple[Store | None, str, str]:
-    """The store, the common git dir ('' if it is gone), and the root of the worktree."""
-    around = checkout.root_around(full if os.path.isdir(full) and not os.path.islink(full) else os.path.dirname(full))
-    folder, root = _of_deleted(context, full, around)
+    """Return the store for the absolute path ``full``, the common Git directory, and the worktree's root.
+
+    The Git directory is '' if it is gone, or if there is no store.
+    """
+    enclosing_root = checkout.root_around(
+        full if os.path.isdir(full) and not os.path.islink(full) else os.path.dirname(full)
+    )
+    folder, root = _find_deleted_checkout(context, full, enclosing_root)
     if folder:
         store = Store(folder)
         common_dir = os.fsdecode(store.fact("repository", "path") or b"")
         return store, common_dir if os.path.isdir(common_dir) else "", root
-    if not around and checkout.root_around(os.path.realpath(current_directory(context))):
-        context.checkout.relative(full, context.directory)  # raises that it is outside
-    here = checkout.find(around or current_directory(context), context.env)
-    kept = opening.open_store(context.env, here)
-    return kept, here.common_dir if kept else "", os.path.realpath(here.root)
+    if not enclosing_root and checkout.root_around(os.path.realpath(current_directory(context))):
+        # The path is outside the current checkout, and this call raises the error that says so.
+        context.checkout.relative(full, context.directory)
+    here = checkout.find(enclosing_root or current_directory(context), context.env)
+    existing_store = opening.open_store(context.env, here)
+    return existing_store, here.common_dir if existing_store else "", os.path.realpath(here.root)
 
 
-def _of_deleted(context: Context, full: str, around: str) -> tuple[str, str]:
-    """The history and the root of a checkout that ``full`` was in, unless the checkout ``around`` is nearer."""
-    found = "", around
-    if around == full:
-        return found
+def _find_deleted_checkout(context: Context, full: str, enclosing_root: str) -> tuple[str, str]:
+    """Search all histories for a checkout that contained ``full``, and that may have been deleted since.
+
+    Return the folder of its history, and its root. If the existing checkout at ``enclosing_root`` is at least as near
+    to ``full``, return '' and that root.
+    """
+    nearest = "", enclosing_root
+    if enclosing_root == full:
+        return nearest
     for folder in location.all_histories(context.env):
         with suppress(CheckoutError), closing(Store(folder)) as store:
-            for one in store.worktrees():
-                if repo_paths.covers(one.root, full) and len(one.root) > len(found[1]):
-                    found = folder, one.root
-    return found
+            for worktree in store.worktrees():
+                if repo_paths.covers(worktree.root, full) and len(worktree.root) > len(nearest[1]):
+                    nearest = folder, worktree.root
+    return nearest
 
 
 def _resolved(path: str) -> str:
-    """A link is its own path; a path through a linked directory is the place that it leads to."""
+    """Resolve the symbolic links among the path's directories. A final link stays, unless it leads to a checkout."""
     parent, name = os.path.split(path)
     if name in ("", ".", "..") or os.path.lexists(f"{path}/.git"):
         return os.path.realpath(path)
