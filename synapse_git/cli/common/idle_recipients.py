@@ -9,6 +9,6 @@ from synapse_git.client.hub_actors import HubActors
 
 
 def mention(context: Context, recipient: str) -> None:
-    """Say on standard error if ``recipient`` is idle. That is known only of this machine's agents with hooks."""
+    """Print a note if ``recipient`` is idle. That is known only for agents on this machine that have hooks."""
     if HubActors(context.hub).is_idle(recipient):
         output.message(f"note: {texts.safe(recipient)} is idle, and reads this at its next prompt")

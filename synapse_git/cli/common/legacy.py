@@ -30,7 +30,7 @@ checkpoint_file_option = click.option(
 
 
 def checkpoint_file(context: Context, name: str) -> bytes:
-    """The content of the file ``name``, which may be a pipe, or of standard input. Raises: UsageError."""
+    """Read the file ``name``, which may be a pipe, or ``-`` for standard input. Raises: UsageError."""
     try:
         if name == "-":
             content = sys.stdin.buffer.read(MAX_BODY_BYTES + 1)
@@ -55,14 +55,14 @@ all_option = click.option(
 
 
 def unread_letters(context: Context, sender: str) -> tuple[list[dict[str, Any]], float]:
-    """What ``sender`` ('' for anybody) sent and nobody has acknowledged, and the hub's time."""
-    found: list[dict[str, Any]] = []
+    """Return the unacknowledged messages from ``sender`` ('' for anybody), and the hub's current time."""
+    letters: list[dict[str, Any]] = []
     while True:
-        since = str(found[-1]["seq"]) if found else ""
+        since = str(letters[-1]["seq"]) if letters else ""
         page = context.query("/v2/letters", sender=sender, since_seq=since).document
         if not page["letters"]:
-            return found, page["now"]
-        found += page["letters"]
+            return letters, page["now"]
+        letters += page["letters"]
 
 
 # ---- resource withdraw, hub metrics ----
@@ -104,17 +104,17 @@ _git-synapse() { _synapse_git_completion }""",
     "fish": """
 complete --no-files --command git-synapse --arguments "(_synapse_git_completion)";""",
 }
-"""For each shell, what makes it complete ``git-synapse`` too. Git's own completion finds the function by its name."""
+"""For each shell, the script that completes ``git-synapse`` too. Git's completion finds the function by its name."""
 
 
 # ---- status --json ----
 
 
 def worktree_keys(worktree: Mapping[str, Any], env: Mapping[str, str]) -> dict[str, Any]:
-    """Two more keys for a worktree of ``status --json``.
+    """Return two legacy keys for a worktree in ``status --json``.
 
-    ``silenced``: coding agent → the setting that keeps its installed hooks from running.
-    ``unguarded``: the submodules without Git hooks, in a worktree that has them.
+    ``silenced`` maps each coding agent whose installed hooks do not run to the setting that turns them off.
+    ``unguarded`` lists the submodules that lack our Git hooks, if the worktree itself has them.
     """
     from synapse_hooks.agents.install import run_verb  # slow to import, and only `status` needs it
 
@@ -122,8 +122,8 @@ def worktree_keys(worktree: Mapping[str, Any], env: Mapping[str, str]) -> dict[s
     guarded = worktree_setup.GUARD in worktree["layers"]
     silenced = {}
     if guarded or worktree["displaced"]:
-        found = [one for place in ("checkout", "user") for one in run_verb("status", (), place, root, env)]
-        silenced = {one["name"]: one["detail"] for one in found if one["state"] == "off"}
+        reports = [report for scope in ("checkout", "user") for report in run_verb("status", (), scope, root, env)]
+        silenced = {report["name"]: report["detail"] for report in reports if report["state"] == "off"}
     submodules = worktree_setup.submodules([root], env) if guarded else []
-    unguarded = [os.path.relpath(one, root) for one in submodules if not worktree_setup.hooks(one, env).active]
+    unguarded = [os.path.relpath(module, root) for module in submodules if not worktree_setup.hooks(module, env).active]
     return {"silenced": silenced, "unguarded": repo_paths.paths_to_wire(unguarded)}

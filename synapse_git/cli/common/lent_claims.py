@@ -1,4 +1,9 @@
-"""The claim commands of a session inside a `run`. It has its own name, but uses the run's claim."""
+"""Let an agent that was started by `synapse-git run` use the claims of that run.
+
+`run` claims files for a task while a command runs, and that command may start a coding agent. The agent's session has a
+different name, so the run's claim would block it. Instead the claim is "lent" to the session: its claim commands act
+under the name of the claim's holder.
+"""
 
 from __future__ import annotations
 
@@ -13,17 +18,25 @@ from synapse_git.client.claim_document import Claim
 
 
 def act_for_task(context: Context, task: str) -> None:
-    """If ``task`` is lent to the caller, go on as its holder. '' stands for the task of the enclosing run."""
+    """If the claim on ``task`` is lent to the caller, make the command act as that claim's holder.
+
+    An empty ``task`` means the task of the enclosing run.
+    """
     session = agent_names.record_of(context.agent, context.hub)
     task = task or context.env.get("SYNAPSE_TASK", session.task)
-    for claim in _lent(context):
+    for claim in _lent_claims(context):
         if claim["task_id"] == task:
             _act_as_holder(context, claim)
             return
 
 
 class ClaimRequest(NamedTuple):
-    """What `claim` asks for. ``paths``: empty for everything. ``name``: what is claimed instead of files."""
+    """The arguments of `claim`.
+
+    Attributes:
+        paths: the paths to claim. Empty means everything.
+        name: a name to claim instead of files.
+    """
 
     task: str | None
     paths: tuple[str, ...]
@@ -32,11 +45,12 @@ class ClaimRequest(NamedTuple):
 
 
 def fit_into_run(context: Context, request: ClaimRequest) -> ClaimRequest:
-    """Change a worker's request, or whom it acts as, so that its own run is not in the way.
+    """Adjust a request, or the name that the command acts under, so that the caller's own run does not block it.
 
-    Without a task, the paths join the lent task that they overlap. A task that is named is a task of its own.
+    If the request names no task, its paths are added to the lent claim that they overlap. If it names a new task, that
+    stays a separate task.
     """
-    lent = _lent(context)
+    lent = _lent_claims(context)
     for claim in lent:
         if claim["task_id"] == request.task:
             _act_as_holder(context, claim)
@@ -56,13 +70,13 @@ def fit_into_run(context: Context, request: ClaimRequest) -> ClaimRequest:
     rest = tuple(path for path in request.paths if not any(_covers(claim, path) for claim in in_the_way))
     if rest:
         return request._replace(paths=rest)
-    # The run holds all of the paths. A claim cannot be empty, so the task holds its own name.
+    # The run already holds all of the paths. A claim cannot be empty, so claim the task's name instead.
     return request._replace(paths=repo_paths.declare([request.task]), name=request.task)
 
 
 def act_for_paths(context: Context, paths: Sequence[str]) -> None:
-    """If a lent claim overlaps one of ``paths``, go on as its holder. For a command that changes nothing."""
-    for claim in _lent(context):
+    """If a lent claim overlaps one of ``paths``, act as its holder. Use this only for read-only commands."""
+    for claim in _lent_claims(context):
         if _overlaps(context, claim, paths):
             _act_as_holder(context, claim)
             return
@@ -71,12 +85,13 @@ def act_for_paths(context: Context, paths: Sequence[str]) -> None:
 def tasks_of_run(context: Context) -> list[Claim]:
     """List the tasks that were claimed here under the name of the caller's run. The caller may release them."""
     here = context.checkout_if_any
-    tasks = [claim for claim in _lent(context) if "process" not in claim]
+    # A claim with a "process" is the run's own, and ends with its command.
+    tasks = [claim for claim in _lent_claims(context) if "process" not in claim]
     return [claim for claim in tasks if here is None or claim["worktree"] in ("", here.tree())]
 
 
 def _can_claim_as(context: Context, holder: str, request: ClaimRequest) -> bool:
-    """Would a new task of ``holder`` be lent to the caller, and not meet one of the caller's own claims?"""
+    """Return true if a new claim by ``holder`` would be lent to the caller, and not clash with the caller's claims."""
     session = agent_names.record_of(context.agent, context.hub)
     if not session.may_use(holder, ""):
         return False
@@ -86,7 +101,7 @@ def _can_claim_as(context: Context, holder: str, request: ClaimRequest) -> bool:
     return True
 
 
-def _lent(context: Context) -> list[Claim]:
+def _lent_claims(context: Context) -> list[Claim]:
     session = agent_names.record_of(context.agent, context.hub)
     here = context.checkout_if_any
     if not session.runs:
@@ -100,7 +115,7 @@ def _lent(context: Context) -> list[Claim]:
 
 
 def _overlaps(context: Context, claim: Claim, paths: Sequence[str]) -> bool:
-    """Does the claim hold a part of ``paths`` in this checkout? No path stands for all."""
+    """Return true if the claim covers a part of ``paths`` in this checkout. Empty ``paths`` mean everything."""
     if claim["worktree"] not in ("", context.checkout.tree()):
         return False
     wanted = paths or [repo_paths.ROOT]
@@ -112,7 +127,8 @@ def _covers(claim: Claim, path: str) -> bool:
 
 
 def _act_as_holder(context: Context, claim: Claim) -> None:
-    """Codex passes none of the run's variables to an MCP server, so they come from the session's record."""
+    """Make the rest of the command act under the name of the claim's holder."""
+    # Codex passes none of the run's environment variables to an MCP server, so take them from the session's record.
     session = agent_names.record_of(context.agent, context.hub)
     context.env = {"SYNAPSE_TASK": session.task, run_variables.RUNS: " ".join(session.runs), **context.env}
     context.agent = claim["owner"]

@@ -21,7 +21,7 @@ _CHAPTERS = {
     "Guides": ("how-to/*", "troubleshooting", "limits"),
     "Reference": ("reference/*",),
 }
-# The first column of their tables has terms: reason codes, settings, variables and so on.
+# In the tables of these pages, the first column has terms: reason codes, settings, variables and so on.
 _PAGES_WITH_TERMS = ("reference/reasons", "troubleshooting", "reference/settings", "reference/environment", "concepts")
 _CODE_BLOCK = re.compile(r"(^ *```.*?^ *```$)", re.MULTILINE | re.DOTALL)
 _HEADING = re.compile(r"(#+) (.*)")
@@ -40,12 +40,12 @@ class Section:
 
     @property
     def topic(self) -> str:
-        """What to type after `help` to read it."""
+        """The arguments of `help` that show this section."""
         return self.page if self.level == 1 else f"{self.page} {anchor(self.heading)}"
 
 
 def directory() -> Path:
-    """A wheel has the manual inside the package, and a source tree beside it."""
+    """Return the manual's directory. It is inside the package in a wheel, and beside it in a source tree."""
     package = Path(__file__).resolve().parents[2]
     if (package / "docs").is_dir():
         return package / "docs"
@@ -104,13 +104,15 @@ def sections(page: str) -> tuple[Section, ...]:
         return ()
     lines = (directory() / file_of(page)).read_text(encoding="utf-8").splitlines()
     headings = [*_headings(lines), (len(lines), 0, "")]
-    found = []
+    page_sections = []
     for position, (start, level, heading) in enumerate(headings[:-1]):
         later = headings[position + 1 :]
         own_end = later[0][0]
         end = next(index for index, later_level, _ in later if later_level <= level)
-        found.append(Section(page, level, heading, "\n".join(lines[start:end]), "\n".join(lines[start:own_end])))
-    return tuple(found)
+        page_sections.append(
+            Section(page, level, heading, "\n".join(lines[start:end]), "\n".join(lines[start:own_end]))
+        )
+    return tuple(page_sections)
 
 
 def _headings(lines: Sequence[str]) -> Iterator[tuple[int, int, str]]:
@@ -125,12 +127,12 @@ def _headings(lines: Sequence[str]) -> Iterator[tuple[int, int, str]]:
 
 @cache
 def anchor(heading: str) -> str:
-    """Spell a heading as a link to it does."""
+    """Return the anchor that a link uses for a heading, such as ``the-live-view`` for "The live view"."""
     return re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-")
 
 
 def about_term(term: str) -> str:
-    """Write the table rows about ``term`` as lists, each with the page that has it. '' if there is none."""
+    """Return the table rows about ``term`` as Markdown lists, each with the name of its page. '' if there are none."""
     parts: list[str] = []
     for page in _PAGES_WITH_TERMS:
         for header, row in _table_rows(page):
@@ -155,7 +157,10 @@ def without_links(text: str) -> str:
 
 
 def with_commands(text: str, page: str) -> str:
-    """Replace each link in a part of ``page`` by the command that follows it. Code blocks stay as they are."""
+    """Replace each link in ``text``, a part of ``page``, by the `help` command that shows its target.
+
+    Code blocks stay as they are.
+    """
 
     def replace(link: re.Match[str]) -> str:
         label, target = link.groups()

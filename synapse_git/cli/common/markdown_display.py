@@ -12,7 +12,7 @@ from rich.markdown import Markdown
 from synapse_git.cli.common import markdown_tables, output, pager
 
 _MAX_WIDTH = 120
-# What rich may need for the padding and the border of a column.
+# How many characters rich may need for the padding and the border of a column.
 _COLUMN_MARGIN = 4
 
 
@@ -38,8 +38,9 @@ def render(markdown: str, width: int) -> str:
 
 
 def _fit(table: str, width: int) -> str:
-    """Turn a table into a list if rich might cut off a word. rich narrows a column to an equal share at most."""
+    """Turn a table into a list if rich might cut off a word in it."""
     header, *body = markdown_tables.rows(table)
+    # rich never makes a column narrower than an equal share of the width.
     share = width // len(header) - _COLUMN_MARGIN
     words = table.replace("`", "").replace("|", " ").split()
     if max(map(len, words)) <= share:

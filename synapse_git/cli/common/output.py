@@ -1,4 +1,4 @@
-"""What commands print: results to standard output, messages to standard error, tables, and claims in words."""
+"""Print a command's results to standard output and its messages to standard error, and format tables and claims."""
 
 from __future__ import annotations
 
@@ -19,7 +19,10 @@ _NAMED = 5
 
 
 class NotWritten(OSError):
-    """Standard output did not take a text. One larger than the buffer leaves nothing for `flush` to fail on."""
+    """Writing to standard output has failed.
+
+    A later `flush` cannot be relied on to notice: a text that is larger than the buffer leaves nothing to flush.
+    """
 
 
 @contextmanager
@@ -33,7 +36,7 @@ def _writing() -> Iterator[None]:
 
 
 def result(text: str) -> None:
-    """Lines of the answer. Raises: OSError, where it cannot be written."""
+    """Print a part of the command's result to standard output. Raises: OSError, if it cannot be written."""
     with _writing():
         sys.stdout.write(text + "\n")
 
@@ -44,7 +47,7 @@ def structure(value: object) -> None:
 
 
 def message(text: str) -> None:
-    """Lines beside the answer, for whoever reads it. What was answered before is shown first."""
+    """Print a note to standard error. Standard output is flushed first, to keep the order."""
     flush()
     if sys.stderr is not None:
         with suppress(OSError):
@@ -52,23 +55,23 @@ def message(text: str) -> None:
 
 
 def flush() -> None:
-    """Show what was printed until now. Raises: OSError."""
+    """Flush standard output. Raises: OSError."""
     with _writing():
         sys.stdout.flush()
 
 
 def discard() -> None:
-    """Forget what could not be written, so that the end of the process says nothing about it."""
+    """Drop the output that could not be written, so that Python reports no error about it at exit."""
     os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
 
 
 def on_terminal(stream: TextIO, env: Mapping[str, str]) -> bool:
-    """Does a person look at ``stream``, through something that can draw?"""
+    """Return true if ``stream`` is a terminal that supports escape sequences."""
     return stream.isatty() and env.get("TERM") != "dumb"
 
 
 def table(headings: Sequence[str], rows: Sequence[Sequence[str]]) -> None:
-    """Print columns two blanks apart. A very long cell pushes its own row only."""
+    """Print a table with two spaces between columns. A very long cell shifts only its own row."""
     widths = [
         max((len(cell) for cell in column if len(cell) <= 80), default=0)
         for column in zip(headings, *rows, strict=True)
@@ -78,20 +81,23 @@ def table(headings: Sequence[str], rows: Sequence[Sequence[str]]) -> None:
 
 
 def claims_table(claims: Sequence[Claim], where: Callable[[Claim], str], now: float, width: int = 0) -> None:
-    """Print a claim a line; ``where`` says in which checkout or on which machine, ``now`` is the hub's time.
+    """Print a table with one claim on each line.
 
-    ``width``: long paths and notes are cut to fit into that many columns, unless it is 0.
+    Args:
+        where: returns the checkout or machine of a claim.
+        now: the hub's current time.
+        width: unless 0, long paths and notes are shortened to fit into this many columns.
     """
     rows: list[tuple[str, ...]] = [
         (
-            texts.task(one["task_id"]).removeprefix("task "),
-            one["owner"],
-            paths(one, most=3),
-            until(one, now),
-            where(one),
-            _status_and_note(one),
+            texts.task(claim["task_id"]).removeprefix("task "),
+            claim["owner"],
+            paths(claim, most=3),
+            until(claim, now),
+            where(claim),
+            _status_and_note(claim),
         )
-        for one in claims
+        for claim in claims
     ]
     headings = ("TASK", "AGENT", "PATHS", "UNTIL", "WHERE", "NOTE")
     if width:
@@ -111,7 +117,7 @@ def _status_and_note(claim: Claim) -> str:
 
 
 def error(error: SynapseError, *, json: bool) -> None:
-    """Why something was not done: with ``json`` as the answer, else in words beside it."""
+    """Report an error: with ``json`` as a document on standard output, or else as text on standard error."""
     reason = error.reason or ("INVALID_REQUEST" if error.exit_status == EXIT_USAGE else "")
     if json:
         structure(error.problem if isinstance(error, Refused) else problem(reason, str(error)))
@@ -132,18 +138,18 @@ def problem(reason: str, detail: str) -> dict[str, object]:
 
 
 def refused(reason: str, detail: str, fix: str, conflicts: Sequence[Claim] = ()) -> Refused:
-    """A refusal that the command line sees by itself."""
+    """Return a refusal that the command has decided on by itself, rather than received from the hub."""
     return Refused({"reason": reason, "detail": detail, "fix": fix} | ({"conflicts": conflicts} if conflicts else {}))
 
 
 def paths(claim: ClaimScope, *, most: int = _NAMED) -> str:
-    """What a claim covers; up to ``most`` paths are named."""
+    """Describe what a claim covers, naming at most ``most`` paths."""
     spelled = path_display.spelling(claim.get("worktree", "")).all(claim["paths"])
     return listed(spelled, most=most) or ("the whole worktree" if claim["worktree"] else "the whole shared tree")
 
 
 def checkpoint_hint(claim: TaskDocument) -> list[str]:
-    """A line that says how to read the task's checkpoint, if it has one."""
+    """Return a line that says how to read the task's checkpoint, if it has one."""
     if claim.get("checkpoint") is None:
         return []
     return [f"this task has a checkpoint. To read it: synapse-git checkpoint --show -t {texts.shell(claim['task_id'])}"]
@@ -158,37 +164,40 @@ def mention_ttl_limit(ttl_s: float | None) -> None:
 
 
 def listed(names: Sequence[str], *, most: int = _NAMED) -> str:
-    """``a, b and 3 more``."""
+    """Format a list of names, such as ``a, b and 3 more``."""
     return texts.few([repo_paths.show(name) for name in names], most)
 
 
 def offer(one: Mapping[str, Any]) -> str:
-    """Something that an agent lets others use."""
+    """Describe a resource that an agent offers to other agents."""
     return f"{one['agent']} offers {one['name']}" + (f": {repo_paths.show(one['note'])}" if one["note"] else "")
 
 
 def until(claim: Claim, now: float) -> str:
-    """When a claim expires, by this machine's clock; ``now`` is the hub's, at which the claim was told."""
+    """Say when a claim expires, by this machine's clock. ``now`` is the hub's time when it reported the claim."""
     if texts.ends_with_command(claim) and claim.get("status") != "revoked":
         return "its command ends"
     moment = texts.hub_moment(claim["lease_expires_at"], now)
-    # One that was taken away keeps others out until then, and is its holder's no more.
+    # A revoked claim no longer belongs to its holder, but keeps others out until it expires.
     return f"{moment}, taken away" if claim.get("status") == "revoked" else moment
 
 
 def place(root: repo_paths.WirePath, env: Mapping[str, str]) -> str:
-    """A directory of a document: with ``~`` for the home, and marked where it is gone."""
-    found = repo_paths.from_wire(root)
+    """Format a directory from a JSON document, with ``~`` for the home directory and "(gone)" if it is missing."""
+    directory = repo_paths.from_wire(root)
     home = env.get("HOME", "")
-    shown = f"~{found.removeprefix(home)}" if home and repo_paths.covers(home, found) else found
-    return repo_paths.show(shown) + ("" if os.path.isdir(found) else " (gone)")
+    shown = f"~{directory.removeprefix(home)}" if home and repo_paths.covers(home, directory) else directory
+    return repo_paths.show(shown) + ("" if os.path.isdir(directory) else " (gone)")
 
 
 def warn_unknown(headers: Mapping[str, str], to: str) -> None:
-    """Say so where nobody called ``to`` has done anything yet: it may be mistyped."""
+    """Warn that the recipient ``to`` may be mistyped, if the hub's response says that it knows no such agent."""
     near = headers.get("synapse-unmet")
     if near is not None:
         from urllib.parse import unquote
 
-        meant = "" if near == "*" else f". Did you mean {' or '.join(map(texts.safe, map(unquote, near.split(','))))}?"
+        meant = ""
+        if near != "*":  # otherwise the hub has found no similar names
+            similar_names = [texts.safe(unquote(name)) for name in near.split(",")]
+            meant = f". Did you mean {' or '.join(similar_names)}?"
         message(f"note: no agent called {texts.safe(to)} has done anything here yet{meant}")

@@ -19,14 +19,17 @@ _ON = ("true", "yes", "on", "1")
 
 
 def uses_color(root: str, env: Mapping[str, str]) -> bool:
-    """Never in a pipe, where the output has to stay a patch. Raises: CheckoutError."""
+    """Return true if Git would colour a diff. In a pipe the output must stay a valid patch, so return false.
+
+    Raises: CheckoutError.
+    """
     if not output.on_terminal(sys.stdout, env) or env.get("NO_COLOR"):
         return False
     return git.output(root, "config", "--get-colorbool", "color.diff", "true") == "true"
 
 
 def patch_options(root: str, env: Mapping[str, str], *, stat: bool) -> list[str]:
-    """Those of `git diff-tree` for what `show` is to show. Raises: CheckoutError."""
+    """Return the options of `git diff-tree` that produce the content for `show`. Raises: CheckoutError."""
     if stat:
         import shutil  # slow to load
 
@@ -37,7 +40,7 @@ def patch_options(root: str, env: Mapping[str, str], *, stat: bool) -> list[str]
 
 
 def show(content: bytes, root: str, env: Mapping[str, str]) -> None:
-    """Raises: CheckoutError, OSError."""
+    """Print ``content``, through Git's pager if standard output is a terminal. Raises: CheckoutError, OSError."""
     output.flush()
     pager = _pager(root, env) if content and sys.stdout.isatty() else ""
     if not pager:
@@ -47,7 +50,10 @@ def show(content: bytes, root: str, env: Mapping[str, str]) -> None:
 
 
 def is_installed(pager: str, env: Mapping[str, str]) -> bool:
-    """Can this shell command start? One that begins with a variable, a quote or the like is assumed to."""
+    """Return true if the program in the shell command ``pager`` exists.
+
+    Assume that it does if the command begins with a variable, a quote or other shell syntax.
+    """
     import shutil  # slow to load, and not needed in a pipe
 
     program = pager.partition(" ")[0]
@@ -61,17 +67,17 @@ def run(pager: str, content: bytes, env: Mapping[str, str]) -> None:
     with subprocess.Popen(
         ["/bin/sh", "-c", pager], stdin=subprocess.PIPE, env={"LESS": "FRX", "LV": "-c", **env}
     ) as child:
-        # Ctrl-C is the pager's. If we ended first, the shell and the pager would both read the terminal.
-        earlier = signal.signal(signal.SIGINT, signal.SIG_IGN)
+        # Leave Ctrl-C to the pager. If this process ended first, the shell and the pager would both read the terminal.
+        old_handler = signal.signal(signal.SIGINT, signal.SIG_IGN)
         try:
             with suppress(BrokenPipeError):
                 child.communicate(content)
         finally:
-            signal.signal(signal.SIGINT, earlier)
+            signal.signal(signal.SIGINT, old_handler)
 
 
 def _pager(root: str, env: Mapping[str, str]) -> str:
-    """The shell command, '' for none."""
+    """Return the shell command of the pager that `git diff` would use, or '' for none."""
     for_diff = git.output(root, "config", "--default=true", "--get", "pager.diff")
     if for_diff.lower() in _OFF:
         return ""

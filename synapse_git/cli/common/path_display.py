@@ -1,4 +1,8 @@
-"""Find the `Spelling` for the paths that the running command prints."""
+"""Show paths with their real letter case in the output of the running command.
+
+Where Git ignores case, claims store ``README.md`` as ``readme.md``. A `Spelling` restores the real case for one
+worktree. `spelling` finds the right instance, and caches it for the command.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +25,7 @@ _CACHE_KEY = f"{__name__}.spellings"
 
 
 class Context(Protocol):
-    """What is needed here of the running command's context."""
+    """The parts of the running command's context that this module needs."""
 
     env: Mapping[str, str]
 
@@ -35,7 +39,7 @@ class Context(Protocol):
 
 
 def spelling(tree: str = "") -> Spelling:
-    """For the worktree with the id ``tree``; '' stands for the one that the command runs in."""
+    """Return the `Spelling` for the worktree with the id ``tree``. '' means the command's own worktree."""
     ctx = click.get_current_context(silent=True)
     if ctx is None or tree == NAMES_TREE:
         return Spelling(None)
@@ -47,27 +51,33 @@ def spelling(tree: str = "") -> Spelling:
             if not tree:
                 known[tree] = Spelling(here)
             else:
-                known[tree] = spelling() if here and tree == here.tree() else _elsewhere(ctx.obj, tree)
+                known[tree] = spelling() if here and tree == here.tree() else _spelling_of_other_worktree(ctx.obj, tree)
     return known[tree]
 
 
-def _elsewhere(context: Context, tree: str) -> Spelling:
+def _spelling_of_other_worktree(context: Context, tree: str) -> Spelling:
     here = context.checkout_if_any
-    for one in context.query("/v2/worktrees", worktree=tree).document["worktrees"]:
-        root = repo_paths.from_wire(one["root"])
-        if here and one["repository"] == here.outer.common_dir:  # saves asking Git for its settings
+    for worktree in context.query("/v2/worktrees", worktree=tree).document["worktrees"]:
+        root = repo_paths.from_wire(worktree["root"])
+        if here and worktree["repository"] == here.outer.common_dir:  # saves asking Git for its settings
             return Spelling(Checkout(root, checkout.at(root), here.outer.common_dir, here.settings))
         return Spelling.at(root, context.env)
     return Spelling(None)
 
 
 def remember_typed(here: Checkout, paths: Sequence[str]) -> None:
-    """Show these paths, relative to the root of ``here``, as they were typed if they do not exist yet."""
+    """Remember how the user spelled ``paths``, to show them that way if the files do not exist yet.
+
+    ``paths`` are relative to the root of ``here``.
+    """
     spelling().add_hints(os.path.join(here.prefix, path) for path in paths)
 
 
 def for_reader(context: Context, problem: Mapping[str, Any]) -> dict[str, Any]:
-    """A problem document whose paths are spelled as Git does, and whose suggested claim works in this directory."""
+    """Return a refusal's JSON document, adapted for display.
+
+    Its paths get their real letter case, and the `claim` command that it suggests works in the current directory.
+    """
     conflicts = problem.get("conflicts") or ()
     if not conflicts and not problem.get("unclaimed"):
         return dict(problem)

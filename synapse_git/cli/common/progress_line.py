@@ -1,4 +1,7 @@
-"""One line of progress on standard error. A terminal redraws it, and any other reader gets only the first."""
+"""Show a line of progress on standard error.
+
+On a terminal, each update replaces the line. Elsewhere, only the first line is printed.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,10 @@ _USUAL_COLUMNS = 80
 
 @contextmanager
 def shown(env: Mapping[str, str]) -> Iterator[Callable[[str], None]]:
-    """A function that shows a line. On a terminal the line is erased at the end, so print nothing else meanwhile."""
+    """Yield a function that shows a line of progress.
+
+    On a terminal the line is erased at the end, so print nothing else meanwhile.
+    """
     redraws = sys.stderr is not None and output.on_terminal(sys.stderr, env)
     has_shown = False
 

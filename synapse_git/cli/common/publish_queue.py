@@ -1,4 +1,8 @@
-"""Wait in the queue of calls that test and then publish. The hub knows the call's steps, and keeps the queue."""
+"""Make agents take turns when each runs tests and then publishes the result, by a commit or a push.
+
+If Ana publishes while Ben's tests are running, his tests are outdated and he has to repeat them. So his tool call first
+waits in a queue. The hub keeps the queue, and knows which commands each tool call is going to run.
+"""
 
 from __future__ import annotations
 
@@ -21,19 +25,20 @@ _POLL_S = 0.3
 
 
 def wait_before_update(context: Context, base: str) -> None:
-    """Wait for earlier calls, if this call pushes to ``base`` after it has updated from it."""
+    """Wait for the tool calls ahead, if this call will update from the branch ``base`` and then push to it."""
     _wait(context, base)
 
 
 def wait_before_tests(context: Context) -> None:
-    """Wait for earlier calls, if this call goes on to `commit --if-tested`."""
+    """Wait for the tool calls ahead, if this call will go on to run `commit --if-tested`."""
     _wait(context, "")
 
 
 def _wait(context: Context, base: str) -> None:
     if context.prompted_in or not agent_names.by_agent(context.env):
         return
-    with suppress(SynapseError):  # the queue only saves work, so no failure stops the command
+    # The queue only avoids repeated work, so an error here must not stop the command.
+    with suppress(SynapseError):
         caller = agent_names.who(None, context.hub, context.checkout.outer.git_dir)
         request: dict[str, object] = {
             "agent": caller,
@@ -59,7 +64,7 @@ def _wait(context: Context, base: str) -> None:
 
 
 def _patience_s(context: Context, agent: str) -> float:
-    """How long this call may wait. Half of its timeout is left for the tests that follow."""
+    """Return how many seconds this tool call may wait. Half of its timeout is left for the tests that follow."""
     call = process_calls.own(context.env, agent)
     if call and call.timeout_s:
         return min(call.timeout_s / 2, _MAX_WAIT_S)
@@ -73,12 +78,15 @@ def _why(ahead: list[str]) -> str:
 
 
 def _ask(context: Context, request: dict[str, object], action: str) -> list[str]:
-    """List the agents that are ahead. A new hub would know of none, so this starts none. Raises: SynapseError."""
-    line = hub_client.connect_running(context.hub, deadline=time.monotonic() + CLIENT_DEADLINE_SECONDS)
-    if line is None:
+    """Send ``action`` to the queue, and return the agents that are ahead. Raises: SynapseError.
+
+    This does not start a hub, since a new hub's queue would be empty.
+    """
+    connection = hub_client.connect_running(context.hub, deadline=time.monotonic() + CLIENT_DEADLINE_SECONDS)
+    if connection is None:
         return []
     body = json.dumps(request | {"action": action}).encode()
-    with line:
-        answer = line.ask("POST", _ROUTE, [("Content-Type", "application/json")], body)
+    with connection:
+        answer = connection.ask("POST", _ROUTE, [("Content-Type", "application/json")], body)
     ahead: list[str] = hub_client.require_success(answer, context.hub).document["ahead"]
     return ahead

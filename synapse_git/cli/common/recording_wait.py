@@ -1,4 +1,8 @@
-"""Wait until the hub has recorded a large change, which can take longer than the agent's hook waits for it."""
+"""Wait until the hub has recorded the changes of agents' finished tool calls in the edit history.
+
+Recording a large change can take longer than the agent's hook waits for it. The next command would then read an
+incomplete history.
+"""
 
 from __future__ import annotations
 
@@ -22,21 +26,21 @@ _TIMEOUT_S = 600.0
 
 
 def wait(context: Context, store: Store, root: str) -> bool:
-    """Wait for the calls that have ended by now, and say so. False if no hub records them.
+    """Wait until the tool calls that have ended by now are recorded. Print a message if that takes a while.
 
-    Raises: CheckoutError, after ten minutes.
+    Return false if no hub is recording them. Raises: CheckoutError, after ten minutes.
     """
     began = time.time()
-    has_told = False
+    has_printed = False
     while (ended := unrecorded_calls.pending_since(store)) and ended <= began:
         if time.time() < ended + _SILENT_S:
             time.sleep(_POLL_S)
             continue
         if time.time() > began + _TIMEOUT_S:
             raise CheckoutError("the hub is still recording an agent's changes. Try again, or run: synapse-git doctor")
-        if not has_told and not context.json:
+        if not has_printed and not context.json:
             output.message("Waiting until an agent's latest changes are recorded…")
-            has_told = True
+            has_printed = True
         if not _is_hub_recording(context, root):
             return False
         time.sleep(_RETRY_S)
@@ -44,7 +48,10 @@ def wait(context: Context, store: Store, root: str) -> bool:
 
 
 def _is_hub_recording(context: Context, root: str) -> bool:
-    """Ask the hub for a sync point. False if none runs or it fails, since then nobody may ever close the call."""
+    """Ask the hub to record the checkout's pending changes, and return true if it is recording that checkout.
+
+    Return false if no hub runs or the request fails. The tool call may then never be recorded.
+    """
     target = f"/v2/history?root={texts.percent_encoded(repo_paths.from_bytes(os.fsencode(root)))}"
     with suppress(HubUnreachable, Refused):
         answer = hub_client.ask_running(context.hub, target, _TIMEOUT_S)

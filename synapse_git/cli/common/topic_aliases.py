@@ -1,4 +1,4 @@
-"""Other names for the manual's topics, so that whatever `help` found in an earlier release leads to its subject.
+"""Other names for the manual's topics, so that a `help` argument from an earlier release still works.
 
 When you remove or rename a page, a heading or a term of the glossary, add it here. A topic is a page's name, which may
 be followed by a space and the anchor of a heading.
@@ -196,7 +196,7 @@ SECTIONS = {
         ),
     },
 }
-"""By page, the anchors of its former headings. One that is not listed leads to the topic in `PAGES`."""
+"""By page, the topic that replaces each former heading. An unlisted heading leads to the page's topic in `PAGES`."""
 
 TERMS = {
     "approval": "reference/consent",
@@ -235,7 +235,7 @@ TERMS = {
     "worker": "how-to/claims run-a-fleet",
     "yes": "reference/consent",
 }
-"""Words that mean one topic, where a search would not single it out."""
+"""The topics for words whose best section a search would not find reliably."""
 
 COMMANDS = {
     **dict.fromkeys(("claim", "check", "release", "handoff", "run", "with", "send", "inbox"), "how-to/claims"),

@@ -15,7 +15,8 @@ from synapse_git.cli.common.manual import Section
 _MAX_RESULTS = 10
 _HEADING_WEIGHT = 3
 _LONG_SECTION_WORDS = 300
-# Their many short sections would crowd out the guides, so a search lists them last, and the protocol at the very end.
+# Reference pages have many short sections, which would crowd out the guides. So a search lists those pages last, with
+# the pages about the protocol at the very end.
 _PROTOCOL_PAGES = ("reference/routes", "reference/events")
 _LOOK_UP_PAGES = ("reference/cli", "reference/json", *_PROTOCOL_PAGES)
 _FILLER_WORD = re.compile(
@@ -26,9 +27,9 @@ _DOUBLED_LAST_LETTER = re.compile(r"(?<=\w{2})([a-z])\1$")
 
 
 def find(words: Sequence[str]) -> str:
-    """Return the Markdown of the topic with this name, '' if there is none.
+    """Return the Markdown of the topic with this name, or '' if there is none.
 
-    ``words``: a term, or a page, which may be followed by the start of a heading.
+    ``words`` are a term, or a page's name that may be followed by the start of a heading.
     """
     if section := locate(words):
         return _markdown(section)
@@ -40,28 +41,29 @@ def find(words: Sequence[str]) -> str:
 
 
 def locate(words: Sequence[str]) -> Section | None:
-    """Find the page that the first word names, or the section of it that the others name. Former names work too."""
+    """Find the page that the first word names, or its section that the other words name. Former names work too."""
     first, *rest = words
-    called = _pages_called(first)
-    if not called:
+    named_pages = _pages_called(first)
+    if not named_pages:
         return None
     if not rest:
-        return _replacement(called[0])
+        return _replacement(named_pages[0])
     wanted = manual.anchor(" ".join(rest))
-    known: list[tuple[str, str]] = []
-    for page in called:
-        known += _anchors(page)
-    fitting = [topic for anchor, topic in known if anchor == wanted]
-    fitting += [topic for anchor, topic in known if anchor.startswith(wanted)]
+    anchors: list[tuple[str, str]] = []
+    for page in named_pages:
+        anchors += _anchors(page)
+    fitting = [topic for anchor, topic in anchors if anchor == wanted]
+    fitting += [topic for anchor, topic in anchors if anchor.startswith(wanted)]
     if fitting:
         return _section_at(fitting[0])
     # The section may have moved to another page, under the same heading.
     for section in _user_sections():
         if manual.anchor(section.heading) == wanted and section.page not in _LOOK_UP_PAGES:
             return section
-    # A page's short name may be just the first word of a question, as in "history too big".
-    if "/" in first and called[-1] in topic_aliases.PAGES:
-        return _replacement(called[-1])
+    # Fall back to the page that replaces a removed one, but only if its full name was given. A short name may be just
+    # the first word of a question, as in "history too big".
+    if "/" in first and named_pages[-1] in topic_aliases.PAGES:
+        return _replacement(named_pages[-1])
     return None
 
 
@@ -88,7 +90,7 @@ def search(words: Sequence[str]) -> str:
 
 
 def _ranked_matches(wanted: set[str]) -> list[Section]:
-    """List the sections that have more than half of the words, the best first.
+    """Return the sections that contain more than half of the ``wanted`` word stems, the best first.
 
     If the manual has all the words, but no section has that many, fewer are enough.
     """
@@ -102,12 +104,12 @@ def _ranked_matches(wanted: set[str]) -> list[Section]:
         needed = min(needed, most_found)
     ranks = {}
     for section, count in counts.items():
-        found = wanted & count.keys()
-        if len(found) < needed:
+        matched_words = wanted & count.keys()
+        if len(matched_words) < needed:
             continue
         damping = 1 + count.total() / _LONG_SECTION_WORDS
         score = 0.0
-        for word in found:
+        for word in matched_words:
             # As in BM25: rare words weigh more, and a long section needs more mentions.
             rarity = math.log(len(counts) / sections_with[word])
             score += rarity * count[word] / (count[word] + damping)
@@ -121,9 +123,10 @@ def _word_counts(section: Section) -> Counter[str]:
 
 
 def _clear_match(matches: Sequence[Section], phrase: str) -> Section | None:
-    """Choose the section to show as the answer, or None if all matches are too weak for that.
+    """Choose the section to show as the answer, or return None if no match is clearly the best.
 
-    A sole match must have the exact phrase. Otherwise one heading must be just these words, or have them all.
+    A sole match is clear if it contains the exact phrase. Otherwise exactly one heading must consist of the phrase's
+    words or, failing that, contain them all.
     """
     if len(matches) == 1 and phrase.lower() in matches[0].own_text.lower():
         return matches[0]
@@ -176,7 +179,7 @@ def _successor_of_removed_page(name: str) -> Section | None:
 
 
 def _replacement(page: str) -> Section | None:
-    """Return the whole page, or what has replaced it."""
+    """Return the section that is the whole page or, for a removed page, the section that has replaced it."""
     return _section_at(topic_aliases.PAGES.get(page, page))
 
 

@@ -1,4 +1,7 @@
-"""Parse the names of turns and of lines, for `diff`, `undo`, `redo`, `commit` and `turns`."""
+"""Parse arguments that name turns (``3-5``) or lines (``a.py:30``).
+
+A "turn" is an agent's work on one prompt. The commands `diff`, `undo`, `redo`, `commit` and `turns` use this module.
+"""
 
 from __future__ import annotations
 
@@ -16,15 +19,21 @@ _SPAN = "[0-9]{1,99}(-[0-9]{0,99})?"
 _TURNS = re.compile(f"{_SPAN}(,{_SPAN})*,?")
 _MAX_SPAN = 1000
 _MAX_NUMBER = 999_999_999
-# As compilers and grep print a place, and as GitHub and GitLab link to one.
+# Matches `a.py:30:5` and `a.py:30:`, as compilers and grep print a location.
 _WITH_COLUMN = re.compile(r"(.+?):([0-9]+)(?::[0-9]+:?|:)")
+# Matches `a.py#L30` and `a.py#L30-L42`, as in links on GitHub and GitLab.
 _AS_LINK = re.compile(r"(.+)#L([0-9]+)(?:C[0-9]+)?(?:-L?([0-9]+)(?:C[0-9]+)?)?")
 
 NUMBER = click.IntRange(1, _MAX_NUMBER)
 
 
 class TurnNames(NamedTuple):
-    """The turns that were named. ``numbers``: from ``3``, ``3,5`` or ``3-5``, ascending. ``since``: from ``3-``."""
+    """The turns that a command names.
+
+    Attributes:
+        numbers: the turns given as ``3``, ``3,5`` or ``3-5``, in ascending order.
+        since: the start of an open range such as ``3-``, or else 0.
+    """
 
     numbers: Sequence[int] = ()
     since: int = 0
@@ -33,7 +42,7 @@ class TurnNames(NamedTuple):
         return bool(self.numbers or self.since)
 
     def includes(self, number: int) -> bool:
-        """Is the turn with this number among them?"""
+        """Return true if the turn with this number is one of the named turns."""
         return number in self.numbers or 0 < self.since <= number
 
     @property
@@ -43,12 +52,12 @@ class TurnNames(NamedTuple):
 
 
 def is_name(word: str) -> bool:
-    """Has the word the form of one or more turns?"""
+    """Return true if ``word`` has the form of one or more turns, such as ``3``, ``3,5``, ``3-5`` or ``3-``."""
     return bool(_TURNS.fullmatch(word))
 
 
 def parse(words: Sequence[str]) -> TurnNames:
-    """Read operands, and values of ``--turn``. Raises: UsageError."""
+    """Parse turns that were given as operands or as values of ``--turn``. Raises: UsageError."""
     spans = []
     for word in words:
         if not is_name(word):
@@ -89,7 +98,7 @@ def split_place(operand: str) -> list[tuple[str, str]]:
 
 
 def existing_path(directory: str, operand: str) -> str:
-    """The path in an operand with or without lines, if such a file exists; else ''."""
+    """Return the path in an operand such as ``a.py`` or ``a.py:30`` if that file exists, or else ''."""
     for path, _ in [(operand, ""), *split_place(operand)]:
         if os.path.lexists(os.path.join(directory, path)):
             return path

@@ -1,4 +1,7 @@
-"""Tell a mistyped command from another word. Similar words, such as `stop` and `setup`, differ in meaning."""
+"""Recognise a mistyped command name.
+
+Only a single slip counts as a typo. Words that are merely similar, such as `stop` and `setup`, differ in meaning.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +18,10 @@ def corrected(typed: str, names: Iterable[str]) -> str:
 
 
 def _is_typo(typed: str, name: str) -> bool:
-    """Is one letter missing, extra or wrong, or are two swapped? The first letter can only be swapped."""
+    """Return true if one letter is missing, extra or wrong, or if two adjacent letters are swapped.
+
+    The only mistake that counts in the first letter is a swap with the second.
+    """
     for at in range(len(name) - 1):
         if typed == name[:at] + name[at + 1] + name[at] + name[at + 2 :]:
             return True
