@@ -1,4 +1,7 @@
-"""The worktrees and submodules of a repository: which there are, how their Git hooks stand, what the hub is told."""
+"""List a repository's submodules, check and restore our Git hooks, and register worktrees with the hub.
+
+Our Git hooks are also called the "guard". The hub is the background process that grants claims and records changes.
+"""
 
 from __future__ import annotations
 
@@ -17,52 +20,60 @@ from synapse_git.repo import checkout, config_places, git, git_config
 from synapse_git.repo.checkout import Checkout
 
 GUARD = "guard"
-"""What the hub calls a worktree's Git hooks."""
+"""The name under which the hub records that a worktree has our Git hooks."""
 
 _GITLINK = b"160000 "
 
 
-# ---- what there is ----
+# ---- submodules ----
 
 
 def submodules(roots: Iterable[str], env: Mapping[str, str]) -> list[str]:
-    """The roots of all initialised submodules in the checkouts ``roots``, those of submodules included."""
-    found, waiting = [], [*roots]
-    while waiting:
-        root = waiting.pop()
+    """Return the roots of all initialised submodules in the checkouts at ``roots``, including nested submodules."""
+    all_roots, to_visit = [], [*roots]
+    while to_visit:
+        root = to_visit.pop()
         if not os.path.lexists(f"{root}/.gitmodules"):
             continue
         listed = git.run(["-C", root, "ls-files", "--stage", "-z"], git.scrubbed(env))
-        links = [os.fsdecode(one.partition(b"\t")[2]) for one in listed.split(b"\0") if one.startswith(_GITLINK)]
+        links = [os.fsdecode(entry.partition(b"\t")[2]) for entry in listed.split(b"\0") if entry.startswith(_GITLINK)]
         inner = [f"{root}/{path}" for path in links if os.path.lexists(f"{root}/{path}/.git")]
-        waiting += inner
-        found += inner
-    return sorted(found)
+        to_visit += inner
+        all_roots += inner
+    return sorted(all_roots)
 
 
-# ---- their Git hooks ----
+# ---- Git hooks ----
 
 
 class Hooks(NamedTuple):
-    """``active``: do commits there pass our hooks? ``wrong``: what is amiss with them, in words."""
+    """The state of our Git hooks in one checkout.
+
+    Attributes:
+        active: true if commits there run our hooks.
+        wrong: a description of what is wrong with the hooks.
+    """
 
     active: bool
     wrong: str
 
 
 def hooks(root: str, env: Mapping[str, str]) -> Hooks:
-    """How the hooks of the checkout at ``root`` stand."""
+    """Return the state of our Git hooks in the checkout at ``root``."""
     from synapse_hooks.git import install
 
     try:
-        found = install.status(root, env)
+        status = install.status(root, env)
     except SynapseError as error:
         return Hooks(False, str(error))
-    return Hooks(bool(found["mode"]) and found["guarded"], str(found["detail"]))
+    return Hooks(bool(status["mode"]) and status["guarded"], str(status["detail"]))
 
 
 def is_guarded_in_place(here: Checkout) -> bool:
-    """Do our hooks work from the repository's own directory? This starts no process; `hooks` covers all cases."""
+    """Return true if our hooks are in the repository's own hooks directory, and work there.
+
+    This check starts no process. `hooks` also covers the other ways of installing them.
+    """
     from synapse_hooks.git import hook_files
 
     if "core.hookspath" in here.settings:
@@ -76,7 +87,7 @@ def is_guarded_in_place(here: Checkout) -> bool:
 
 
 def hooks_of(roots: Iterable[str], env: Mapping[str, str]) -> dict[str, Hooks]:
-    """How they stand in each of ``roots``."""
+    """Return the state of our Git hooks in each of ``roots``."""
     return {root: hooks(root, env) for root in roots}
 
 
@@ -96,7 +107,7 @@ def restore_guard(context: Context, here: Checkout) -> None:
             output.message(f"note: {displaced}, and cannot be put back: {error}")
 
 
-# ---- what the hub is told ----
+# ---- registration with the hub ----
 
 
 def is_persons_shell(context: Context) -> bool:
@@ -104,7 +115,10 @@ def is_persons_shell(context: Context) -> bool:
 
 
 def remember_git_config(context: Context, here: Checkout) -> None:
-    """Have the hub read Git's configuration where this shell has it, if that is the person's. Raises: SynapseError."""
+    """If this is the user's shell, make the hub read Git's configuration from the same files as the shell.
+
+    Raises: SynapseError.
+    """
     if not is_persons_shell(context) or hub_process.configured(context.env):
         return
     try:
@@ -114,7 +128,7 @@ def remember_git_config(context: Context, here: Checkout) -> None:
 
 
 def registry(context: Context) -> WorktreeRegistry:
-    """Registers worktrees together with the state of their Git hooks."""
+    """Return an object that registers worktrees with the hub, together with the state of their Git hooks."""
     return WorktreeRegistry(context, lambda root: [GUARD] if hooks(root, context.env).active else [], output.message)
 
 
@@ -124,7 +138,10 @@ def ensure_listed(context: Context, here: Checkout) -> None:
 
 
 def tell_hub_of_all(context: Context, here: Checkout) -> None:
-    """Register the worktree, and the others that the hub knows: they share its hooks. Raises: SynapseError."""
+    """Register this worktree, and again the repository's other known worktrees, since they share its hooks.
+
+    Raises: SynapseError.
+    """
     worktrees = registry(context)
     worktrees.register(here)
     for root in checkout.all_of(here.root, context.env):
@@ -137,6 +154,6 @@ def tell_hub_of_all(context: Context, here: Checkout) -> None:
 
 
 def root_of(context: Context, tree: str) -> str:
-    """Where the worktree with the id ``tree`` stands, for people; '' where the hub does not know it."""
+    """Return the path of the worktree with the id ``tree``, for display, or '' if the hub does not know it."""
     known = context.query("/v2/worktrees", worktree=tree).document["worktrees"] if tree else []
     return output.place(known[0]["root"], context.env) if known else ""

@@ -1,4 +1,7 @@
-"""How a writer's changes relate to those of others, in the words that `diff`, `commit` and `alone` share."""
+"""Describe how one writer's changes relate to other writers' changes, for `diff`, `commit` and `alone`.
+
+A writer is an agent or the user.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +22,7 @@ if TYPE_CHECKING:
 class DependencyGroup(NamedTuple):
     """All dependencies on the changes of ``writers``.
 
-    ``where``: the first with its reason, and the places of the others.
+    ``where`` gives the location and reason of the first dependency, followed by the locations of the others.
     """
 
     writers: tuple[str, ...]
@@ -34,21 +37,24 @@ def dependencies(ties: Iterable[Dependency]) -> list[DependencyGroup]:
     by_writers: dict[tuple[str, ...], list[Dependency]] = defaultdict(list)
     for dependency in ties:
         by_writers[tuple(names_of(dependency.left_out))].append(dependency)
-    found = []
+    groups = []
     for writers, (first, *rest) in by_writers.items():
         where = f"{first.place}: {first.detail}"
         if places := dict.fromkeys(dependency.place for dependency in rest if dependency.place != first.place):
             where += f". See also {texts.few([*places])}"
-        found.append(DependencyGroup(writers, where))
-    return found
+        groups.append(DependencyGroup(writers, where))
+    return groups
 
 
 def touch_ups(context: Context, files: Iterable[FileWork], writers: Sequence[str]) -> str:
-    """Say whose changes the touch-ups of ``writers`` in others' lines count as, and why; '' if there are none."""
+    """Return a note about renames and formatting ("touch-ups") by ``writers`` in others' uncommitted lines.
+
+    The note says that they count as changes of whoever added the lines. Return '' if there are none.
+    """
     owners, paths = NOBODY, []
     for file in files:
-        if found := file.writers_touched_up_by(written_by(*writers)):
-            owners |= found
+        if line_owners := file.writers_touched_up_by(written_by(*writers)):
+            owners |= line_owners
             paths.append(file.path)
     if not paths:
         return ""

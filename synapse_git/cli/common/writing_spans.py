@@ -1,4 +1,8 @@
-"""Tell the history when `commit` and `land` may write files. See `command_spans`."""
+"""Mark the time spans in which `commit` and `land` may write files.
+
+The edit history then knows that a file which changes at another time was not written by the command. See
+`command_spans`.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +18,10 @@ from synapse_git.repo.checkout import Checkout
 
 
 def of_commit(context: Context, root: str) -> AbstractContextManager[None]:
-    """Announce a commit in the worktree at ``root``. Without hooks it writes no file. Raises: CheckoutError."""
+    """Return a context manager that marks the span of a commit in the worktree at ``root``. Raises: CheckoutError.
+
+    If the project has no Git hooks, a commit writes no files, and nothing is marked.
+    """
     here = context.checkout if root == context.checkout.root else checkout.find(root, context.env)
     if project_hooks.configured(here.git_dir) or project_hooks.active(here):
         return _announced(context, here, "commit")
@@ -22,7 +29,7 @@ def of_commit(context: Context, root: str) -> AbstractContextManager[None]:
 
 
 def of_landing(context: Context) -> AbstractContextManager[None]:
-    """Announce a landing or a pull."""
+    """Return a context manager that marks the span in which a branch is landed or pulled."""
     return _announced(context, context.checkout, "land")
 
 

@@ -1,4 +1,4 @@
-"""Run our own commands for the live view, in the selected worktree."""
+"""Run `synapse-git` commands for the live view, in the selected worktree."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ class Captured(NamedTuple):
     err: str
 
     def lines(self) -> list[Text]:
-        """All output, escaped for display."""
+        """Return all output, escaped for display and coloured like a diff."""
         printed = (self.out + self.err).rstrip("\n").split("\n")
         return [Text(diff.visible(line), _STYLES.get(line[:1], "")) for line in printed]
 
@@ -39,7 +39,7 @@ class Commands:
         self._terminal = terminal
 
     def capture(self, row: Row, *words: str) -> Captured:
-        """Run a command that asks nothing, while the view stays."""
+        """Run a command that needs no input, and return its output. The live view stays on the screen."""
         with subprocess.Popen(
             command_line(row, *words),
             env={**self._env, "COLUMNS": str(self._terminal.size[0])},
@@ -51,7 +51,10 @@ class Commands:
         return Captured(process.returncode, out.decode(errors="replace"), err.decode(errors="replace"))
 
     def run_on_terminal(self, row: Row, *words: str) -> str:
-        """Run a command that may open an editor, run hooks or ask for a passphrase. Returns a line to show."""
+        """Leave the view for a command that may open an editor, run hooks or ask for a passphrase.
+
+        Return a status line if the command fails, or else ''.
+        """
         command = command_line(row, *words)
         with self._terminal.suspended(pause=True), subprocess.Popen(command, env=dict(self._env)) as process:
             _finish(process)
@@ -59,7 +62,7 @@ class Commands:
 
 
 def _finish(process: subprocess.Popen[bytes]) -> tuple[bytes, bytes]:
-    """Wait for the command, also after Ctrl-C: it gets that too, and needs time to put things back."""
+    """Wait for the command to end, even after Ctrl-C. The command gets that signal too, and needs time to clean up."""
     while True:
         with suppress(KeyboardInterrupt):
             return process.communicate()

@@ -1,4 +1,4 @@
-"""Comments in the live view: write them on lines of the diff, and send them together."""
+"""Let the user write comments on lines of the diff in the live view, and send them to agents together."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ class _Draft(NamedTuple):
     text: str
 
     def comment(self) -> Comment:
-        """With the line's number as it is now."""
+        """Return the comment to send, with the number that its line has in the file now (0 if the line is gone)."""
         number = 0
         with suppress(UsageError):  # the file is gone
             full = os.path.join(self.root, os.fsdecode(repo_paths.to_bytes(self.spot.file.path)))
@@ -44,7 +44,7 @@ class _Draft(NamedTuple):
 
 
 class Drafts:
-    """The comments that are written and not sent yet. Actions return a line to show."""
+    """The comments that the user has written but not yet sent."""
 
     def __init__(self, context: Context, dialogs: Dialogs) -> None:
         self._dialogs = dialogs
@@ -55,16 +55,16 @@ class Drafts:
         return len(self._drafts)
 
     def remarks(self, row: Row | None) -> Remarks:
-        """Those to draw in the diffs of this row."""
+        """Return the unsent comments to draw in the diffs of this row's worktree."""
         root = root_of(row.worktree) if row and row.worktree.root else ""
         return {
             (path, line): f"to {draft.recipient.name}: {draft.text}"
-            for (place, path, line), draft in self._drafts.items()
-            if place == root
+            for (draft_root, path, line), draft in self._drafts.items()
+            if draft_root == root
         }
 
     def write(self, selected: Selected) -> str:
-        """Add, replace or delete the comment on the selected line. Raises: SynapseError."""
+        """Add, replace or delete the comment on the selected line. Return a status line. Raises: SynapseError."""
         row, spot = selected.row, selected.spot
         if row is None or spot is None:
             return "Select a line first: press Tab until the diff has the mark, then the arrows"
@@ -84,7 +84,7 @@ class Drafts:
         return ""
 
     def send(self) -> list[Delivery]:
-        """Send each agent its comments. Raises: SynapseError; what was not sent then stays."""
+        """Send each agent its comments. Raises: SynapseError, in which case the unsent comments are kept."""
         by_agent = defaultdict[Recipient, list[_Key]](list)
         for key, draft in self._drafts.items():
             by_agent[draft.recipient].append(key)
@@ -99,7 +99,7 @@ class Drafts:
         return deliveries
 
     def _recipient(self, row: Row, selected: Selected, draft: _Draft) -> Recipient | None:
-        """Whoever wrote the line, else the agent under review, else the one that the person names."""
+        """Choose the agent that wrote the line, or else the agent under review, or else ask the user for a name."""
         has_hooks = bool(row.agent and row.agent.state) and not is_uncertain(row.name)
         reviewed = comment_delivery.resolve(self._context.hub, row.name) if has_hooks else None
         is_change = draft.spot.line.sign != " "
@@ -109,7 +109,8 @@ class Drafts:
         with suppress(UsageError):
             if (located := draft.comment()).line:
                 writer = comment.writer_of(there, located)
-                # An old line around the change is not what is under review.
+                # An unchanged line near the change may come from a session that has long ended. The review is not about
+                # that session, so prefer the agent under review.
                 return reviewed if reviewed and writer.forgotten and not is_change else writer
         if reviewed:
             return reviewed

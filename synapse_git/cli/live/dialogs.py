@@ -1,4 +1,7 @@
-"""Questions and reports inside the live view. The view stands still meanwhile, so an answer is about what is shown."""
+"""Show questions and reports inside the live view.
+
+The view is not updated while a dialog is open, so an answer always refers to what is on the screen.
+"""
 
 from __future__ import annotations
 
@@ -16,13 +19,13 @@ from synapse_git.cli.live.terminal import Terminal
 
 _CURSOR = "█"
 _MIN_ROOM_FOR_ANSWER = 20
-# Two of the view, the heading, the count of hidden lines, and the foot.
+# The rows that a panel's text cannot use: two rows of the view, the heading, the count of hidden lines, and the footer.
 _ROWS_AROUND_PANEL = 5
 _LAST_WORD = re.compile(r"\S+\s*$")
 
 
 class Cancelled(Exception):
-    """The person pressed Esc, or the input ended."""
+    """The user pressed Esc, or the input ended."""
 
 
 class Panel(NamedTuple):
@@ -33,26 +36,34 @@ class Panel(NamedTuple):
 
 
 class Dialogs:
-    """``background``: the view as it was last drawn, without its last line. Methods that wait may raise `Cancelled`."""
+    """Draws dialogs over the live view. Methods that wait for input may raise `Cancelled`.
+
+    Attributes:
+        background: the view as it was last drawn, without its last line.
+    """
 
     def __init__(self, terminal: Terminal) -> None:
         self._terminal = terminal
         self.background: Sequence[Text] = ()
 
     def confirm(self, question: str, panel: Panel) -> bool:
-        """Anything but a yes is a no."""
-        self._terminal.discard_input()  # what was typed ahead is no answer
+        """Show ``panel``, and return true only if the user answers yes to ``question``."""
+        # Keys that were pressed before the question appeared must not count as the answer.
+        self._terminal.discard_input()
         return self.ask(f"{question} [y/N] ", panel=panel).lower() in ("y", "yes")
 
     def report(self, panel: Panel) -> None:
-        """Show the panel until the person goes back."""
+        """Show the panel until the user goes back."""
         scroll, key = 0, None
         while key not in (keys.ENTER, keys.ESCAPE, *keys.ENDS):
             scroll = self._draw(Text("Press Enter to go back.", "bold"), panel, scroll + self._step(key))
             key = self._terminal.read_key()
 
     def report_commands(self, heading: str, lines: Sequence[str]) -> None:
-        """`report` for text with commands to copy. A panel would break a long one, so that uses the normal screen."""
+        """Like `report`, for text that has commands to copy.
+
+        A panel would wrap a long command. So if a line is too wide, the text is printed on the normal screen.
+        """
         if all(cell_len(line) <= self._terminal.size[0] for line in lines):
             self.report(Panel(heading, [Text(line) for line in lines]))
             return
@@ -64,7 +75,7 @@ class Dialogs:
         self._draw(Text(text, "dim"), None, 0)
 
     def ask(self, prompt: str, answer: str = "", panel: Panel | None = None) -> str:
-        """Read a line at the foot of the view. ``answer``: the text to begin with."""
+        """Read a line of input at the bottom of the view. ``answer`` is the initial text."""
         scroll = self._draw(self._input_line(prompt, answer), panel, 0)
         while (key := self._terminal.read_key()) != keys.ENTER:
             if key in keys.CANCELS:
@@ -73,7 +84,8 @@ class Dialogs:
                 answer = _edited(answer, key)
             if key and (key.startswith(keys.ESCAPE) or not answer.strip()):
                 scroll += self._step(key)
-            if not self._terminal.has_input():  # pasted text is drawn once
+            # While more input is waiting, do not redraw, so that pasted text is drawn only once.
+            if not self._terminal.has_input():
                 scroll = self._draw(self._input_line(prompt, answer), panel, scroll)
         return answer.strip()
 
@@ -84,13 +96,13 @@ class Dialogs:
         return Text.assemble((prompt, "bold yellow"), columns.cut(answer, room, keep_end=True), _CURSOR)
 
     def _step(self, key: str | None) -> int:
-        """By how many rows a key scrolls."""
+        """Return the number of rows by which ``key`` scrolls."""
         if key is None:
             return 0
         return keys.MOVES.get(key, 0) + keys.PAGES.get(key, 0) * max(self._terminal.size[1] // 2, 1)
 
     def _draw(self, foot: Text, panel: Panel | None, scroll: int) -> int:
-        """Returns ``scroll``, limited to the panel's length."""
+        """Draw the view with ``panel`` and the footer ``foot``. Return ``scroll``, limited to the panel's length."""
         width, height = self._terminal.size
         lower = [foot]
         if panel:

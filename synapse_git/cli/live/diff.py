@@ -1,4 +1,4 @@
-"""A patch in the live view: its drawn lines, and where they are in the file now."""
+"""Draw a patch in the live view, and find out where a line of the patch is in the file now."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ _NEIGHBOURS = 5
 
 
 class PatchPosition(NamedTuple):
-    """A line of a file's patch, by its index."""
+    """A line in one file's patch. ``at`` is its index in ``file.lines``."""
 
     file: PatchFile
     at: int
@@ -31,14 +31,14 @@ class PatchPosition(NamedTuple):
 
 
 class ScreenRow(NamedTuple):
-    """A row on the screen. ``spot``: None for a heading or a gap."""
+    """A row on the screen. ``spot`` is the patch line that it shows, or None for a heading or a gap."""
 
     text: Text
     spot: PatchPosition | None = None
 
 
 Remarks = Mapping[tuple[str, PatchLine], str]
-"""The person's unsent comments, by path and line."""
+"""The user's unsent comments, by path and line."""
 
 
 def counts(added: int, removed: int) -> Text:
@@ -46,7 +46,7 @@ def counts(added: int, removed: int) -> Text:
 
 
 def draw(files: Sequence[PatchFile], width: int, remarks: Remarks) -> list[ScreenRow]:
-    """Long lines are wrapped, since a review must not miss their ends."""
+    """Return the screen rows for the patches of ``files``. Long lines wrap, so that a reviewer sees their ends."""
     drawn: list[ScreenRow] = []
     room = max(width - _NUMBER_WIDTH - 2, 8)
     for file in files:
@@ -63,10 +63,10 @@ def draw(files: Sequence[PatchFile], width: int, remarks: Remarks) -> list[Scree
 
 
 def number_in(lines: Sequence[str], spot: PatchPosition) -> int:
-    """The number that the line has among the ``lines`` of its file now, 0 if it is not there.
+    """Return the number that the patch line at ``spot`` has in the file's current ``lines``, or 0 if it is gone.
 
-    A patch leaves out other writers' lines and later turns, so its own numbers may differ. Of equal lines, this takes
-    the one with the most neighbours in common, and then the nearest.
+    A patch leaves out other writers' lines and later changes, so its line numbers may differ from the file's. If
+    several lines are equal, choose the one with the most neighbours in common with the patch, and then the nearest.
     """
     if spot.line.sign == "-":
         return 0
@@ -82,7 +82,10 @@ def number_in(lines: Sequence[str], spot: PatchPosition) -> int:
 
 
 def change_in(lines: Sequence[str], spot: PatchPosition) -> int:
-    """The number of one of the file's present ``lines`` that the change at ``spot`` touches; 0 if it is gone."""
+    """Return the number of a line in the file's current ``lines`` that identifies the change at ``spot``.
+
+    Return 0 if the change is gone.
+    """
     patch = spot.file.lines
     before = after = spot.at
     while _sign(patch, before) == "-":
@@ -91,7 +94,7 @@ def change_in(lines: Sequence[str], spot: PatchPosition) -> int:
         after += 1
     if _sign(patch, after) == "+":
         return number_in(lines, PatchPosition(spot.file, after))
-    # A deletion is named by a neighbour, if possible one that touches no other deletion.
+    # A pure deletion has no line in the file, so use an adjacent line. Prefer one that is next to no other deletion.
     neighbours = (before, after) if _sign(patch, after + 1) == "-" else (after, before)
     for at in neighbours:
         if _sign(patch, at) == " " and (number := number_in(lines, PatchPosition(spot.file, at))):
@@ -108,7 +111,10 @@ def _plain(line: PatchLine) -> str:
 
 
 def visible(line: str) -> str:
-    """A terminal would obey control characters, and changes of writing direction hide what a line really says."""
+    """Return ``line`` with tabs expanded, and unprintable characters shown like ``<U+001B>``.
+
+    A terminal would obey control characters, and changes of writing direction can hide what a line really says.
+    """
     text = line.removesuffix("\r").expandtabs(4)
     if text.isprintable():
         return text
@@ -117,7 +123,8 @@ def visible(line: str) -> str:
 
 def _wrapped(line: PatchLine, words: Ranges, width: int) -> Iterator[Text]:
     text = Text(visible(line.text))
-    for start, end in words:  # tabs and escapes make the text longer
+    # Expanded tabs and escaped characters make the text longer, so convert the offsets of the changed words.
+    for start, end in words:
         text.stylize(_CHANGED_WORD, len(visible(line.text[:start])), len(visible(line.text[:end])))
     number, sign = str(line.number or ""), "⋯" if line.sign == "@" else line.sign
     for piece in widgets.hard_wrap(text, width):

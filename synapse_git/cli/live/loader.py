@@ -14,19 +14,20 @@ from synapse_git.base.errors import SynapseError
 T = TypeVar("T")
 
 _MAX_KEPT = 50
-# One load that hangs leaves room for others, and a key that is held down starts no flood.
+# The most loads that run at once. One load that hangs does not block the others, and holding down a key does not start
+# a flood of threads.
 _MAX_RUNNING = 3
 
 
 class Loaded(NamedTuple, Generic[T]):
-    """``value``: None until it is loaded, and if there is a ``problem``."""
+    """The result of a load. ``value`` is None until the load has ended, and also if it failed with ``problem``."""
 
     value: T | None = None
     problem: str = ""
 
 
 class Loader(Generic[T]):
-    """``wake`` is called from another thread whenever a load has ended."""
+    """A cache whose values are loaded in background threads. Such a thread calls ``wake`` when its load has ended."""
 
     def __init__(self, wake: Callable[[], object]) -> None:
         self._wake = wake
@@ -35,10 +36,14 @@ class Loader(Generic[T]):
         self._running = set[Hashable]()
 
     def get(self, key: Hashable, stamp: object, load: Callable[[], T]) -> Loaded[T]:
-        """What was last loaded for ``key``. If that was at another ``stamp``, it is being loaded again."""
+        """Return the value that was last loaded for ``key``, without waiting.
+
+        ``stamp`` is any value that changes when the data changes. If it differs from the stamp of the cached value,
+        start ``load`` in the background, unless too many loads are running.
+        """
         with self._lock:
-            kept_at, loaded = self._kept.get(key, (None, Loaded[T]()))
-            if kept_at != stamp and key not in self._running and len(self._running) < _MAX_RUNNING:
+            cached_stamp, loaded = self._kept.get(key, (None, Loaded[T]()))
+            if cached_stamp != stamp and key not in self._running and len(self._running) < _MAX_RUNNING:
                 self._running.add(key)
                 run = contextvars.copy_context().run
                 threading.Thread(target=run, args=(self._load, key, stamp, load), daemon=True).start()
