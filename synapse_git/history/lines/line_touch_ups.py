@@ -223,7 +223,10 @@ def _are_renames(changed: Iterable[Swap], is_rename: IsRename) -> bool:
 def _closest(
     old: Sequence[bytes], new: Sequence[bytes], old_indexes: Sequence[int], new_indexes: Sequence[int]
 ) -> Iterator[tuple[int, int]]:
-    """Pair old and new lines of one shape whose numbers differ. The pairs with the fewest swaps are chosen first."""
+    """Pair the old and new lines of one shape, when there are more of them on one side than on the other.
+
+    The pairs with the fewest swaps are chosen first.
+    """
     slack = min(abs(len(old_indexes) - len(new_indexes)), _MAX_CANDIDATES)
     distances = (
         (len(_swaps(old[at_old], new[at_new])), at_old, at_new)

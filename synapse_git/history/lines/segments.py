@@ -429,8 +429,9 @@ class Segment:
         return line
 
     def undone(self) -> list[Undone]:
-        """Return the uncommitted changes that this hunk undoes: added lines that are gone, and removed lines that
-        return.
+        """Return the uncommitted changes that this hunk undoes.
+
+        These are the added lines that are gone, and the removed lines that come back.
         """
         gone = [self.old[index] for index in self.leaving if index not in self._edited]
         return undone_by_owners(

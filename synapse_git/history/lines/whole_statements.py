@@ -37,7 +37,8 @@ def _end_of_wrap(lines: Sequence[Line], start: int) -> int:
 def _end_of_new_call(lines: Sequence[Line], start: int) -> int:
     """Return the index after the last uncommitted line that the new call at ``start`` has absorbed, or 0 for none.
 
-    Such a line was removed by this write (`FRESH`), and stands among the call's indented inner lines.
+    Such a line was removed by this write (`FRESH`). The list has it among the call's inner lines, although it is
+    indented no deeper than the call's first line.
     """
     first = lines[start]
     if first.added_by != FRESH or not opens_list(first.text):

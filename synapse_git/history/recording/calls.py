@@ -272,8 +272,8 @@ class Calls:
         steps = call.steps and tuple(replace(step, text=b"") for step in call.steps)
         with self._lock:
             windows = [began]
-            # Agents often edit first, and then start the server. Add a window for that edit, to which the job may
-            # react.
+            # Agents often edit first, and then start the server. Every window after the first counts as following an
+            # edit, so add a second window with the same start.
             if began - self._last_edits.get(call.agent, 0.0) <= file_writers.JOB_WINDOW_S:
                 windows.append(began)
             job = Job(replace(call, steps=steps), tuple(windows))
@@ -287,7 +287,7 @@ class Calls:
             self._set_jobs([_with_window(one) if one.job.call.agent == agent else one for one in self._jobs])
 
     def running_jobs(self) -> list[tuple[int, Job]]:
-        """Return the PID of each job's processes that are still running, together with the job."""
+        """Return a pair (PID, job) for each process of a job that is still running."""
         found = []
         for job, started in self._jobs:
             found += [(pid, job) for pid, start in started if processes.is_running(pid, start)]
