@@ -1,4 +1,4 @@
-"""The live view's terminal: take it over, draw on it, read keys, and lend it to other programs."""
+"""Control the terminal for the live view: draw on it, read keys, and hand it to a pager or an editor."""
 
 from __future__ import annotations
 
@@ -19,34 +19,40 @@ from synapse_git.cli.live import keys
 
 
 class Terminal:
-    """Only `wake` may be called from another thread."""
+    """The terminal on which the full-screen live view runs.
+
+    Only `wake` may be called from another thread.
+    """
 
     def __init__(self, env: Mapping[str, str]) -> None:
         self._console = Console(color_system=None if env.get("NO_COLOR") else "auto", highlight=False)
         self._modes = termios.tcgetattr(sys.stdin)
-        self._on_stop = signal.getsignal(signal.SIGTSTP)
+        self._original_stop_handler = signal.getsignal(signal.SIGTSTP)
         self._stop_signalled = False
-        self._woken, self._waker = os.pipe()
-        os.set_blocking(self._waker, False)
+        self._wake_read_fd, self._wake_write_fd = os.pipe()
+        os.set_blocking(self._wake_write_fd, False)
 
     @property
     def size(self) -> tuple[int, int]:
-        """Columns and rows."""
+        """Return the number of columns and the number of rows."""
         return self._console.size
 
     @contextmanager
     def full_screen(self) -> Iterator[None]:
-        """Switch to the alternate screen, and receive each key at once."""
+        """Switch to the alternate screen for the ``with`` block, and receive keys without waiting for Enter."""
         signal.signal(signal.SIGWINCH, lambda *_: self.wake())
         try:
-            self._take()
+            self._enter_full_screen()
             yield
         finally:
             self._restore()
 
     @contextmanager
     def suspended(self, *, pause: bool = False) -> Iterator[None]:
-        """Go back to the normal screen meanwhile, for a pager, an editor or the shell. ``pause``: until Enter."""
+        """Return to the normal screen for the ``with`` block, so that a pager, an editor or the shell can use it.
+
+        If ``pause`` is true, wait for the user to press Enter before showing the live view again.
+        """
         try:
             self._restore()
             yield
@@ -54,7 +60,7 @@ class Terminal:
                 with suppress(EOFError, KeyboardInterrupt):
                     input("\nPress Enter to go back. ")
         finally:
-            self._take()
+            self._enter_full_screen()
 
     def draw(self, lines: Sequence[Text]) -> None:
         for line in lines:
@@ -65,14 +71,15 @@ class Terminal:
 
     def wake(self) -> None:
         """Make `read_key` return."""
-        with suppress(BlockingIOError):  # the pipe fills up while the terminal is lent
-            os.write(self._waker, b".")
+        # Nothing reads the pipe while another program has the terminal, so the pipe can fill up.
+        with suppress(BlockingIOError):
+            os.write(self._wake_write_fd, b".")
 
     def read_key(self, timeout_s: float | None = None) -> str | None:
-        """Wait for a key. Returns None if it is time to draw again, and '' at the end of input."""
-        ready, _, _ = select.select([sys.stdin, self._woken], [], [], timeout_s)
-        if self._woken in ready:
-            os.read(self._woken, 65536)
+        """Wait for a key and return it. Return None if it is time to redraw, and '' at the end of input."""
+        ready, _, _ = select.select([sys.stdin, self._wake_read_fd], [], [], timeout_s)
+        if self._wake_read_fd in ready:
+            os.read(self._wake_read_fd, 65536)
         if self._stop_signalled:
             self._stop_signalled = False
             self._suspend(os.getpid())
@@ -80,7 +87,8 @@ class Terminal:
             key = keys.read(sys.stdin.fileno())
             if key != keys.SUSPEND:
                 return key
-            self._suspend(0)  # Ctrl-Z stops the whole job, such as the Git of `git synapse`
+            # Ctrl-Z must stop the whole process group (pid 0). Under `git synapse`, that includes Git.
+            self._suspend(0)
         return None
 
     def has_input(self) -> bool:
@@ -97,7 +105,7 @@ class Terminal:
         self._stop_signalled = True
         self.wake()
 
-    def _take(self) -> None:
+    def _enter_full_screen(self) -> None:
         keys.take_keys(sys.stdin.fileno())
         signal.signal(signal.SIGTSTP, self._note_stop_signal)
         self._console.set_alt_screen(True)
@@ -107,4 +115,4 @@ class Terminal:
         self._console.set_alt_screen(False)
         self._console.show_cursor(True)
         termios.tcsetattr(sys.stdin, termios.TCSADRAIN, self._modes)
-        signal.signal(signal.SIGTSTP, self._on_stop)
+        signal.signal(signal.SIGTSTP, self._original_stop_handler)

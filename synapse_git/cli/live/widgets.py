@@ -1,4 +1,4 @@
-"""The pieces that the live view is drawn from: list items, windows on long lists, and rules."""
+"""The pieces that the live view is drawn from: list items, scrolling lists, and horizontal rules."""
 
 from __future__ import annotations
 
@@ -13,7 +13,10 @@ from synapse_git.cli.common import columns
 
 
 def item(text: Text, width: int, *, is_selected: bool, has_focus: bool) -> Text:
-    """The mark differs with the focus, so that it shows without colours too."""
+    """Format one list item, padded or cut to ``width``, with a mark in front if it is selected.
+
+    The mark has another shape when the list has the focus, so that the focus is visible without colours too.
+    """
     mark = ("▶ " if has_focus else "▌ ", "blue" if has_focus else "dim") if is_selected else "  "
     line = Text.assemble(mark, text, style="bold" if is_selected else "")
     line.rstrip()
@@ -22,7 +25,10 @@ def item(text: Text, width: int, *, is_selected: bool, has_focus: bool) -> Text:
 
 
 def window(lines: list[Text], at: int, most: int, width: int) -> list[Text]:
-    """At most so many lines, around the one ``at``. The last says how many are hidden."""
+    """Return at most ``most`` lines, scrolled so that the line with the index ``at`` is visible.
+
+    If lines are hidden and ``most`` is more than 2, the last line says how many, as in "↑ 3 more  ↓ 5 more".
+    """
     if len(lines) <= most:
         return lines
     visible = most - 1 if most > 2 else most
@@ -39,7 +45,7 @@ def rule(heading: str, width: int, *, has_focus: bool) -> Text:
 
 
 def hard_wrap(text: Text, width: int) -> list[Text]:
-    """Break a line into rows of at most ``width`` cells, with its styles and all its blanks."""
+    """Break a line into rows of at most ``width`` terminal cells, keeping its styles and all its spaces."""
     if text.cell_len <= width:
         return [text]
     pieces = chop_cells(text.plain, width)

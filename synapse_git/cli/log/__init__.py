@@ -1,1 +1,1 @@
-"""``log`` and ``watch``."""
+"""The commands ``log`` and ``watch``, which print recent activity."""

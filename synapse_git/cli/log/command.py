@@ -1,4 +1,9 @@
-"""``log``: what happened, one line for each event; also as it happens, over restarts of the hub."""
+"""The command ``log``: print recent activity, one line for each event.
+
+The lines have two sources. "Events", such as claims and refusals, come from the journal of the hub (the background
+server). "Happenings", such as commits and undos, are not in the journal and are read separately. With ``--follow``, the
+command keeps printing both, even if the hub restarts.
+"""
 
 from __future__ import annotations
 
@@ -25,12 +30,12 @@ from synapse_git.client import hub_client
 
 T = TypeVar("T")
 
-# A person at a terminal did not ask for a year of events.
-_SCREEN = 50
-# Not every event makes a line, so more are read than wanted.
-_MARGIN = 4
-_LOOK_S = 0.2
-_POLL_S = 1.0
+# The default for --limit on a terminal, where nobody wants to scroll through a year of events.
+_TERMINAL_LIMIT = 50
+# Not every event produces a line. So read this many times as many events as lines are wanted.
+_READ_FACTOR = 4
+_HUB_POLL_S = 0.2
+_HAPPENINGS_POLL_S = 1.0
 
 
 @command()
@@ -60,24 +65,25 @@ def log(context: Context, limit: int | None, following: bool, everywhere: bool, 
         _print_documents(context, limit, following=following)
         return
     if limit is None and output.on_terminal(sys.stdout, context.env):
-        limit = _SCREEN
+        limit = _TERMINAL_LIMIT
     story = Story(context, everywhere=everywhere, verbose=verbose)
-    of_journal, after = _newest(context, limit, story.of_events)
-    # A merge keeps the journal's own order, also where its clock was set back.
-    merged = heapq.merge(of_journal, story.new_happenings(), key=lambda line: line.at)
+    journal_lines, after = _read_recent_events(context, limit, story.of_events)
+    # Merge rather than sort. That keeps the journal's lines in their order even if the clock was set back.
+    merged = heapq.merge(journal_lines, story.new_happenings(), key=lambda line: line.at)
     for line in _last(with_approvals_first(merged), limit):
         output.result(str(line))
     if following:
         output.flush()
         threading.Thread(target=_follow_happenings, args=(story,), daemon=True).start()
         for event in follow(context, after):
-            if told := story.of_new_event(event):
-                output.result(str(told))
+            if new_line := story.of_new_event(event):
+                output.result(str(new_line))
                 output.flush()
 
 
 def _print_documents(context: Context, limit: int | None, *, following: bool) -> None:
-    events, after = ([], "") if following and limit is None else _newest(context, limit, list)
+    """Print the output of ``log --json``: one document, or one event per line if ``following``."""
+    events, after = ([], "") if following and limit is None else _read_recent_events(context, limit, list)
     if following:
         for event in chain(_last(events, limit), follow(context, after)):
             output.structure(event)
@@ -97,17 +103,18 @@ def _last(items: list[T], limit: int | None) -> list[T]:
 def _follow_happenings(story: Story) -> None:
     with suppress(OSError):  # nobody reads the output any more
         while True:
-            time.sleep(_POLL_S)
+            time.sleep(_HAPPENINGS_POLL_S)
             for line in story.new_happenings():
                 output.result(str(line))
                 output.flush()
 
 
 def follow(context: Context, after: str) -> Iterator[Event]:
-    """Every event after the one called ``after``, as they happen, for ever. A hub that goes away is waited for.
+    """Yield each event after the id ``after`` as it happens, for ever. If the hub stops, wait for it to restart.
 
-    Raises: HubUnreachable, where there is none to begin with, and none could be started.
+    Raises: HubUnreachable, if no hub is running at the start and none could be started.
     """
+    # This request starts the hub if necessary, or raises an error.
     _newest_number(context)
     while True:
         try:
@@ -115,22 +122,28 @@ def follow(context: Context, after: str) -> Iterator[Event]:
                 after = event["id"]
                 yield event
         except HubUnreachable:
-            pass  # said below, as of a hub that ended in good order
+            pass  # handle a broken connection like an orderly shutdown
         output.message("the hub stopped; waiting for it to restart (Ctrl-C to quit)")
         while not hub_grants(context):
-            time.sleep(_LOOK_S)
+            time.sleep(_HUB_POLL_S)
 
 
-def _newest(context: Context, most: int | None, tell: Callable[[list[Event]], list[T]]) -> tuple[list[T], str]:
-    """What ``tell`` makes of enough of the last events to give ``most``, or of all; and the id of the last one."""
-    present, window = _newest_number(context), most or 0
+def _read_recent_events(
+    context: Context, most: int | None, convert: Callable[[list[Event]], list[T]]
+) -> tuple[list[T], str]:
+    """Read the journal's last events and pass them to ``convert``. Return its result and the last event's id.
+
+    Read further back until ``convert`` returns more than ``most`` items, or the journal is exhausted. If ``most`` is
+    None, read all events.
+    """
+    newest_number, window = _newest_number(context), most or 0
     while True:
-        window *= _MARGIN
-        after = "" if most is None else str(max(0, present - window))
+        window *= _READ_FACTOR
+        after = "" if most is None else str(max(0, newest_number - window))
         events = list(_events(context, after, following=False))
-        told = tell(events)
-        if not most or len(told) > most or window >= present:
-            return told, events[-1]["id"] if events else after
+        converted = convert(events)
+        if not most or len(converted) > most or window >= newest_number:
+            return converted, events[-1]["id"] if events else after
 
 
 def _newest_number(context: Context) -> int:
@@ -138,12 +151,12 @@ def _newest_number(context: Context) -> int:
 
 
 def _events(context: Context, after: str, *, following: bool) -> Iterator[Event]:
-    for told in hub_client.stream(context.hub, "/v2/events", after=after, follow="" if following else "false"):
-        yield {"id": told["id"], "kind": told["event"], **json.loads(told["data"])}
+    for message in hub_client.stream(context.hub, "/v2/events", after=after, follow="" if following else "false"):
+        yield {"id": message["id"], "kind": message["event"], **json.loads(message["data"])}
 
 
 def hub_grants(context: Context) -> bool:
-    """Does a hub run that can grant claims? Starts none."""
+    """Return true if a hub is running that can grant claims. Never start a hub."""
     try:
         return hub_client.ask_running(context.hub, "/v2/health") is not None
     except (HubUnreachable, Refused):

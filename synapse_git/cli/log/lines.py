@@ -1,4 +1,7 @@
-"""The journal's events in words, one line for each."""
+"""Describe each event in the hub's journal as one line of text for ``log``.
+
+Start at `in_words`. The table `WORDS` at the end has the formatting function for each kind of event.
+"""
 
 from __future__ import annotations
 
@@ -19,23 +22,25 @@ from synapse_git.views.reader import Reader
 Event = Mapping[str, Any]
 
 
-_NAMES = ("agent", "owner", "by", "to", "sender", "giver")
+# The keys of an event whose values can be the name of an agent or of the user.
+_NAME_KEYS = ("agent", "owner", "by", "to", "sender", "giver")
 
 
 def in_words(event: Event, reader: Reader) -> str:
-    """Empty for what is only bookkeeping."""
+    """Return the line that describes ``event``, or '' if the event is only internal bookkeeping."""
     claim = event.get("claim") or {}
     names = (event.get("agent"), event.get("owner"), event.get("to"), claim.get("owner"))
+    # Hide the events of the test agents that `synapse-git doctor` creates.
     if any(str(name).startswith(agent_names.PROOF) for name in names):
         return ""
-    return WORDS.get(event["kind"], _unknown)(_addressed(event, reader))
+    return WORDS.get(event["kind"], _unknown)(_with_reader_names(event, reader))
 
 
-def _addressed(event: Event, reader: Reader) -> Event:
-    """The event with the person called as the reader would."""
+def _with_reader_names(event: Event, reader: Reader) -> Event:
+    """Return a copy of the event in which the user is called "you", or "the user" if the reader is an agent."""
 
     def renamed(item: Event) -> dict[str, Any]:
-        return {**item, **{key: reader.name("") for key in _NAMES if item.get(key) == reader.person}}
+        return {**item, **{key: reader.name("") for key in _NAME_KEYS if item.get(key) == reader.person}}
 
     addressed = renamed(event)
     if "claim" in event:
@@ -49,12 +54,12 @@ def _addressed(event: Event, reader: Reader) -> Event:
     return addressed
 
 
-def _was(event: Event) -> str:
+def _agent_was(event: Event) -> str:
     return "you were" if event["agent"] == "you" else f"{event['agent']} was"
 
 
 def note(one: Event, now: float) -> str:
-    """A note on a task."""
+    """Format a note on a task, with its time and its author."""
     task = f" ({one['task_id']})" if one["task_id"] else ""
     return f"{texts.hub_moment(one['at'], now)}  {one['agent']}{task}: {repo_paths.show(one['text'])}"
 
@@ -67,10 +72,10 @@ def _granted(event: Event) -> str:
     claim = event["claim"]
     did = {"renewed": "renewed", "taken_over": "took over", "inherited": "resumed"}.get(event["cause"], "claimed")
     about = f"{texts.task(claim['task_id'])}, epoch {claim['epoch']}"
-    return f"{claim['owner']} {did} {output.paths(claim)} ({about}){_noted(claim)}"
+    return f"{claim['owner']} {did} {output.paths(claim)} ({about}){_note_suffix(claim)}"
 
 
-def _noted(item: Event) -> str:
+def _note_suffix(item: Event) -> str:
     return f': "{repo_paths.show(item["note"])}"' if item["note"] else ""
 
 
@@ -90,25 +95,28 @@ def _revoked(event: Event) -> str:
 
 def _claim_denied(event: Event) -> str:
     if not refusals.is_wait(event.get("worktree", ""), event.get("task_id", "")):
-        return f"{_was(event)} refused {_changed(event)} ({event['reason']}){_owners(event)}"
+        return f"{_agent_was(event)} refused {_event_files(event)} ({event['reason']}){_held_by_suffix(event)}"
     if event["paths"] == [LANDING_QUEUE]:
         return f"{event['agent']} waited for another landing to end"
-    return f"{event['agent']} waited for {_changed(event)}{_owners(event)}"
+    return f"{event['agent']} waited for {_event_files(event)}{_held_by_suffix(event)}"
 
 
 def wait(denial: Event, reader: Reader, *, is_over: bool) -> str:
     """Describe a refused claim whose command went on to wait."""
-    event = _addressed(denial, reader)
+    event = _with_reader_names(denial, reader)
     verb = "wait" if event["agent"] == "you" else "waits"
     if is_over:
         verb = "waited"
     if event["reason"] == "LEASE_LIVE":
         return f"{event['agent']} {verb} for {texts.task(event['task_id'])}, held by {event['holders'][0]['owner']}"
-    return f"{event['agent']} {verb} for {_changed(event)}{_owners(event)}"
+    return f"{event['agent']} {verb} for {_event_files(event)}{_held_by_suffix(event)}"
 
 
 def run_ended(release: Event, claim: Claim) -> str:
-    """Describe the release of a run's ``claim``. Without a chosen name, its note says what it ran."""
+    """Describe the release of a ``claim`` that `synapse-git run` took for a command.
+
+    If nobody chose a name for the task, show the claim's note instead, which contains the command.
+    """
     run = texts.task(claim["task_id"]) if texts.is_chosen(claim["task_id"]) else f"`{texts.safe(claim['note'])}`"
     if why := release.get("reason_text"):
         return f"{run} failed, and released {output.paths(claim)}: {texts.safe(why)}"
@@ -118,64 +126,66 @@ def run_ended(release: Event, claim: Claim) -> str:
 def _guard_denied(event: Event) -> str:
     if event.get("moved"):
         mover = event["agent"] or "somebody"
-        return f"{mover} moved {_changed(event)} to other commits{_owners(event)}"
+        return f"{mover} moved {_event_files(event)} to other commits{_held_by_suffix(event)}"
     if event.get("warned"):
-        return f"{_was(event)} warned about a push of {_changed(event)}{_owners(event)}"
+        return f"{_agent_was(event)} warned about a push of {_event_files(event)}{_held_by_suffix(event)}"
     if event.get("action") == constants.DECLINED_ACTION:
         return f'{event["agent"]} asked {event["person"]}, and was declined: "{event["reason_text"]}"'
     if why := event.get("reason_text"):
-        return f'{_was(event)} refused: "{why}"'
-    return f"{_was(event)} refused a change ({event['action']}) of {_changed(event)}{_owners(event)}"
+        return f'{_agent_was(event)} refused: "{why}"'
+    return f"{_agent_was(event)} refused a change ({event['action']}) of {_event_files(event)}{_held_by_suffix(event)}"
 
 
 def _overridden(event: Event) -> str:
     if event["action"] == "allowed":
         return f'{event["agent"]} was allowed by {event["person"]}: "{texts.safe(event["reason_text"], most=None)}"'
     when = f" at {date(event['spooled_at'])}" if event.get("spooled_at") else ""
-    on = f" on {_changed(event)}" if event["paths"] else ""
+    files_suffix = f" on {_event_files(event)}" if event["paths"] else ""
     total = event.get("changed_total", 0)
-    of = f", in a change of {total} paths" if total > event["paths_total"] else ""
+    total_suffix = f", in a change of {total} paths" if total > event["paths_total"] else ""
+    details = f"{when}{files_suffix}{_held_by_suffix(event)}{total_suffix}"
     if cause := unchecked_changes.cause(event["reason_text"]):
-        return f"{event['agent']} made an unchecked change ({event['action']}){when}{on}{_owners(event)}{of}: {cause}"
+        return f"{event['agent']} made an unchecked change ({event['action']}){details}: {cause}"
     why = texts.safe(event["reason_text"])
-    return f'{event["agent"]} overrode the refusal ({event["action"]}){when}{on}{_owners(event)}{of}: "{why}"'
+    return f'{event["agent"]} overrode the refusal ({event["action"]}){details}: "{why}"'
 
 
 def _sent(event: Event) -> str:
     if event["sender"] == HUB_AGENT or (event.get("client_msg_id") or "").startswith(LANDING):
-        return ""  # what it speaks of stands there already
+        return ""  # the event that this message reports has its own line
     return f'{event["sender"]} to {event["to"] or "everyone"}: "{texts.first_line(event["body"])}"'
 
 
 def foreign_edit(edit: Event, reader: Reader) -> str:
-    """A change of what others claimed that nothing stopped."""
-    return _foreign_edit(_addressed(edit, reader))
+    """Describe an edit that was not blocked, although somebody else had claimed the file."""
+    return _foreign_edit(_with_reader_names(edit, reader))
 
 
 def _foreign_edit(event: Event) -> str:
     holders = event.get("holders", ())
     if event["agent"]:
-        return f"{event['agent']} changed {_changed(event)}{_owners(event)}"
+        return f"{event['agent']} changed {_event_files(event)}{_held_by_suffix(event)}"
     if holders and all(ClaimKind.of(holder["task_id"]) is ClaimKind.AUTOMATIC for holder in holders):
         writers = ", ".join(dict.fromkeys(holder["owner"] for holder in holders))
-        return f"{_changed(event)} changed after an edit by {writers}; the writer is unknown"
+        return f"{_event_files(event)} changed after an edit by {writers}; the writer is unknown"
     # Scripts that follow the tutorial search for "changed PATH".
-    return f"somebody changed {_changed(event)}{_owners(event)}; the writer is unknown"
+    return f"somebody changed {_event_files(event)}{_held_by_suffix(event)}; the writer is unknown"
 
 
 def _lost(event: Event) -> str:
     how = f" ({event['reason_text']})" if event["reason_text"] else ""
-    way = event["fix"] or "It was put back"
+    recovery_advice = event["fix"] or "It was put back"
     if event.get("approved"):
-        return f"{event['agent']} removed {event['work']} in {_changed(event)}{how}, as approved. {way}"
-    return f"{event['agent']} took away {event['work']} in {_changed(event)}{how}. {way}"
+        return f"{event['agent']} removed {event['work']} in {_event_files(event)}{how}, as approved. {recovery_advice}"
+    return f"{event['agent']} took away {event['work']} in {_event_files(event)}{how}. {recovery_advice}"
 
 
-def _changed(event: Event) -> str:
+def _event_files(event: Event) -> str:
     return files(event["paths"], event.get("worktree", ""), event.get("paths_total", 0))
 
 
 def files(paths: Sequence[repo_paths.WirePath], worktree: str, total: int = 0) -> str:
+    """List up to five of the paths, or return "everything" if there are none."""
     spelled = path_display.spelling(worktree).all(paths)
     return texts.few([*map(repo_paths.show, spelled)], 5, total) if spelled else "everything"
 
@@ -189,7 +199,7 @@ def _registered(event: Event) -> str:
     return f"worktree {root} is checked by {', '.join(event['layers'])}"
 
 
-def _owners(event: Event) -> str:
+def _held_by_suffix(event: Event) -> str:
     owners: dict[str, None] = {}
     for holder in event.get("holders", ()):
         owner = holder["owner"]
@@ -209,7 +219,7 @@ WORDS: dict[str, Callable[[Event], str]] = {
     "lease_extended": lambda e: f"{texts.task(e['task_id'])} now runs until {texts.moment(e['lease_expires_at'])}",
     "claim_released": _released,
     "claim_revoked": _revoked,
-    "task_updated": lambda e: f"{texts.task(e['task_id'])} is {e['status']}, version {e['version']}{_noted(e)}",
+    "task_updated": lambda e: f"{texts.task(e['task_id'])} is {e['status']}, version {e['version']}{_note_suffix(e)}",
     "task_handed_off": lambda e: (
         f"{e['giver']} gave task {e['claim']['task_id']} to {e['claim']['owner']} (epoch {e['claim']['epoch']})"
     ),

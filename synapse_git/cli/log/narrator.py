@@ -1,4 +1,9 @@
-"""Tell the journal as a person would: each refusal once, and claims without a name by their files."""
+"""Turn the journal's events into log lines, leaving out or combining those that would be noise.
+
+A refusal that repeats gets one line with a count. An "unnamed" claim is one that nobody asked for with `claim` or
+`run`, such as the claim that an edit takes automatically. Its task id means nothing to the user, so the log shows the
+claim's files instead. Start at `Narrator.tell`.
+"""
 
 from __future__ import annotations
 
@@ -15,15 +20,18 @@ from synapse_git.client.claim_document import Claim
 from synapse_git.views import refusals
 from synapse_git.views.reader import Reader
 
-# For this long, further files of an automatic claim and repeats of a refusal go into the first one's line.
+# For this many seconds after a line, further files of the same claim and repeats of the same refusal are added to it.
 _FOLD_S = 600.0
 
 
 @dataclass
 class LogLine:
-    """``place``: the repository, where several are shown. ``times``: 0 if a later line has replaced it.
+    """One line of the log.
 
-    ``approves_from``: for an approval, when its call began.
+    Attributes:
+        place: the repository's name, if the log covers several repositories.
+        times: how often the event occurred, or 0 if a later line has replaced this line.
+        approves_from: if the line reports an approval, the time at which the approved tool call began.
     """
 
     at: float
@@ -39,18 +47,25 @@ class LogLine:
 
 @dataclass
 class _Claim:
-    """``line``: the latest that tells of it, with the files ``told``."""
+    """The current state of an unnamed claim.
+
+    Attributes:
+        line: the latest log line about the claim.
+        listed_paths: the files that ``line`` lists.
+    """
 
     claim: Event
     line: LogLine | None = None
-    told: list[repo_paths.WirePath] = field(default_factory=list)
+    listed_paths: list[repo_paths.WirePath] = field(default_factory=list)
 
 
 class Narrator:
-    """Takes events in their order. ``amends``: the lines are not printed yet, so later events may change them.
+    """A converter from events to log lines. It remembers earlier events, so it must get them in order.
 
-    ``verbose``: also tell of the claims that edits take, and of what checks each worktree.
-    ``waiting``: the agent, task and holder of each claim that waits now.
+    Args:
+        amends: true if the returned lines have not been printed yet, so that later events may still change them.
+        verbose: also report automatic claims, and which checks are installed in each worktree.
+        waiting: the (agent, task, holder) of each request that is now waiting for another holder's claim.
     """
 
     def __init__(
@@ -60,15 +75,16 @@ class Narrator:
         self._verbose = verbose
         self._reader = reader
         self.amends = amends
-        # By namespace and task: the claims without a name.
+        # The unnamed claims, and the claims of running commands. Both are keyed by (namespace, task id).
         self._claims: dict[tuple[str, str], _Claim] = {}
         self._runs: dict[tuple[str, str], Claim] = {}
-        # By agent: its last refusal, and the line that tells it.
+        # Each agent's last refusal, and the line that reports it.
         self._last_refusals: dict[str, tuple[Event, LogLine]] = {}
+        # The refusal lines to which repeats can be added, keyed by their text.
         self._refusal_lines: dict[str, LogLine] = {}
 
     def tell(self, event: Event) -> LogLine | None:
-        """None if the event needs no line of its own."""
+        """Return the log line for ``event``, or None if the event needs no new line."""
         claim = event.get("claim") or event
         is_unnamed = ClaimKind.of(str(claim.get("task_id"))) is not ClaimKind.EXPLICIT
         if is_unnamed and event["kind"] == "claim_granted":
@@ -89,7 +105,7 @@ class Narrator:
         return LogLine(event["at"], text) if text else None
 
     def _follow_run(self, event: Event) -> str:
-        """Remember each run's claim. Return the text for its end, and '' for any other event."""
+        """Track the claims of `synapse-git run`. Return a text if the event ends such a run, and otherwise ''."""
         if event["kind"] == "claim_granted" and event["claim"].get("process"):
             claim = event["claim"]
             self._runs[claim["namespace"], claim["task_id"]] = claim
@@ -100,7 +116,10 @@ class Narrator:
         return ""
 
     def _denied(self, event: Event, line: LogLine) -> LogLine | None:
-        """Tell of a refused claim. The journal has such an event at the start of each wait, too."""
+        """Return the line for a refused claim. Reword it as a wait if the command went on to wait for the claim.
+
+        The journal records the start of each wait as a refusal too.
+        """
         if event.get("waits") and not refusals.is_wait(event["worktree"], event["task_id"]):
             waits = {(event["agent"], event["task_id"], holder["owner"]) for holder in event["holders"]}
             is_over = self.amends and waits.isdisjoint(self._waiting)
@@ -108,42 +127,46 @@ class Narrator:
         return self._refused(event, line)
 
     def _granted(self, at: float, claim: Event) -> LogLine | None:
+        """Record the grant of an unnamed claim. Return a new line for its new files, or None if none is needed."""
         key = claim["namespace"], claim["task_id"]
         earlier = self._claims.get(key)
         earlier = earlier if earlier and earlier.claim["owner"] == claim["owner"] else None
-        had = set(map(str, earlier.claim["paths"] if earlier else ()))
-        new_paths = [path for path in claim["paths"] if str(path) not in had]
-        known = self._claims[key] = earlier or _Claim(claim)
-        known.claim = claim
+        old_paths = set(map(str, earlier.claim["paths"] if earlier else ()))
+        new_paths = [path for path in claim["paths"] if str(path) not in old_paths]
+        tracked = self._claims[key] = earlier or _Claim(claim)
+        tracked.claim = claim
         if _is_internal(claim) or (earlier and not new_paths):
             return None
         if ClaimKind.of(claim["task_id"]) is ClaimKind.AUTOMATIC and not self._verbose:
             return None
-        line = None
-        if not (self.amends and known.line and at < known.line.at + _FOLD_S):
-            line = known.line = LogLine(at, "")
-            known.told = []
-        known.told += new_paths
+        # If the claim has a recent line that is not printed yet, add the files to that line. Otherwise start a new one.
+        new_line = None
+        if not (self.amends and tracked.line and at < tracked.line.at + _FOLD_S):
+            new_line = tracked.line = LogLine(at, "")
+            tracked.listed_paths = []
+        tracked.listed_paths += new_paths
         purpose = (
             f' for a command: "{texts.safe(claim["note"])}"'
             if ClaimKind.of(claim["task_id"]) is ClaimKind.COMMAND
             else ""
         )
-        files = lines.files(known.told, claim["worktree"])
-        known.line.text = f"{self._reader.name(claim['owner'])} claimed {files}{purpose}"
-        return line
+        files = lines.files(tracked.listed_paths, claim["worktree"])
+        tracked.line.text = f"{self._reader.name(claim['owner'])} claimed {files}{purpose}"
+        return new_line
 
     def _ended(self, event: Event) -> LogLine | None:
-        known = self._claims.pop((event["namespace"], event["task_id"]), None)
+        """Return the line for an unnamed claim that was released, was revoked or has expired. None means no line."""
+        tracked = self._claims.pop((event["namespace"], event["task_id"]), None)
         owner, by = event["owner"], event.get("by") or HUB_AGENT
-        if _is_internal(known.claim if known else event):
+        if _is_internal(tracked.claim if tracked else event):
             return None
         is_forced = event["kind"] == "claim_revoked" or bool(event.get("forced") and by != owner)
         if ClaimKind.of(event["task_id"]) is ClaimKind.AUTOMATIC and not is_forced and not self._reader.is_person(by):
-            return None  # the commit or the undo that ended it has a line
-        files = lines.files(known.claim["paths"], known.claim["worktree"]) if known else "a claim"
+            return None  # the commit or undo that ended the claim has its own line
+        files = lines.files(tracked.claim["paths"], tracked.claim["worktree"]) if tracked else "a claim"
         if event["kind"] == "lease_expired":
-            return LogLine(event["at"], f"{self._reader.whose(owner)} claim expired" + f": {files}" * bool(known))
+            files_suffix = f": {files}" if tracked else ""
+            return LogLine(event["at"], f"{self._reader.whose(owner)} claim expired{files_suffix}")
         if not is_forced:
             return LogLine(event["at"], f"{self._reader.name(by)} released {files}")
         actor = "the hub" if by == HUB_AGENT else self._reader.name(by)
@@ -151,13 +174,17 @@ class Narrator:
         return LogLine(event["at"], f'{actor} took {files} away from {self._reader.name(owner)}: "{why}"')
 
     def _refused(self, event: Event, line: LogLine) -> LogLine | None:
+        """Return ``line`` for a refusal, or None if an earlier line already reports the refusal."""
         agent = event["agent"]
         earlier, earlier_line = self._last_refusals.pop(agent, (event, None))
         holders = [holder["owner"] for holder in earlier.get("holders", ())]
+        # One blocked tool call can produce two events: a refusal, and right afterwards another that explains it. Keep
+        # only the explanation, unless the first line has been printed already.
         if earlier_line and refusals.is_same_call(event["at"] - earlier["at"], holders, event.get("reason_text", "")):
             if not self.amends:
                 return None
             earlier_line.times -= 1
+        # If a recent line has the same text, count this refusal there.
         first = self._refusal_lines.get(line.text)
         if self.amends and first and first.times and line.at < first.at + _FOLD_S:
             first.times += 1
@@ -170,7 +197,11 @@ class Narrator:
 
 
 def with_approvals_first(told: Iterable[LogLine]) -> list[LogLine]:
-    """Move each approval in front of what its call did. The hub learns of one only when the call has run."""
+    """Return the lines with each approval moved in front of the lines about what the approved tool call did.
+
+    The hub learns of an approval only after the call has run. Without this, the log would show a commit first and the
+    user's approval of that commit afterwards.
+    """
     ordered: list[LogLine] = []
     for line in told:
         position = len(ordered)
@@ -182,12 +213,13 @@ def with_approvals_first(told: Iterable[LogLine]) -> list[LogLine]:
 
 
 def _may_follow(line: LogLine, moment: float) -> bool:
-    """Git's reflog, from which commits and pushes are read, counts whole seconds."""
+    """Return true if the line's event may have happened at or after ``moment``."""
+    # Commits and pushes are read from Git's reflog, which stores only whole seconds.
     return line.at >= moment or line.at == int(moment)
 
 
 def _is_internal(claim: Event) -> bool:
-    """Is it one that `land` or `doctor` takes for itself?"""
+    """Return true if `synapse-git land` or `synapse-git doctor` took this claim for its own purposes."""
     is_queue = claim.get("worktree") == NAMES_TREE and claim.get("paths") == [LANDING_QUEUE]
     return (
         is_queue or ClaimKind.of(claim["task_id"]) is ClaimKind.LANDING or claim["owner"].startswith(agent_names.PROOF)

@@ -1,4 +1,7 @@
-"""``watch``: follow the log, with the lines and JSON keys that scripts for the first release wait for."""
+"""The hidden command ``watch``, which follows the log.
+
+Scripts written for the first release wait for certain lines and JSON keys, so this command still prints them.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,7 @@ from synapse_git.cli.log import command as log
 from synapse_git.cli.log.story import Story
 from synapse_git.repo.checkout import Checkout
 
-# How long to wait for the hub to start its watcher, and how often to look.
+# How long to wait for the hub to start its file watcher, and how often to poll.
 _START_S = 5.0
 _POLL_S = 0.1
 
@@ -24,7 +27,7 @@ def watch(context: Context) -> None:
     """Say whether the hub watches this checkout, then follow the log."""
     position = str(context.query("/v2/claims", limit="1").document["seq"])
     if not context.json and (here := context.checkout_if_any):
-        _tell_state(context, here.outer)
+        _print_watcher_state(context, here.outer)
     story = Story(context, everywhere=False, verbose=True)
     for event in log.follow(context, position):
         if context.json:
@@ -34,30 +37,30 @@ def watch(context: Context) -> None:
         output.flush()
 
 
-def _tell_state(context: Context, here: Checkout) -> None:
+def _print_watcher_state(context: Context, here: Checkout) -> None:
     state, reason = _watcher_state(context, here)
-    told = f"watching {repo_paths.show(here.root)}" if state == "live" else f"{state}: {texts.safe(reason)}"
-    output.result(f"{texts.moment(time.time())}  {told}")
+    state_text = f"watching {repo_paths.show(here.root)}" if state == "live" else f"{state}: {texts.safe(reason)}"
+    output.result(f"{texts.moment(time.time())}  {state_text}")
     output.flush()
 
 
 def _watcher_state(context: Context, here: Checkout) -> tuple[str, str]:
-    """``live``, ``degraded`` or ``off``, and the reason."""
+    """Return the state of the hub's file watcher (``live``, ``degraded`` or ``off``), and the reason for it."""
     if not here.installed() or not here.tree():
         return "off", "the hub watches only where the hooks are installed: synapse-git install"
     deadline = time.monotonic() + _START_S
     while True:
-        known = context.query("/v2/worktrees", worktree=here.tree()).document["worktrees"]
-        if not known or not known[0]["agents"]:
+        worktrees = context.query("/v2/worktrees", worktree=here.tree()).document["worktrees"]
+        if not worktrees or not worktrees[0]["agents"]:
             return "off", "the hub starts watching when somebody works here"
-        watcher = known[0]["watch"]
+        watcher = worktrees[0]["watch"]
         if watcher["state"] != "off" or time.monotonic() > deadline:
             return watcher["state"], watcher["reason"]
         time.sleep(_POLL_S)
 
 
 def with_former_keys(event: Mapping[str, Any]) -> Mapping[str, Any]:
-    """A foreign edit used to name one path and its holder."""
+    """Add the first release's JSON keys to a ``foreign_edit`` event. They describe only one path and one holder."""
     if event["kind"] != "foreign_edit" or not event["paths"] or not event["holders"]:
         return event
     holder = event["holders"][0]

@@ -1,4 +1,7 @@
-"""``quarantine list|show|apply``: commands of earlier releases. `recover` shows the same files."""
+"""The hidden commands ``quarantine list|show|apply``, for files that an earlier release has set aside.
+
+`recover` shows the same files.
+"""
 
 from __future__ import annotations
 
@@ -27,9 +30,9 @@ _name = click.argument("name", metavar="NAME", type=text)
 @quarantine.command("list")
 def list_entries(context: Context) -> None:
     """List the files that an earlier release set aside in this worktree, oldest first."""
-    found = store.entries(context.checkout.git_dir)
-    if context.json or not found:
-        context.answer({"entries": [_document(entry) for entry in found]}, "nothing is kept here")
+    entries = store.entries(context.checkout.git_dir)
+    if context.json or not entries:
+        context.answer({"entries": [_document(entry) for entry in entries]}, "nothing is kept here")
         return
     rows = [
         (
@@ -39,7 +42,7 @@ def list_entries(context: Context) -> None:
             texts.safe(entry.about.get("owner") or "–"),
             texts.moment(entry.at),
         )
-        for entry in found
+        for entry in entries
     ]
     output.table(("NAME", "PATH", "WRITTEN BY", "HELD BY", "KEPT AT"), rows)
 
@@ -48,7 +51,7 @@ def list_entries(context: Context) -> None:
 @_name
 def show(context: Context, name: str) -> None:
     """Show one entry, and how it differs from the file in its place."""
-    entry = _named(context, name)
+    entry = _find_entry(context, name)
     lines = [f"path:        {repo_paths.show(entry.path)}", f"written by:  {texts.safe(entry.writer or 'unknown')}"]
     if owner := entry.about.get("owner"):
         lines.append(f"held by:     {texts.safe(owner)} (task {texts.safe(entry.about.get('task_id', ''))})")
@@ -68,19 +71,19 @@ def apply(context: Context, name: str) -> None:
 
     It is refused if another agent holds the path.
     """
-    entry = _named(context, name)
+    entry = _find_entry(context, name)
     if entry.deleted:
         raise CheckoutError(f"in {entry.name} the file was gone. To take it away: rm {texts.shell_path(entry.path)}")
     _refuse_if_held(context, entry)
-    kept = store.apply(entry, context.agent)
-    was = "" if kept.deleted else f"; what stood there is kept as {kept.name}"
+    backup = store.apply(entry, context.agent)
+    backup_note = "" if backup.deleted else f"; what stood there is kept as {backup.name}"
     context.answer(
-        {"applied": entry.name, "path": repo_paths.to_wire(entry.path), "kept": kept.name},
-        f"{repo_paths.show(entry.path)} is as it was kept in {entry.name}{was}",
+        {"applied": entry.name, "path": repo_paths.to_wire(entry.path), "kept": backup.name},
+        f"{repo_paths.show(entry.path)} is as it was kept in {entry.name}{backup_note}",
     )
 
 
-def _named(context: Context, name: str) -> QuarantinedFile:
+def _find_entry(context: Context, name: str) -> QuarantinedFile:
     for entry in store.entries(context.checkout.git_dir):
         if entry.name == name:
             ReadAccess(context.env, context.checkout.common_dir).check(os.path.realpath(entry.root), entry.path)
@@ -94,7 +97,7 @@ def _refuse_if_held(context: Context, entry: QuarantinedFile) -> None:
         paths = [here.spell(entry.path)]
         verdict = hub_client.judge(context.hub, context.agent, here.namespace(), here.tree(), paths).document
     except HubUnreachable as error:
-        # Getting a file back must not depend on the hub, and what it replaces is kept.
+        # Restoring a file must work without the hub. It is safe to go on, since the replaced content is backed up.
         output.message(f"note: claims on {repo_paths.show(entry.path)} were not checked: {error}")
         return
     if verdict["verdict"] != "allow":
@@ -103,7 +106,7 @@ def _refuse_if_held(context: Context, entry: QuarantinedFile) -> None:
 
 
 def _difference(entry: QuarantinedFile) -> list[str]:
-    """A unified diff from the current file to the entry, safe to print. Empty unless both are text."""
+    """Return a unified diff from the current file to the entry, safe to print. It is empty unless both are text."""
     with suppress(UnicodeDecodeError):
         current = (store.current_content(entry) or b"").decode().splitlines()
         kept = entry.content().decode().splitlines()

@@ -1,4 +1,8 @@
-"""``recover``: list lost work, bring it back, or erase its copies."""
+"""The command ``recover``: list lost uncommitted work, restore it, or erase its saved copies.
+
+Start at `recover`. A "place" is a path from the command line, together with the opened edit history of its worktree. A
+"sidecar" is a file that belongs to an SQLite database, such as ``a.db-wal`` for ``a.db``.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +29,7 @@ from synapse_git.history.recovery.loss_ids import LossId
 from synapse_git.history.recovery.recover import Archive, Progress, Recovered, RecoverMode, RecoverResult, UndoneAgain
 from synapse_git.history.storage import activity, legacy_versions, upkeep
 
-_TIMES = (
+_TIME_FORMATS = (
     *("%H:%M", "%H:%M:%S", "%Y-%m-%dT%H:%M:%S", "%Y-%m-%d %H:%M:%S", "%Y-%m-%d %H:%M", "%Y-%m-%d"),
     *("%H:%M:%S.%f", "%Y-%m-%dT%H:%M:%S.%f"),
 )
@@ -55,7 +59,7 @@ class _Request(NamedTuple):
 @click.argument("paths", nargs=-1, metavar="[PATH]...")
 @click.option(
     "--at",
-    type=click.DateTime(_TIMES),
+    type=click.DateTime(_TIME_FORMATS),
     metavar="TIME",
     help="Restore the version from this time: 14:05:12 or 2026-08-14T14:05:12.",
 )
@@ -95,7 +99,7 @@ def recover(context: Context, **options: Any) -> None:
     elif request.only_list:
         list_versions(context, request.paths)
     else:
-        recover_report.show(context, _bring_back(context, request), _choice_words(request))
+        recover_report.show(context, _bring_back(context, request), _undo_or_loss_option(request))
 
 
 def _check_options(request: _Request) -> None:
@@ -113,7 +117,7 @@ def _check_options(request: _Request) -> None:
 
 
 def _option_words(request: _Request) -> list[str]:
-    """List all typed options, for advice that has to repeat them."""
+    """Return all the options of ``request`` as command-line words, for use in a suggested command."""
     switches = {
         "--list": request.only_list,
         "--force": request.force,
@@ -122,13 +126,13 @@ def _option_words(request: _Request) -> list[str]:
     }
     words = [name for name, is_given in switches.items() if is_given]
     if request.at:
-        # A time that was typed without a date has this one.
+        # A time that was given without a date is parsed with the date 1900-01-01.
         words += ["--at", request.at.isoformat().removeprefix("1900-01-01T")]
-    return words + _choice_words(request)
+    return words + _undo_or_loss_option(request)
 
 
-def _choice_words(request: _Request) -> list[str]:
-    """The option that says what to reverse, for advice that has to repeat it."""
+def _undo_or_loss_option(request: _Request) -> list[str]:
+    """Return the option ``--undo ID`` or ``--loss ID`` as command-line words, for use in a suggested command."""
     if request.undo:
         return ["--undo", request.undo]
     if request.loss:
@@ -137,10 +141,11 @@ def _choice_words(request: _Request) -> list[str]:
 
 
 def _refuse_pattern(context: Context, given: str, options: Sequence[str]) -> None:
-    """Raises: UsageError, unless it is the real name of a file that the history knows."""
+    """Raise UsageError if ``given`` is a glob pattern, unless the history has a file with literally that name."""
     try:
         directory = current_directory(context)
-        # The shell knows nothing of -C when it expands a pattern.
+        # The error suggests letting the shell expand the pattern. The shell knows nothing of our option -C, so the
+        # suggested pattern must begin with that directory.
         patterns.refuse("recover", given, directory, options, prefix=context.directory_option)
     except UsageError:
         with history_at(context, given) as opened:
@@ -155,8 +160,8 @@ def _archive(opened: Opened) -> Archive:
 
 
 def _bring_back(context: Context, request: _Request) -> recover_report.Restoration:
-    """Restore the paths of ``request``, and record that in their histories. A path that fails holds up no other."""
-    at = _instant(request.at)
+    """Restore the paths of ``request``, and record that in their histories. If a path fails, go on with the rest."""
+    at = _to_unix_time(request.at)
     changes_files = request.way is not RecoverMode.BESIDE
     with OpenHistories(context, partial(recover_rights.check_write, context)) as histories:
         places, unopened = _open_places(histories, request.paths)
@@ -170,14 +175,14 @@ def _bring_back(context: Context, request: _Request) -> recover_report.Restorati
         if not at and not request.undo:
             deleted = [(place, _still_deleted(place, recovered)) for place in places]
         if at and changes_files:
-            left = _left_as_they_are(places, at, recovered)
+            left = _changed_but_not_restored(places, at, recovered)
     failed = [failure for outcome in outcomes for failure in outcome.failed]
     earlier = sum(outcome.earlier for outcome in outcomes)
     return recover_report.Restoration(recovered, failed, unopened + refused, earlier, deleted, left)
 
 
 def _open_places(histories: OpenHistories, paths: Sequence[str]) -> tuple[list[Opened], list[str]]:
-    """Open the history of each path. Return those that have one, and the errors of the others."""
+    """Open the history of each path. Return the places that have a history, and error messages for the other paths."""
     places, problems = [], []
     for given in paths:
         try:
@@ -192,7 +197,7 @@ def _open_places(histories: OpenHistories, paths: Sequence[str]) -> tuple[list[O
 def _restore_places(
     context: Context, request: _Request, places: Sequence[Opened], at: float
 ) -> tuple[list[RecoverResult], list[str]]:
-    """Write the saved versions. Return the outcomes, and the errors of the places that have none."""
+    """Write the saved versions. Return the results, and error messages for the places that failed entirely."""
     progress = partial(_show_progress, context)
     outcomes, problems = list[RecoverResult](), list[str]()
     for group in _groups(places, by_worktree=bool(request.undo)):
@@ -209,18 +214,22 @@ def _restore_places(
 
 
 def _wait_for_next_second(recovered: Sequence[Recovered]) -> None:
-    """Wait if a backup was made in this second. People name a copy by its second, so no other may share it."""
+    """Wait for the next second if a backup was made in the current one.
+
+    Users select a backup by its time, as in ``--at 14:05:12``. So no later copy may be saved in the same second.
+    """
     if any(int(file.kept_at) == int(time.time()) for file in recovered):
         time.sleep(1 - time.time() % 1)
 
 
 def _show_progress(context: Context, done: int, total: int) -> None:
     if done and not done % _PROGRESS_EVERY and output.on_terminal(sys.stderr, context.env):
+        # The escape sequence moves the cursor up, so that the next message overwrites this one.
         output.message(f"{done} of {total} files\x1b[A")
 
 
 def _groups(places: Sequence[Opened], *, by_worktree: bool) -> list[list[Opened]]:
-    """The places that are recovered in one step. A database comes before its sidecars."""
+    """Group the places that are restored in one step: by worktree, or else by path. Sidecars come after databases."""
     groups: dict[tuple[str, str], list[Opened]] = {}
     for place in sorted(places, key=lambda place: bool(sqlite_files.main_path(place.path))):
         groups.setdefault((place.root, "" if by_worktree else place.path), []).append(place)
@@ -228,6 +237,7 @@ def _groups(places: Sequence[Opened], *, by_worktree: bool) -> list[list[Opened]
 
 
 def _came_with_database(place: Opened, outcomes: Sequence[RecoverResult]) -> bool:
+    """Return true if ``place`` is a sidecar that has already been restored along with its database."""
     if not sqlite_files.main_path(place.path):
         return False
     sidecars = (sidecar for outcome in outcomes for one in outcome.recovered for sidecar in one.sidecars)
@@ -235,15 +245,18 @@ def _came_with_database(place: Opened, outcomes: Sequence[RecoverResult]) -> boo
 
 
 def _reverse_undo(places: Sequence[Opened], undo: str, progress: Progress, way: RecoverMode) -> RecoverResult:
-    """``places``: all in one worktree. Raises: CheckoutError."""
+    """Restore what the undo with the ID ``undo`` removed from ``places``, which are all in one worktree.
+
+    Raises: CheckoutError.
+    """
     root, paths = places[0].root, [place.path for place in places]
     try:
         return _archive(places[0]).reverse_undo(root, paths, undo, progress, way)
     except UndoneAgain as error:
-        first = f"synapse-git recover {recover_report.typed_path(root)} --undo {texts.shell(error.undo)}"
+        reverse_later_undo = f"synapse-git recover {recover_report.typed_path(root)} --undo {texts.shell(error.undo)}"
         raise CheckoutError(
             f"{error}. To replace the files anyway, add --force.\n"
-            f"The later undo may span more files, which come back with it. Reverse that one first: {first}"
+            f"The later undo may span more files, which come back with it. Reverse that one first: {reverse_later_undo}"
         ) from None
 
 
@@ -254,7 +267,8 @@ def _record_activity(context: Context, places: Sequence[Opened], recovered: Sequ
             activity.record(_archive(place).store, activity.ActivityKind.RECOVERY, actor, paths)
 
 
-def _left_as_they_are(places: Sequence[Opened], at: float, recovered: Sequence[Recovered]) -> list[str]:
+def _changed_but_not_restored(places: Sequence[Opened], at: float, recovered: Sequence[Recovered]) -> list[str]:
+    """Return the files that have changed since ``at``, but were not restored for lack of a copy from then."""
     changed = set()
     for place in places:
         changed.update(_archive(place).changed_since(place.root, place.path, at))
@@ -262,29 +276,35 @@ def _left_as_they_are(places: Sequence[Opened], at: float, recovered: Sequence[R
 
 
 def _still_deleted(place: Opened, recovered: Sequence[Recovered]) -> list[str]:
-    """Without the files whose deletion is what was just brought back."""
-    meant = {path for one in recovered if one.root == place.root for path in (one.version.path, one.renamed_from)}
-    return [path for path in _archive(place).deleted_as_committed(place.root, place.path) if path not in meant]
+    """Return the committed files at ``place`` that are still missing.
+
+    Leave out the files that this recovery has itself deleted or renamed, since they are meant to be missing.
+    """
+    handled_paths = {
+        path for file in recovered if file.root == place.root for path in (file.version.path, file.renamed_from)
+    }
+    return [path for path in _archive(place).deleted_as_committed(place.root, place.path) if path not in handled_paths]
 
 
 def _forget(context: Context, paths: Sequence[str]) -> None:
-    count, twins, notes = 0, set[str](), set[str]()
+    """Erase all saved copies of ``paths``, and warn about copies that remain."""
+    count, duplicates, notes = 0, set[str](), set[str]()
     with OpenHistories(context) as histories:
         for opened in map(histories.at, paths):
             archive = _archive(opened)
             forgotten = upkeep.forget(archive.store, opened.path)
             count += forgotten.files
-            twins = {path for path in (*twins, *forgotten.twins) if not repo_paths.covers(opened.path, path)}
+            duplicates = {path for path in (*duplicates, *forgotten.twins) if not repo_paths.covers(opened.path, path)}
             if archive.has_earlier(opened.path):
                 notes.add(_earlier_copies_note(archive.common_dir))
     lines = [f"The copies of {count} file{'s' * (count != 1)} are erased." if count else "No saved copies found."]
-    if twins:
-        lines.append(f"The same content is still kept as {texts.few([*map(repo_paths.show, sorted(twins))])}.")
+    if duplicates:
+        lines.append(f"The same content is still kept as {texts.few([*map(repo_paths.show, sorted(duplicates))])}.")
     lines += sorted(notes)
     lines.append(
         "A file is copied again when it changes. To prevent that: git config --add synapse.history.exclude PATTERN"
     )
-    context.answer({"forgotten": count, "twins": repo_paths.paths_to_wire(sorted(twins))}, "\n".join(lines))
+    context.answer({"forgotten": count, "twins": repo_paths.paths_to_wire(sorted(duplicates))}, "\n".join(lines))
 
 
 def _earlier_copies_note(common_dir: str) -> str:
@@ -293,12 +313,16 @@ def _earlier_copies_note(common_dir: str) -> str:
     return f"An earlier release has kept copies too. Erase all of those: rm -rf {' '.join(map(texts.shell, folders))}"
 
 
-def _instant(at: datetime | None) -> float:
-    """The end of the second or millisecond that was named, 0 for none. A time without a date is the last such time."""
+def _to_unix_time(at: datetime | None) -> float:
+    """Convert the value of ``--at`` to a Unix time, or return 0 if the option was not given.
+
+    The result is the end of the given second or millisecond. A time without a date means its most recent occurrence.
+    """
     if at is None:
         return 0.0
     if at.year == 1900:
         now = datetime.now()
         at = at.replace(year=now.year, month=now.month, day=now.day)
-        at -= timedelta(days=at > now)
+        if at > now:
+            at -= timedelta(days=1)
     return at.timestamp() + (0.000999 if at.microsecond else 0.999999)

@@ -1,4 +1,8 @@
-"""What ``recover`` lists: all that was lost, in one section for each kind, or the contents that a file had."""
+"""Print the two listings of ``recover``.
+
+`list_lost` prints all lost work, in one section for each kind of loss. `list_versions` prints the saved versions of
+given files.
+"""
 
 from __future__ import annotations
 
@@ -25,9 +29,12 @@ _SHOWN_REPLACED = 10
 
 
 class Section(NamedTuple):
-    """One kind of lost work. ``key``, ``documents``: its part of the JSON.
+    """The part of the listing about one kind of lost work.
 
-    ``lines``: a heading, the rows, and how to bring one back. They are shown only if there are documents.
+    Attributes:
+        key: the section's key in the JSON output.
+        documents: the JSON value under that key, with one item for each loss.
+        lines: a heading, the rows, and advice on how to restore. They are printed only if there are documents.
     """
 
     key: str
@@ -36,10 +43,10 @@ class Section(NamedTuple):
 
 
 def _lost_files(opened: Opened) -> Section:
-    found = opened.archive.lost() if opened.archive else []
-    rows = _rows(found, opened.root, lost=True)
+    versions = opened.archive.lost() if opened.archive else []
+    rows = _rows(versions, opened.root, lost=True)
     lines = ["Lost or overwritten work, newest first:", *rows, "To restore one: synapse-git recover PATH"]
-    return Section("lost", [*map(document_of, found)], lines)
+    return Section("lost", [*map(document_of, versions)], lines)
 
 
 def _lost_commits(opened: Opened) -> Section:
@@ -49,16 +56,17 @@ def _lost_commits(opened: Opened) -> Section:
 
 
 def _removed_worktrees(opened: Opened) -> Section:
-    archive, found = opened.archive, []
+    archive, worktrees = opened.archive, []
     if archive and archive.common_dir:
-        # The shell may still stand in the removed worktree.
+        # The user's shell may still be in the removed worktree. Use the main checkout then.
         root = opened.root if os.path.lexists(f"{opened.root}/.git") else archive.common_dir.removesuffix("/.git")
-        found = removed_worktrees.with_lost_commits(archive.store, root, archive.common_dir)
-    documents = [worktree.document() for worktree in found]
-    return Section("removed_worktrees", documents, removed_worktrees.listing(found, opened.root))
+        worktrees = removed_worktrees.with_lost_commits(archive.store, root, archive.common_dir)
+    documents = [worktree.document() for worktree in worktrees]
+    return Section("removed_worktrees", documents, removed_worktrees.listing(worktrees, opened.root))
 
 
 def _set_aside(opened: Opened) -> Section:
+    """Build the section about files that were moved aside when their worktree was removed."""
     entries = set_aside.entries(layout.common_dir(layout.git_dir_of(opened.root)))
     rows = [f"  {moment(entry.at)}  {repo_paths.show(entry.root)}: {entry.describe()}" for entry in entries]
     lines = ["Moved aside when a worktree was removed:", *rows, "Copy what you need from there."]
@@ -66,22 +74,23 @@ def _set_aside(opened: Opened) -> Section:
 
 
 def _replaced_lines(opened: Opened, reader: Reader) -> Section:
-    found = opened.archive.replaced() if opened.archive else []
+    """Build the section about the user's uncommitted lines that agents' edits have replaced."""
+    versions = opened.archive.replaced() if opened.archive else []
     lines = [f"Agents' edits replaced {reader.whose(YOU)} uncommitted lines, newest first:"]
     documents = []
-    for one in found:
-        documents.append(document_of(one) | {"command": command_for_copy(one.full, one.copy, one.left)})
-    for one in found[:_SHOWN_REPLACED]:
-        lines.append(f"  {_both_times(one)}  {repo_paths.show(one.path)}{fate_and_place(opened.root, one)}")
-        lines.append(
-            f"    To write {reader.whose(YOU)} version beside it: {command_for_copy(one.full, one.copy, one.left)}"
-        )
-    if len(found) > _SHOWN_REPLACED:
-        lines.append(f"  and {len(found) - _SHOWN_REPLACED} more: add --json")
+    for version in versions:
+        documents.append(document_of(version) | {"command": command_for_copy(version.full, version.copy, version.left)})
+    for version in versions[:_SHOWN_REPLACED]:
+        lines.append(f"  {_both_times(version)}  {repo_paths.show(version.path)}{fate_and_place(opened.root, version)}")
+        command = command_for_copy(version.full, version.copy, version.left)
+        lines.append(f"    To write {reader.whose(YOU)} version beside it: {command}")
+    if len(versions) > _SHOWN_REPLACED:
+        lines.append(f"  and {len(versions) - _SHOWN_REPLACED} more: add --json")
     return Section("replaced", documents, lines)
 
 
 def _stale_writes(opened: Opened, reader: Reader) -> Section:
+    """Build the section about newly merged lines that were removed again by writing an outdated copy of the file."""
     lines, documents = ["Landed lines that were taken out again, newest first:"], []
     for root, revert in opened.archive.stale_writes() if opened.archive else ():
         fix = revert.way_back(root)
@@ -134,6 +143,7 @@ def list_lost(context: Context) -> None:
 
 
 def _caveats(recorded: Sequence[periods.Period], gaps: Sequence[periods.Period], uncopied: Sequence[str]) -> list[str]:
+    """Return warnings about the times at which nothing was recorded, and about files without a copy."""
     lines = []
     if not recorded:
         lines.append(
@@ -148,7 +158,10 @@ def _caveats(recorded: Sequence[periods.Period], gaps: Sequence[periods.Period],
 
 
 def _coverage(opened: Opened) -> tuple[list[periods.Period], list[str]]:
-    """When the worktree was recorded, and the files of which there is no copy."""
+    """Return the periods in which the worktree was recorded, and the files of which the history has no copy.
+
+    Files that are both ignored and generated are left out.
+    """
     if opened.archive is None:
         return [], []
     store = opened.archive.store
@@ -162,15 +175,15 @@ def list_versions(context: Context, paths: Sequence[str]) -> None:
     rows, documents = list[str](), list[dict[str, Any]]()
     with OpenHistories(context) as histories:
         for opened in map(histories.at, paths):
-            found = versions_at(opened)
-            rows += _rows(found, opened.root, lost=False)
-            documents += map(document_of, found)
+            versions = versions_at(opened)
+            rows += _rows(versions, opened.root, lost=False)
+            documents += map(document_of, versions)
     lines = ["Saved versions, newest first:", *rows, "To restore one: synapse-git recover PATH --at TIME"]
     context.answer({"versions": documents}, "\n".join(lines) if rows else "No saved copies found.")
 
 
 def versions_at(opened: Opened) -> list[Version]:
-    """Every content of a file; of a directory, what was lost in it."""
+    """Return all saved versions of the opened file. For a directory, return the lost versions of the files in it."""
     if opened.archive is None:
         return []
     of_file = opened.archive.versions(opened.root, opened.path)
@@ -179,14 +192,24 @@ def versions_at(opened: Opened) -> list[Version]:
     )
 
 
-def _rows(found: Sequence[Version], root: str, *, lost: bool) -> list[str]:
+def _rows(versions: Sequence[Version], root: str, *, lost: bool) -> list[str]:
     rows = []
-    for one in found[:_SHOWN]:
-        size = "repo" if one.copy.mode == GITLINK else texts.size(one.copy.size) if one.copy.mode else "deletion"
-        state = "  (no copy)" if not one.is_kept else "  (an earlier copy)" if one.copy.outdated else ""
-        when = _both_times(one) if lost else f"saved {moment(one.copy.at)}"
-        rows.append(f"  {when}  {size:>8}  {repo_paths.show(one.path)}{fate_and_place(root, one)}{state}")
-    return rows + [f"  and {len(found) - _SHOWN} more: add --json"] * (len(found) > _SHOWN)
+    for version in versions[:_SHOWN]:
+        if version.copy.mode == GITLINK:
+            size = "repo"
+        else:
+            size = texts.size(version.copy.size) if version.copy.mode else "deletion"
+        if not version.is_kept:
+            state = "  (no copy)"
+        elif version.copy.outdated:
+            state = "  (an earlier copy)"
+        else:
+            state = ""
+        when = _both_times(version) if lost else f"saved {moment(version.copy.at)}"
+        rows.append(f"  {when}  {size:>8}  {repo_paths.show(version.path)}{fate_and_place(root, version)}{state}")
+    if len(versions) > _SHOWN:
+        rows.append(f"  and {len(versions) - _SHOWN} more: add --json")
+    return rows
 
 
 def _both_times(version: Version) -> str:
@@ -194,7 +217,7 @@ def _both_times(version: Version) -> str:
 
 
 def fate_and_place(root: str, version: Version) -> str:
-    """What happened next to it, and in which worktree it was, if that is another one."""
+    """Return a suffix that says how the version was replaced, and names its worktree unless that is ``root``."""
     why = f"  ({texts.safe(version.reason)})" if version.reason else ""
     if version.root == root:
         return why

@@ -1,4 +1,4 @@
-"""Print what ``recover`` has restored, what it could not, and what to type next."""
+"""Print what ``recover`` has restored, what it could not restore, and which commands to run next."""
 
 from __future__ import annotations
 
@@ -24,11 +24,13 @@ _MAX_TYPED_PATHS = 10
 
 
 class Restoration(NamedTuple):
-    """What ``recover PATH…`` did.
+    """The result of ``recover PATH…``.
 
-    ``problems``: why a whole path was skipped. ``earlier``: how many older losses remain.
-    ``deleted``: for each path, the committed files that are still missing there.
-    ``left``: with ``--at``, the files that have changed since then, and were not restored.
+    Attributes:
+        problems: an error message for each path that was skipped entirely.
+        earlier: how many older losses remain.
+        deleted: for each requested path, the committed files that are still missing there.
+        left: with ``--at``, the files that have changed since that time, and were not restored.
     """
 
     recovered: list[Recovered]
@@ -42,8 +44,11 @@ class Restoration(NamedTuple):
 def show(context: Context, result: Restoration, choice: Sequence[str]) -> None:
     """Print ``result``, and exit with an error if a file was not restored.
 
-    ``choice``: the option ``--undo`` or ``--loss``, for advice that has to repeat it.
-    Raises: CheckoutError, if no file was restored.
+    Args:
+        choice: the option ``--undo ID`` or ``--loss ID``, if given. Suggested commands repeat it.
+
+    Raises:
+        CheckoutError: if no file was restored.
     """
     hints = [_restore_hint(place, files) for place, files in result.deleted if files]
     hints += _left_hint(result.left)
@@ -68,7 +73,7 @@ def _problem_lines(context: Context, result: Restoration, choice: Sequence[str])
     lines += [f"{repo_paths.show(failure.version.path)} was not restored: {failure.why}" for failure in result.failed]
     if len(lines) > _SHOWN:
         lines[_SHOWN:] = [f"and {len(lines) - _SHOWN} more were not restored"]
-    return lines + _other_ways(context, result.failed, choice)
+    return lines + _unmergeable_advice(context, result.failed, choice)
 
 
 def _document(one: Recovered) -> dict[str, Any]:
@@ -81,25 +86,26 @@ def _document(one: Recovered) -> dict[str, Any]:
 
 
 def _failure_document(context: Context, one: Failure, choice: Sequence[str]) -> dict[str, Any]:
-    return document_of(one.version) | {"why": ". ".join([one.why, *_other_ways(context, [one], choice)])}
+    return document_of(one.version) | {"why": ". ".join([one.why, *_unmergeable_advice(context, [one], choice)])}
 
 
-def _other_ways(context: Context, failed: Sequence[Failure], choice: Sequence[str]) -> list[str]:
-    """Advice for files that cannot be merged. Replacing one may revert others' work, so no agent is told to."""
+def _unmergeable_advice(context: Context, failed: Sequence[Failure], choice: Sequence[str]) -> list[str]:
+    """Suggest ``--beside`` and ``--force`` for the files into which the lost lines could not be merged."""
     unmergeable = [failure.version for failure in failed if failure.is_unmergeable]
     paths = [version.full for version in unmergeable]
     if not paths:
         return []
-    # Each file is named, however many there are: their directory may have other losses.
-    ways = []
+    # The commands name every file, however many there are. Naming the directory could restore other losses too.
+    advice = []
     # A deletion has no content to write beside the file.
     if with_content := [version.full for version in unmergeable if version.copy.mode]:
         command = " ".join(["synapse-git recover", *map(typed_path, with_content), *map(texts.shell, choice)])
-        ways.append(f"To merge by hand, write the saved version beside the present one: {command} --beside")
+        advice.append(f"To merge by hand, write the saved version beside the present one: {command} --beside")
+    # Replacing a whole file may revert other writers' work, so do not suggest that to an agent.
     if not agent_names.by_agent(context.env):
         command = " ".join(["synapse-git recover", *map(typed_path, paths), *map(texts.shell, choice)])
-        ways.append(f"To back up the present one and replace all of it: {command} --force")
-    return ways
+        advice.append(f"To back up the present one and replace all of it: {command} --force")
+    return advice
 
 
 def _left_hint(left: Sequence[str]) -> list[str]:
@@ -112,29 +118,29 @@ def _left_hint(left: Sequence[str]) -> list[str]:
 
 
 def _recovered_lines(recovered: Sequence[Recovered], earlier: int) -> Iterator[str]:
-    for one in recovered[:_SHOWN]:
-        version = one.version
-        if one.beside:
-            copy = f"{repo_paths.show(one.beside)} is {repo_paths.show(version.path)} as it was"
-            yield f"{copy} at {_saved_at(version)}{fate_and_place(one.root, version)}"
+    for file in recovered[:_SHOWN]:
+        version = file.version
+        if file.beside:
+            copy = f"{repo_paths.show(file.beside)} is {repo_paths.show(version.path)} as it was"
+            yield f"{copy} at {_saved_at(version)}{fate_and_place(file.root, version)}"
             yield "  Git ignores it. Copy what you need, then delete it"
-            if one.has_earlier:
+            if file.has_earlier:
                 yield "  the file lost other work before. To write that version too, keep this copy and run this again"
             continue
-        back = f"is back as it was at {_saved_at(version)}" if version.copy.mode else "is deleted again"
-        if one.is_merged:
-            back = "has its lost lines back, and keeps the later changes"
-        yield f"{repo_paths.show(version.path)} {back}{fate_and_place(one.root, version)}"
-        yield from _other_names(one)
-        if one.has_earlier:
+        outcome = f"is back as it was at {_saved_at(version)}" if version.copy.mode else "is deleted again"
+        if file.is_merged:
+            outcome = "has its lost lines back, and keeps the later changes"
+        yield f"{repo_paths.show(version.path)} {outcome}{fate_and_place(file.root, version)}"
+        yield from _rename_notes(file)
+        if file.has_earlier:
             yield "  the file lost other work before. To bring that back too, run this again"
-        for sidecar in one.sidecars:
+        for sidecar in file.sidecars:
             if sidecar.copy.size:
                 yield f"  with {repo_paths.show(sidecar.path)}"
         if version.copy.outdated:
             yield "  it changed after that, but no later copy was kept"
-        if one.kept_at:
-            restore = f"synapse-git recover {typed_path(version.full)} --at {moment(one.kept_at)}"
+        if file.kept_at:
+            restore = f"synapse-git recover {typed_path(version.full)} --at {moment(file.kept_at)}"
             yield f"  the replaced version is saved: {restore}"
     if len(recovered) > _SHOWN:
         yield f"and {len(recovered) - _SHOWN} more files are back"
@@ -146,20 +152,24 @@ def _saved_at(version: Version) -> str:
     return f"{moment(version.copy.at)}, when it was saved"
 
 
-def _other_names(one: Recovered) -> Iterator[str]:
-    if one.renamed_from:
-        yield f"  it was renamed from {repo_paths.show(one.renamed_from)}"
-    for path in one.similar:
-        if not os.path.lexists(one.version._replace(path=path).full):
+def _rename_notes(file: Recovered) -> Iterator[str]:
+    """Yield notes on the file's old name, and on similar files that may be the same file under another name."""
+    if file.renamed_from:
+        yield f"  it was renamed from {repo_paths.show(file.renamed_from)}"
+    for path in file.similar:
+        if not os.path.lexists(file.version._replace(path=path).full):
             continue
-        if one.version.base:
+        if file.version.base:
             yield f"  {repo_paths.show(path)} is new and looks like it. If it was renamed, move the lines there"
         else:
             yield f"  {repo_paths.show(path)} looks like it, and may be its old name"
 
 
 def _restore_hint(place: Opened, deleted: Sequence[str]) -> str:
-    """The command names only the missing files: restoring their directory would overwrite what was recovered."""
+    """Suggest a Git command that restores the committed files in ``deleted``.
+
+    The command selects only the missing files. Restoring their whole directory would overwrite the recovered work.
+    """
     git = "git --literal-pathspecs" if any(set(path) & set("*?[\\:") for path in deleted) else "git"
     if typed_path(place.root) != ".":
         git += f" -C {typed_path(place.root)}"
@@ -175,7 +185,7 @@ def _restore_hint(place: Opened, deleted: Sequence[str]) -> str:
 
 
 def typed_path(full: str) -> str:
-    """Quote a path as an argument in the user's shell, whose directory may be gone."""
+    """Quote a path for the user's shell. It is relative to the current directory, unless that has been deleted."""
     try:
         return texts.shell_path(os.path.relpath(full, os.path.realpath(os.getcwd())))
     except FileNotFoundError:

@@ -1,6 +1,7 @@
-"""Keep an agent's `recover` from removing lines that have passed to another agent.
+"""Keep an agent's `recover` from removing lines that now belong to another agent.
 
-Reversing an undo removes what the undo had brought back. That counts as no loss, so nobody would be told.
+Reversing an undo removes the lines that the undo had brought back. By then another agent may have received those lines,
+for example by taking over the task. The removal does not count as a loss, so nobody would be notified.
 """
 
 from __future__ import annotations
@@ -17,7 +18,10 @@ from synapse_git.history.storage.versions import Version
 
 
 def check_write(context: Context, store: Store, version: Version) -> None:
-    """Refuse to reverse an undo in a file where that writer's lines are another's by now. Raises: CheckoutError."""
+    """Refuse to let an agent reverse an undo if the undone writer's lines in the file now belong to another agent.
+
+    Raises: CheckoutError.
+    """
     if not version.stored or not version.was_undone:
         return
     worktree = store.worktree_at(version.root)

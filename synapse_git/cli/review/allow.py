@@ -1,4 +1,7 @@
-"""``allow``: the person says yes to an agent's call that puts their own work at stake, or an idle agent's."""
+"""The command ``allow``: let the user approve an agent's blocked tool call.
+
+Such a call would discard or commit the user's own uncommitted changes, or those of an idle agent.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +22,7 @@ from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.output import refused
 from synapse_git.repo import checkout
 
-_HOW_LONG = "Requests expire after ten minutes, or when their session ends"
+_EXPIRY_HINT = "Requests expire after ten minutes, or when their session ends"
 
 
 @command()
@@ -45,38 +48,40 @@ def allow(context: Context, which: str | None, only_list: bool, yes: bool) -> in
     if not only_list:
         pending_calls.require_person(env)
     waiting = pending_calls.waiting(env)
-    chosen = [one for one in waiting if which in (None, one.id, one.agent)]
+    chosen = [call for call in waiting if which in (None, call.id, call.agent)]
     if which is None and not only_list:
         chosen = _in_this_repository(context, chosen) or chosen
-    newer = pending_calls.refusals(env)
-    if newer and not chosen:
-        raise CheckoutError("\n".join(newer))
-    for refusal in newer:
-        output.message(f"note: {refusal}")
+    # A newer release may have stored requests in a format that this release cannot read.
+    format_errors = pending_calls.refusals(env)
+    if format_errors and not chosen:
+        raise CheckoutError("\n".join(format_errors))
+    for format_error in format_errors:
+        output.message(f"note: {format_error}")
     if only_list:
-        context.answer(_document(None, chosen), _listed(chosen) or "no call is waiting for approval")
+        context.answer(_document(None, chosen), _describe_calls(chosen) or "no call is waiting for approval")
         return 0
     if not chosen:
         what = f"no call {texts.safe(which)} is waiting" if which else "no call is waiting"
-        fix = "To list them: synapse-git allow --list" if waiting else _HOW_LONG
+        fix = "To list them: synapse-git allow --list" if waiting else _EXPIRY_HINT
         raise refused("NOT_HELD", f"{what} for approval", fix)
     if len(chosen) > 1:
         heading = f"{len(chosen)} calls are waiting for approval, so none was allowed. Choose one:"
-        context.answer(_document(None, chosen), f"{heading}\n\n{_listed(chosen)}")
+        context.answer(_document(None, chosen), f"{heading}\n\n{_describe_calls(chosen)}")
         return EXIT_REFUSED
     return _decide(context, chosen[0], waiting, asks=not yes and confirmation.is_interactive())
 
 
 def _decide(context: Context, call: PendingCall, waiting: Sequence[PendingCall], *, asks: bool) -> int:
+    """Approve ``call``, after asking the user to confirm if ``asks`` is true. Return the exit code."""
     if asks:
-        output.message(_shown(call))
+        output.message(_describe_call(call))
         if not confirmation.confirm("Allow it once?"):
             context.answer(_document(None, waiting), "Not allowed.")
             return EXIT_REFUSED
     pending_calls.allow(context.hub, call)
     allowed = f"Allowed once. Tell {texts.safe(call.agent)} to repeat it within ten minutes."
     others = [other for other in waiting if other is not call]
-    context.answer(_document(call, others), allowed if asks else f"{_shown(call)}\n{allowed}")
+    context.answer(_document(call, others), allowed if asks else f"{_describe_call(call)}\n{allowed}")
     return 0
 
 
@@ -86,16 +91,16 @@ def _in_this_repository(context: Context, calls: Sequence[PendingCall]) -> list[
 
 
 def _repository(directory: str) -> str:
-    """The git dir that all worktrees share; '' outside of a repository."""
+    """Return the git directory that all worktrees of the repository share, or '' outside of a repository."""
     root = checkout.root_around(os.path.realpath(directory))
     return os.path.realpath(checkout.shared(checkout.at(root))) if root else ""
 
 
-def _listed(calls: Sequence[PendingCall]) -> str:
-    return "\n\n".join(f"{_shown(call)}\nTo allow it: synapse-git allow {call.id}" for call in calls)
+def _describe_calls(calls: Sequence[PendingCall]) -> str:
+    return "\n\n".join(f"{_describe_call(call)}\nTo allow it: synapse-git allow {call.id}" for call in calls)
 
 
-def _shown(call: PendingCall) -> str:
+def _describe_call(call: PendingCall) -> str:
     age = texts.span(time.time() - call.at)
     heading = f"{texts.safe(call.agent)}, {age} ago, in {repo_paths.show(call.directory)}:"
     return "\n".join([heading, *call.for_person()])

@@ -1,4 +1,4 @@
-"""``comment``: send the person's remark on a line to the agent that wrote it."""
+"""The command ``comment``: send the user's remark on a line to the agent that wrote the line."""
 
 from __future__ import annotations
 
@@ -42,16 +42,16 @@ def comment(context: Context, place: str, words: tuple[str, ...], to: str | None
       synapse-git comment src/cart.py:8 'handle this too' --to claude-2
     """
     comment_delivery.require_person(context.env)
-    written = comments.checked(" ".join(words))
-    full, first, last = comment_place.find(context, place, to)
-    content = line_writers.content_of(full, first, last)
-    there = comment_place.context_at(context, os.path.dirname(full))
-    relative = there.checkout.relative(full, there.directory)
-    remark = Comment(os.path.realpath(there.checkout.root), relative, first, content, written)
+    message = comments.checked(" ".join(words))
+    full_path, first, last = comment_place.find(context, place, to)
+    content = line_writers.content_of(full_path, first, last)
+    file_context = comment_place.context_at(context, os.path.dirname(full_path))
+    relative = file_context.checkout.relative(full_path, file_context.directory)
+    remark = Comment(os.path.realpath(file_context.checkout.root), relative, first, content, message)
     if last > first:
         remark = remark._replace(last_line=last)
-    recipient = named(there, to) if to else writer_of(there, remark)
-    delivery = comment_delivery.send(there.hub, recipient, [remark])
+    recipient = named(file_context, to) if to else writer_of(file_context, remark)
+    delivery = comment_delivery.send(file_context.hub, recipient, [remark])
     document = {
         "agent": delivery.agent,
         "delivery": delivery.how,
@@ -62,13 +62,16 @@ def comment(context: Context, place: str, words: tuple[str, ...], to: str | None
         "last_line": last,
     }
     context.answer(document, delivery.in_words())
-    here = context.checkout_if_any
-    if here and here.root != there.checkout.root and not context.json:
+    current_checkout = context.checkout_if_any
+    if current_checkout and current_checkout.root != file_context.checkout.root and not context.json:
         output.message(f"The comment is on {remark.place} in {work_access.typed_path(remark.root)}.")
 
 
 def writer_of(context: Context, remark: Comment) -> Recipient:
-    """Raises: UsageError, unless exactly one agent wrote the line; CheckoutError."""
+    """Return the agent that wrote the commented lines.
+
+    Raises: UsageError, unless exactly one agent wrote them; CheckoutError.
+    """
     with work_access.open_work(context) as work:
         writer = line_writers.of(work, remark.path, remark.line, remark.last_line or remark.line)
     if len(writer.agents) == 1:
@@ -83,7 +86,10 @@ def writer_of(context: Context, remark: Comment) -> Recipient:
 
 
 def named(context: Context, name: str) -> Recipient:
-    """Raises: UsageError, for a name that may be mistyped, or of an agent without hooks."""
+    """Return the agent that the user has named with ``--to``.
+
+    Raises: UsageError, if the name is unknown, or if the agent has no hooks.
+    """
     sessions = [session.name for session in agent_names.sessions(context.hub) if session.pid]
     if agent_names.session_of(name) not in sessions and not agent_tasks.of(context.hub, name):
         raise UsageError(f"no agent with hooks is called {texts.shell(name)}. To see the names: synapse-git status")

@@ -1,4 +1,9 @@
-"""Find the lines that ``comment PATH:LINE`` means. PATH may be copied from the diff of another worktree."""
+"""Find the lines that ``comment PATH:LINE`` refers to.
+
+The user may have copied PATH from `diff --new`, which also shows the changes in other worktrees. So ``src/cart.py:30``
+need not mean the file in the current worktree. `find` chooses the worktree by checking where an agent has written those
+lines.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +24,7 @@ from synapse_git.landing.model import branches
 from synapse_git.repo import ancestry
 from synapse_git.views import patch_paths, unseen_turns
 
-# Compilers and grep add a column or a colon.
+# Matches `a.py:30` and `a.py:30-42`. It also matches `a.py:30:5` and `a.py:30:`, as compilers and grep print them.
 _PLACE = re.compile(r"(.+?):([0-9]{1,9})(?:[-–,]([0-9]{1,9}))?(?::[0-9]*)?", re.DOTALL)
 
 
@@ -32,16 +37,17 @@ class CommentPlace(NamedTuple):
 
 
 def context_at(context: Context, directory: str) -> Context:
-    """As with ``-C``: a file may be in another worktree or in a submodule."""
+    """Return a context for ``directory``, as ``-C`` would. This serves files in other worktrees and in submodules."""
     there = Context(context.env)
     there.directory_option = directory
     return there
 
 
 def find(context: Context, typed: str, to: str | None) -> CommentPlace:
-    """Resolve ``PATH:LINE`` or ``PATH:FIRST-LAST``. ``to``: the agent that the person has named.
+    """Resolve ``typed``, which is ``PATH:LINE`` or ``PATH:FIRST-LAST``. ``to`` is the agent given with ``--to``.
 
-    The file in the current directory is meant, unless only another worktree has an agent's new work in those lines.
+    PATH is relative to the current directory, unless only another worktree has an agent's new work in those lines.
+
     Raises: UsageError, CheckoutError.
     """
     path, first, last = _parse(typed)
@@ -56,62 +62,70 @@ def find(context: Context, typed: str, to: str | None) -> CommentPlace:
     if not others or not location.exists(location.folder(context.hub, context.checkout.outer.common_dir)):
         return literal
 
-    written = _with_new_work(context, literal, others, to)
-    if not written and to:  # such as an unchanged line beside that agent's change
+    candidates = _with_new_work(context, literal, others, to)
+    # The user may be commenting on an unchanged line beside that agent's change. So try the whole files.
+    if not candidates and to:
         files = _with_new_work(context, _whole_file(literal), [*map(_whole_file, others)], to)
-        written = [CommentPlace(file.full, first, last) for file in files]
-    if len(written) > 1:
-        written = _in_unseen_turns(context, written, to) or written
-    if not written and not os.path.lexists(literal.full):
-        written = others
-    if len(written) > 1:
+        candidates = [CommentPlace(file.full, first, last) for file in files]
+    if len(candidates) > 1:
+        candidates = _in_unseen_turns(context, candidates, to) or candidates
+    if not candidates and not os.path.lexists(literal.full):
+        candidates = others
+    if len(candidates) > 1:
         lines = str(first) if first == last else f"{first}-{last}"
-        choices = "".join(f"\n  {texts.shell(f'{place.full}:{lines}')}" for place in written)
+        choices = "".join(f"\n  {texts.shell(f'{place.full}:{lines}')}" for place in candidates)
         raise UsageError(f"{texts.safe(typed)} fits several worktrees. Nothing was sent. Use one of these:{choices}")
-    return written[0] if written else literal
+    return candidates[0] if candidates else literal
 
 
 def _parse(typed: str) -> tuple[str, int, int]:
-    found = _PLACE.fullmatch(typed)
-    if not found:
+    match = _PLACE.fullmatch(typed)
+    if not match:
         raise UsageError(
             f"{texts.safe(typed)} names no line. Write it as PATH:LINE, such as src/cart.py:30 or src/cart.py:30-42"
         )
-    first, last = int(found[2]), int(found[3] or found[2])
+    first, last = int(match[2]), int(match[3] or match[2])
     if last < first:
         raise UsageError(f"the range {first}-{last} ends before it begins. Write it as FIRST-LAST")
-    return found[1], first, last
+    return match[1], first, last
 
 
 def _in_worktrees(context: Context, shown: str) -> list[str]:
-    """The real paths of the files that a diff would call ``shown``, with or without its prefix."""
+    """Return the real path of the file ``shown`` in each worktree that has it.
+
+    ``shown`` may be copied from a diff, so it may be quoted or begin with ``a/`` or ``b/``.
+    """
     path = os.fsdecode(repo_paths.to_bytes(patch_paths.unquoted(shown)))
     spellings = [path, path[2:]] if path.startswith(("a/", "b/")) else [path]
     for spelling in spellings:
-        found = []
+        real_paths = []
         for root in map(os.path.realpath, branches.git_dirs(context.checkout.common_dir)):
             full = os.path.realpath(os.path.join(root, spelling))
             # Git also lists worktrees that it cannot open, such as one with a broken link to the repository.
             if os.path.isfile(full) and repo_paths.covers(root, full) and context_at(context, root).checkout_if_any:
-                found.append(full)
-        if found:
-            return found
+                real_paths.append(full)
+        if real_paths:
+            return real_paths
     return []
 
 
 def _with_new_work(
     context: Context, literal: CommentPlace, others: Sequence[CommentPlace], to: str | None
 ) -> list[CommentPlace]:
-    """Those of ``others`` with agents' work that this worktree lacks, unless ``literal`` has some that they lack."""
-    own = _writer(context, literal, to)
-    written = []
+    """Return the places among ``others`` where an agent wrote lines that the current worktree lacks.
+
+    ``literal`` is the place in the current worktree. If an agent wrote its lines too, it takes precedence over each
+    worktree that lacks that agent's change.
+    """
+    local_writer = _writer(context, literal, to)
+    candidates = []
     for place in others:
-        if own and _is_missing_from(_root(context, place), own):
+        if local_writer and _is_missing_from(_root(context, place), local_writer):
             continue
         writer = _writer(context, place, to)
         if writer and _is_missing_from(context.checkout.root, writer):
-            written.append(place)
-    return written
+            candidates.append(place)
+    return candidates
 
 
 def _whole_file(place: CommentPlace) -> CommentPlace:
@@ -126,7 +140,10 @@ def _root(context: Context, place: CommentPlace) -> str:
 
 
 def _writer(context: Context, place: CommentPlace, to: str | None) -> LineWriter | None:
-    """Who wrote the lines. None if they do not exist, or if that is no agent, or not ``to``."""
+    """Return who wrote the lines, or None if they do not exist or no agent wrote them.
+
+    If ``to`` is given, only that agent counts.
+    """
     try:
         line_writers.content_of(*place)
     except UsageError:
@@ -142,14 +159,14 @@ def _is_meant(agent: str, to: str | None) -> bool:
 
 
 def _is_missing_from(root: str, writer: LineWriter) -> bool:
-    """Are the lines uncommitted, or from a commit that the worktree at ``root`` does not have?"""
+    """Return true if the writer's lines are uncommitted, or from a commit that the worktree at ``root`` lacks."""
     if not writer.commit:
         return True
     return not ancestry.contains(root, "HEAD", writer.commit, if_missing=False)
 
 
 def _in_unseen_turns(context: Context, places: Sequence[CommentPlace], to: str | None) -> list[CommentPlace]:
-    """Those whose files ``diff --new`` shows."""
+    """Return the places whose files ``diff --new`` shows."""
     shown = set[str]()
     with work_access.open_work(context, up_to_date=False) as work:
         for unseen in unseen_turns.find(context.hub, work.store, context.checkout.outer.common_dir):

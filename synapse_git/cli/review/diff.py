@@ -1,4 +1,8 @@
-"""``diff``: each writer's uncommitted changes. See also `diff_turn`, `diff_new` and `diff_branch`."""
+"""The command ``diff``: show uncommitted changes, grouped by the agent or user who wrote them.
+
+A `Work` object has the uncommitted changes of one checkout. A "turn" is all that an agent does for one prompt. The
+options for turns, unseen turns and branches are implemented in `diff_turn`, `diff_new` and `diff_branch`.
+"""
 
 from __future__ import annotations
 
@@ -50,15 +54,15 @@ def diff(
       synapse-git diff claude-1 --branch  # all that would land
     """
     with work_access.open_work(context, up_to_date=False) as work:
-        named = turn_names.parse(turn_words)
-        if not (last or named):
+        named_turns = turn_names.parse(turn_words)
+        if not (last or named_turns):
             work_access.refresh_for_reading(context, work)
         if writer and not branch and _is_path(context, work, writer):
             paths = (writer, *paths)
             writer = None
         elif not branch:  # a branch may have a number as its name
-            writer, named, paths, _ = turn_access.split_operands(context, work, writer, paths, turn_words)
-        turn_access.check_choice(writer, {"--new": new, "--last": last, "--turn": named, "--branch": branch})
+            writer, named_turns, paths, _ = turn_access.split_operands(context, work, writer, paths, turn_words)
+        turn_access.check_choice(writer, {"--new": new, "--last": last, "--turn": named_turns, "--branch": branch})
         if branch:
             from synapse_git.cli.review import diff_branch  # slow to load
 
@@ -67,10 +71,10 @@ def diff(
             from synapse_git.cli.review import diff_new  # slow to load
 
             diff_new.show_new(context, work, writer, paths, stat=stat)
-        elif last or named:
+        elif last or named_turns:
             from synapse_git.cli.review import diff_turn  # slow to load
 
-            diff_turn.show_turns(context, work, writer, named, paths, stat=stat)
+            diff_turn.show_turns(context, work, writer, named_turns, paths, stat=stat)
         else:
             _show_uncommitted(context, work, writer, paths, stat=stat)
 
@@ -78,8 +82,8 @@ def diff(
 def _show_uncommitted(context: Context, work: Work, writer: str | None, paths: Sequence[str], *, stat: bool) -> None:
     paths = [turn_names.existing_path(context.directory, path) or path for path in paths]
     writers = [writer] if writer else []
-    typed = CommandLine(["diff", *writers], paths, context.directory_option)
-    work = work_access.where_lines_are(context, work, writers, typed)
+    command_line = CommandLine(["diff", *writers], paths, context.directory_option)
+    work = work_access.where_lines_are(context, work, writers, command_line)
     pathspecs = work_access.pathspecs(context, work, paths)
     apply_viewpoint(context, work, writers, pathspecs)
     changed = work.files(pathspecs)
@@ -90,20 +94,20 @@ def _show_uncommitted(context: Context, work: Work, writer: str | None, paths: S
     if context.json:
         _print_json(context, work, files, names, unreadable, stat=stat)
         return
-    shown = _text(context, work, files, names, stat=stat, headings=not writer)
-    pager.show(shown, work.tree.root, context.env)
+    diff_text = _render_diff(context, work, files, names, stat=stat, headings=not writer)
+    pager.show(diff_text, work.tree.root, context.env)
     work_access.mention_unreadable(unreadable)
-    if not unreadable and not shown:
+    if not unreadable and not diff_text:
         _mention_no_changes(context, writer)
     if writer:
         _mention_left_out(context, work, writer, changed, pathspecs)
-    work_access.mention_submodules(work, writers, pathspecs, typed)
-    if writer or not shown:
-        work_access.mention_worktrees(context, work, writers, typed)
+    work_access.mention_submodules(work, writers, pathspecs, command_line)
+    if writer or not diff_text:
+        work_access.mention_worktrees(context, work, writers, command_line)
 
 
 def _files_of(context: Context, work: Work, changed: Sequence[FileWork], writer: str) -> list[FileWork]:
-    """Select the files in which ``writer`` has lines. Refuse a name that nobody has."""
+    """Return the files in which ``writer`` has changed lines. Raise an error if no writer has that name."""
     files = [file for file in changed if any(map(written_by(writer), file.owners))]
     if not files:
         work_access.check_known(context, work, writer)
@@ -135,16 +139,20 @@ def _mention_no_changes(context: Context, writer: str | None) -> None:
 def _mention_left_out(
     context: Context, work: Work, writer: str, changed: Sequence[FileWork], pathspecs: Sequence[str]
 ) -> None:
-    """Say what one writer's diff lacks. ``changed``: everybody's files in ``pathspecs``."""
+    """Print notes on the changes that the diff of ``writer`` leaves out.
+
+    ``changed`` has the files in ``pathspecs`` that any writer has changed.
+    """
     if any(owner.is_uncertain for file in changed for owner in file.owners):
         work_access.mention_uncertain(context, work, [writer], pathspecs)
     if touch_ups := writer_notes.touch_ups(context, changed, [writer]):
         output.message(f"Left out: {touch_ups}.")
     if any(file.others(written_by(writer)) for file in work.files()):
-        _mention_ties(context, work, writer, pathspecs)
+        _mention_dependencies(context, work, writer, pathspecs)
 
 
-def _mention_ties(context: Context, work: Work, writer: str, pathspecs: Sequence[str]) -> None:
+def _mention_dependencies(context: Context, work: Work, writer: str, pathspecs: Sequence[str]) -> None:
+    """Print a note if the user has corrected the writer's lines, or if the diff depends on other writers' changes."""
     from synapse_git.changes.commit import planning as commit_plan  # slow to load
 
     work_access.take_corrections(context, work, [writer])
@@ -160,13 +168,14 @@ def _mention_ties(context: Context, work: Work, writer: str, pathspecs: Sequence
 
 
 def _is_path(context: Context, work: Work, word: str) -> bool:
-    """As in Git, ``--`` may be left out before a file that exists."""
+    """Return true if ``word`` names an existing path and no writer. As in Git, such a path needs no ``--``."""
     return bool(turn_names.existing_path(context.directory, word)) and not work_access.is_known(context, work, word)
 
 
-def _text(
+def _render_diff(
     context: Context, work: Work, files: Sequence[FileWork], names: Sequence[str], *, stat: bool, headings: bool
 ) -> bytes:
+    """Return one patch for each writer in ``names``, or only the statistics if ``stat`` is true."""
     options = pager.patch_options(work.tree.root, context.env, stat=stat) if names else []
     color = "--color" in options
     sections = []
