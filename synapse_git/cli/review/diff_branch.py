@@ -1,4 +1,4 @@
-"""``diff --branch``: all that a branch has and main lacks, committed or not."""
+"""``diff --branch``: show all changes that a branch has and the main branch lacks, committed or not."""
 
 from __future__ import annotations
 
@@ -19,18 +19,21 @@ from synapse_git.landing.branch_review import Comparison
 
 
 def show_branch(context: Context, work: Work, name: str | None, paths: Sequence[str], *, stat: bool) -> None:
-    """``name``: an agent, a branch or a worktree; None for the branch of this worktree."""
+    """Print the unmerged changes of ``name``, which is an agent, a branch or a worktree.
+
+    If ``name`` is None, show the branch of the current worktree.
+    """
     comparison = _comparison(context, work, name)
     branch, main, base = comparison
     root = os.path.realpath(branch.root) if branch.root else work.tree.root
     if whereabouts.is_worktree_of(work.tree.common_dir, root):
         work = work_access.in_worktree(context, work, root)
 
-    def made(options: Sequence[str], selects: Callable[[str], bool]) -> bytes:
+    def make_patch(options: Sequence[str], selects: Callable[[str], bool]) -> bytes:
         return branch_review.patch(work.store, context.checkout, comparison, options, selects)
 
     def stats(selects: Callable[[str], bool]) -> list[patches.FileStat]:
-        return [file for listing in patches.parsed_stats(made(patches.TO_COUNT, selects)) for file in listing]
+        return [file for listing in patches.parsed_stats(make_patch(patches.TO_COUNT, selects)) for file in listing]
 
     changed = [file.path for file in stats(lambda _: True)] if paths else []
     wanted = work_access.WantedFiles(context, work, work_access.pathspecs(context, work, paths, among=changed))
@@ -49,23 +52,23 @@ def show_branch(context: Context, work: Work, name: str | None, paths: Sequence[
             "removed": sum(file.removed for file in files),
             "files": [file.document() for file in files],
         }
-        patch = {} if stat else work_access.patch_document(made(patches.TO_APPLY, is_wanted))
+        patch = {} if stat else work_access.patch_document(make_patch(patches.TO_APPLY, is_wanted))
         output.structure(document | wanted.document() | patch)
         return
-    shown = made(pager.patch_options(work.tree.root, context.env, stat=stat), is_wanted)
+    diff_text = make_patch(pager.patch_options(work.tree.root, context.env, stat=stat), is_wanted)
     subject = branch.shown or work_access.typed_path(root)
     if branch.name == main.name:
         output.message(f"That is {main.shown} itself, so only its uncommitted changes are shown.")
-    elif shown or wanted.unreadable:
+    elif diff_text or wanted.unreadable:
         output.message(f"Changes in {subject} that are not in {main.shown}:")
     else:
         output.message(f"{subject} has no changes{' in those paths' * bool(paths)} that are not in {main.shown}.")
-    pager.show(shown, work.tree.root, context.env)
+    pager.show(diff_text, work.tree.root, context.env)
     work_access.mention_unreadable(wanted.unreadable)
 
 
 def _comparison(context: Context, work: Work, name: str | None) -> Comparison:
-    """Raises: UsageError."""
+    """Find the branch that ``name`` refers to, and what to compare it with. Raises: UsageError."""
     here = context.checkout
     if name is None or name == YOU:
         return branch_review.of_worktree(here, work.tree.root)

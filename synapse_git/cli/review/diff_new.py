@@ -1,4 +1,7 @@
-"""``diff --new``: the finished turns that the person has not seen."""
+"""``diff --new``: show the finished turns that the user has not yet marked with `seen`.
+
+A "turn" is all that an agent does for one prompt.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +25,10 @@ from synapse_git.views.unseen_turns import UnseenTurn
 
 
 class _NewTurn(NamedTuple):
-    """An unseen turn with changes to show. ``writer``: the name that was asked for, else the turn's agent."""
+    """An unseen turn that has changes to show.
+
+    ``writer`` is the agent name from the command line, or the turn's own agent if no name was given.
+    """
 
     unseen: UnseenTurn
     summary: TurnSummary
@@ -30,9 +36,9 @@ class _NewTurn(NamedTuple):
 
 
 def show_new(context: Context, work: Work, agent: str | None, paths: Sequence[str], *, stat: bool) -> None:
-    """Print the unseen turns of one agent or of all, in any worktree. Looking does not mark them as seen."""
+    """Print the unseen turns of ``agent``, or of all agents, in any worktree. This does not mark them as seen."""
     unseen = _find_unseen(context, work, agent)
-    changed = sorted({path for found in unseen for path in found.paths})
+    changed = sorted({path for unseen_turn in unseen for path in unseen_turn.paths})
     pathspecs = work_access.pathspecs(context, work, paths, among=changed) if changed else []
     wanted = work_access.WantedFiles(context, work, pathspecs)
     show_task = guard_settings.read(context.checkout).policy.show_task
@@ -59,10 +65,10 @@ def show_new(context: Context, work: Work, agent: str | None, paths: Sequence[st
 
 
 def _find_unseen(context: Context, work: Work, agent: str | None) -> list[UnseenTurn]:
-    """List the unseen turns of ``agent``, or of all. Refuse a name that nobody has."""
+    """Return the unseen turns of ``agent``, or of all agents. Raise an error if no agent has that name."""
     unseen = unseen_turns.find(context.hub, work.store, context.checkout.outer.common_dir)
     if agent:
-        unseen = [found for found in unseen if is_called(agent, found.turn.agent)]
+        unseen = [unseen_turn for unseen_turn in unseen if is_called(agent, unseen_turn.turn.agent)]
         if not unseen and not work_access.is_known(context, work, agent):
             raise turn_review.no_turns(agent)
     return unseen
@@ -76,15 +82,19 @@ def _with_changes(
     *,
     counted: bool,
 ) -> list[_NewTurn]:
-    """Summarise the turns, and keep those that changed a wanted file."""
+    """Summarise the turns, and return those that changed a file which ``wanted`` selects."""
     not_hidden = turn_review.not_hidden()
 
     def is_shown(root: str, path: str) -> bool:
         return wanted(root, path) and not_hidden(root, path)
 
-    summaries = review.summaries([found.turn for found in unseen], is_shown, agent or "", counted=counted)
+    summaries = review.summaries([unseen_turn.turn for unseen_turn in unseen], is_shown, agent or "", counted=counted)
     pairs = zip(unseen, summaries, strict=True)
-    return [_NewTurn(found, summary, agent or found.turn.agent) for found, summary in pairs if summary.parts]
+    return [
+        _NewTurn(unseen_turn, summary, agent or unseen_turn.turn.agent)
+        for unseen_turn, summary in pairs
+        if summary.parts
+    ]
 
 
 def _document(work: Work, review: TurnReview, turn: _NewTurn, *, show_task: bool, stat: bool) -> dict[str, Any]:

@@ -1,4 +1,7 @@
-"""``diff --turn`` and ``--last``: what an agent changed in one turn, committed or not."""
+"""``diff --turn`` and ``--last``: show what an agent changed in one turn, committed or not.
+
+A "turn" is all that an agent does for one prompt. A turn's summary has one "part" for each checkout that it changed.
+"""
 
 from __future__ import annotations
 
@@ -24,13 +27,13 @@ from synapse_git.repo import guard_settings
 def show_turns(
     context: Context, work: Work, agent: str | None, named: TurnNames, paths: Sequence[str], *, stat: bool
 ) -> None:
-    """Show the patch of each named turn, or else of the last one. Raises: UsageError."""
+    """Show the patch of each turn in ``named``, or of the last turn if none is named. Raises: UsageError."""
 
-    def typed_for(other: str) -> CommandLine:
+    def command_for_agent(other: str) -> CommandLine:
         command = CommandLine(["diff", other, *named.words], paths, context.directory_option)
         return command.adding("--stat") if stat else command
 
-    agent = agent or turn_access.implied_agent(context, work, named, typed_for)
+    agent = agent or turn_access.implied_agent(context, work, named, command_for_agent)
     if not named:
         _show_turn(context, work, agent, None, paths, stat=stat)
         return
@@ -47,7 +50,7 @@ def show_turns(
 def _show_turn(
     context: Context, work: Work, agent: str, number: int | None, paths: Sequence[str], *, stat: bool
 ) -> None:
-    # A diff has whole files, also for a path that was pasted with its line.
+    # The user may have pasted a path with a line number, such as `a.py:30`. The diff shows the whole file anyway.
     paths = [turn_names.existing_path(context.directory, path) or path for path in paths]
     turn = turn_review.find(work.store, agent, number)
     entries = turn_review.entries_of(work.store, agent, turn.start, turn.end)
@@ -73,7 +76,7 @@ def _show_turn(
 
 
 def in_other_repositories(work: Work, agent: str, number: int, *, stat: bool) -> OtherRepositories:
-    """Find the turn's other repositories, with the `diff` command for each."""
+    """Find the other repositories that the turn has changed, each with the `diff` command that shows those changes."""
     words = ["diff", agent]
     if stat:
         words.append("--stat")
@@ -81,7 +84,7 @@ def in_other_repositories(work: Work, agent: str, number: int, *, stat: bool) ->
 
 
 def text(work: Work, review: TurnReview, summary: TurnSummary, options: Sequence[str]) -> bytes:
-    """The turn's patch, with a heading for each checkout if there are several."""
+    """Return the turn's patch. If the turn changed several checkouts, each gets a heading."""
     parts = [part for part in summary.parts if part.sides]
     if len(parts) == 1:
         return review.patch(parts[0], options)
@@ -92,9 +95,11 @@ def text(work: Work, review: TurnReview, summary: TurnSummary, options: Sequence
 
 
 def _explain(context: Context, work: Work, agent: str, summary: TurnSummary, *, in_paths: bool) -> None:
+    """Print notes after the patch: that it is empty, that it is from another worktree, and what it leaves out."""
     name = turn_access.label(agent, summary.turn.number)
     if not summary.parts:
-        output.message(f"No changes{' in those paths' * in_paths} in {name}.")
+        where = " in those paths" if in_paths else ""
+        output.message(f"No changes{where} in {name}.")
         earlier = next(turn_review.earlier_with_changes(work.store, agent, summary.turn), None)
         if earlier and not in_paths:
             output.message(f"The previous turn with changes: {turn_access.command_for('diff', agent, earlier.number)}")

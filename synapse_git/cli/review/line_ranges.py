@@ -1,4 +1,7 @@
-"""Read the operands ``PATH:LINE`` and ``PATH:FROM-TO`` of `undo` and `turns`."""
+"""Parse the operands ``PATH:LINE`` and ``PATH:FROM-TO`` of the commands `undo` and `turns`.
+
+A "turn" is all that an agent does for one prompt. A `Work` object has the uncommitted changes of one worktree.
+"""
 
 from __future__ import annotations
 
@@ -25,9 +28,13 @@ _LINES = re.compile(r"([0-9]{1,9})(?:-([0-9]{1,9}))?")
 def parse(
     context: Context, work: Work, operands: Sequence[str], changed: Sequence[str] | None = None
 ) -> tuple[list[str], list[LineRange]]:
-    """The pathspecs of all ``operands``, and the ranges among them. Raises: UsageError, CheckoutError.
+    """Return the pathspecs of all ``operands``, and the line ranges among the operands.
 
-    ``changed``: the paths that the chosen turns have written. They may have left no trace of a file.
+    Args:
+        changed: the paths that the chosen turns have written. They are accepted even if no such file exists now.
+
+    Raises:
+        UsageError, CheckoutError.
     """
     paths, ranges = [], []
     for operand in operands:
@@ -39,6 +46,7 @@ def parse(
     for spec in specs:
         if not any(matches(path, [spec]) for path in changed or ()):
             work_access.check_paths(work, [spec])
+    # If a file is also selected as a whole, as in `src src/a.py:30`, its line range is redundant.
     if specs:
         ranges = [lines for lines in ranges if not matches(lines.path, specs)]
     return [*specs, *(glob.escape(lines.path) for lines in ranges)], ranges
@@ -47,9 +55,10 @@ def parse(
 def parse_for_turns(
     context: Context, work: Work, operands: Sequence[str], recorded: Sequence[Turn]
 ) -> tuple[Work, list[str], list[LineRange]]:
-    """`parse` before a turn is chosen among ``recorded``. Also returns the worktree whose lines are meant.
+    """Parse ``operands`` like `parse`, when the turn has yet to be chosen from ``recorded``.
 
-    That is this one, unless the turns have changed those files only in others. Then it is the latest of those.
+    Return the worktree that the line numbers refer to, followed by the results of `parse`. That worktree is the current
+    one, unless the turns changed those files only in other worktrees. Then it is the one with the latest such change.
     """
     entries = []
     for agent in {turn.agent for turn in recorded}:
@@ -69,15 +78,16 @@ def parse_for_turns(
 
 
 def _as_range(context: Context, work: Work, operand: str, changed: Sequence[str]) -> LineRange | None:
-    """None if it is a plain path, or no file has the name before its lines."""
-    readings = turn_names.split_place(operand)
+    """Parse ``operand`` as a line range. Return None if it is a plain path, or if its PATH part names no file."""
+    path_and_lines = turn_names.split_place(operand)
     is_exclusion = re.match(r":(/?[!^]|\(.*exclude)", operand)
-    if not readings or is_exclusion:
+    if not path_and_lines or is_exclusion:
         return None
+    # A file may really be called `notes:30`. Such a file takes precedence over line 30 of `notes`.
     (literal,) = work_access.pathspecs(context, work, [operand])
     if os.path.lexists(work.tree.full(literal)) or literal in changed or work.file(literal):
         return None
-    for name, numbers in readings:
+    for name, numbers in path_and_lines:
         (path,) = work_access.pathspecs(context, work, [name])
         if os.path.lexists(work.tree.full(path)) or work.file(path):
             return _checked_range(work, operand, path, numbers)
@@ -86,8 +96,8 @@ def _as_range(context: Context, work: Work, operand: str, changed: Sequence[str]
 
 def _checked_range(work: Work, operand: str, path: str, numbers: str) -> LineRange:
     first = last = 0
-    if found := _LINES.fullmatch(numbers):
-        first, last = int(found[1]), int(found[2] or found[1])
+    if match := _LINES.fullmatch(numbers):
+        first, last = int(match[1]), int(match[2] or match[1])
     if not 0 < first <= last:
         raise UsageError(
             f"{texts.safe(operand)} is no range of lines. Use PATH:LINE or PATH:FROM-TO, "

@@ -1,4 +1,7 @@
-"""Tell of a turn's other repositories, each with the command that does the same there."""
+"""Point the user to the other repositories that an agent changed in the same turn (its work on one prompt).
+
+`diff` and `undo` act on one repository. For each other repository, they suggest the command that does the same there.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +18,12 @@ from synapse_git.history.storage.store import Store
 
 
 class OtherRepositories(NamedTuple):
-    """``words``: the command, up to the option that takes the turn's number."""
+    """The other repositories that a turn has changed, and the command to suggest for them.
+
+    Attributes:
+        places: each repository's checkout, with the number that the turn has there.
+        words: the command without the turn's number, such as ``["diff", "ana", "--turn"]``.
+    """
 
     places: Sequence[TurnElsewhere] = ()
     words: Sequence[str] = ()
@@ -24,7 +32,13 @@ class OtherRepositories(NamedTuple):
     def of(
         cls, store: Store, agent: str, number: int | None, words: Sequence[str], *, and_later: bool = False
     ) -> OtherRepositories:
-        """``number``: None for the last turn. ``words``: the command, without the choice of a turn."""
+        """Find the other repositories that the agent changed in the turn ``number``.
+
+        Args:
+            number: None stands for the last turn.
+            words: the command to suggest, without the option that selects a turn.
+            and_later: also include all later turns.
+        """
         turn = turn_review.find(store, agent, number)
         places = other_repositories.find(store, agent, turn, and_later=and_later)
         return cls(places, [*words, "--since" if and_later else "--turn"])
@@ -38,7 +52,7 @@ class OtherRepositories(NamedTuple):
         return [f"It also changed files in another repository. For all of those: {command}" for command in commands]
 
     def document(self) -> dict[str, object]:
-        """What to add to the JSON: nothing for a turn in one repository."""
+        """Return the keys to add to the JSON output. There are none if the turn changed no other repository."""
         rows = []
         for place in self.places:
             root = repo_paths.to_wire(place.root)

@@ -1,4 +1,8 @@
-"""What an agent reads after `adopt NAME --take-over`: all that it needs to finish the task."""
+"""Print the report that an agent gets after `adopt NAME --take-over`.
+
+The report has what the agent needs to finish the other session's task: the user's requests, the changed files, the
+claims and their checkpoints.
+"""
 
 from __future__ import annotations
 
@@ -17,13 +21,14 @@ _MAX_UNFINISHED = 3
 
 
 def show(context: Context, name: str, answer: Mapping[str, Any]) -> None:
-    """Print the hub's ``answer`` to the takeover from the session ``name``."""
+    """Print the hub's ``answer`` to the request to take over the task of the session ``name``."""
     name, files = texts.safe(name), [repo_paths.from_wire(path) for path in answer["adopted"]]
     output.result(f"You have taken over the task of {name}.")
     if answer["requests"]:
         output.result(f"The user's requests to {name}, oldest first. Check which parts are done, and do the rest:")
         for number, request in enumerate(answer["requests"], 1):
-            # Each line is marked as a quotation, so that none can pass for ours.
+            # Mark every line as a quotation, so that no text in a request can be mistaken for this program's own
+            # output.
             quoted = "\n     > ".join(request.splitlines())
             output.result(f"  {number}. > {quoted}")
     else:
@@ -54,7 +59,11 @@ def show(context: Context, name: str, answer: Mapping[str, Any]) -> None:
 
 
 def _show_unfinished(context: Context, name: str, answer: Mapping[str, Any]) -> None:
-    """A session may have worked under a run's claim, which has ended with that run and was never the session's own."""
+    """If the session had no claims, list unfinished tasks that it may have worked on.
+
+    The session may have been started by `synapse-git run`. The claim then belonged to that command and not to the
+    session, and it ended when the command did.
+    """
     if answer["tasks"] or answer["freed"]:
         return
     tasks = context.query("/v2/unfinished", namespace=context.checkout.namespace()).document["tasks"]
@@ -75,6 +84,6 @@ def _show_checkpoint(task: Claim) -> None:
 
 
 def _quoted(value: object) -> str:
-    """Format somebody else's words as one line of JSON, so that they cannot pass for ours."""
+    """Format another agent's text as one line of JSON, so that it cannot be mistaken for this program's output."""
     line = json.dumps(value, ensure_ascii=False)
     return line if line.isprintable() else json.dumps(value)

@@ -1,4 +1,7 @@
-"""``turns``: what each agent was asked, and what it changed."""
+"""The command ``turns``: list what each agent was asked, and what it changed.
+
+A "turn" is all that an agent does for one prompt.
+"""
 
 from __future__ import annotations
 
@@ -29,13 +32,21 @@ from synapse_git.repo import guard_settings
 from synapse_git.views import happenings
 from synapse_git.views.reader import Reader
 
-_LISTED = 20
+_DEFAULT_LIMIT = 20
 _PROMPT_WIDTH = 36
 _FILES_WIDTH = 34
 
 
 class _TurnRow(NamedTuple):
-    """``commits``, ``actions``: what the agent did besides writing files, oldest first."""
+    """One turn in the listing.
+
+    Attributes:
+        undone: how much of the turn has been undone.
+        is_new_session: another session began with this turn, under the same agent name.
+        commits: the commits that the agent made in the turn, oldest first.
+        actions: what else the agent did besides writing files, oldest first.
+        is_unrecorded: the changes of some tool call in the turn could not be recorded.
+    """
 
     summary: TurnSummary
     undone: Extent
@@ -58,9 +69,13 @@ class _TurnRow(NamedTuple):
 
 
 class _Listing(NamedTuple):
-    """The turns that were asked for, oldest first. ``agent``, ``paths``: what they were chosen by.
+    """The turns to print, oldest first.
 
-    ``earlier``: how many older ones were left out. ``all_agents``: those that a number without a name could mean.
+    Attributes:
+        agent: the agent by which the turns were filtered, if any.
+        paths: the paths by which the turns were filtered.
+        earlier: how many older turns were left out.
+        all_agents: the agents that a turn number without a name, as in `diff 3`, could refer to.
     """
 
     rows: list[_TurnRow]
@@ -74,7 +89,12 @@ class _Listing(NamedTuple):
 @click.argument("agent", required=False, type=text, shell_complete=work_access.complete_writers)
 @click.argument("paths", nargs=-1, metavar="[-- PATH[:LINES]...]", shell_complete=complete_files)
 @click.option(
-    "-n", "--limit", metavar="N", type=click.IntRange(1), default=_LISTED, help="Show the last N turns. [default: 20]"
+    "-n",
+    "--limit",
+    metavar="N",
+    type=click.IntRange(1),
+    default=_DEFAULT_LIMIT,
+    help="Show the last N turns. [default: 20]",
 )
 @click.option("--all", "everything", is_flag=True, help="Show all recorded turns.")
 def turns(context: Context, agent: str | None, paths: tuple[str, ...], limit: int, everything: bool) -> None:
@@ -109,9 +129,12 @@ def turns(context: Context, agent: str | None, paths: tuple[str, ...], limit: in
 
 
 def _find(context: Context, work: Work, agent: str | None, paths: tuple[str, ...], limit: int | None) -> _Listing:
-    """Find the last ``limit`` turns that the operands mean; None stands for all. Raises: UsageError."""
+    """Find the last ``limit`` turns that match ``agent`` and ``paths``, or all if ``limit`` is None.
+
+    Raises: UsageError.
+    """
     with closing(TurnReview(work.store, work.tree)) as review:
-        agent, paths = _operands(context, work, agent, paths)
+        agent, paths = _resolve_operands(context, work, agent, paths)
         if not agent and not paths and limit is not None:
             agent = _default_agent(context, work)
         listed, earlier = _select(context, work, agent, paths, limit)
@@ -121,7 +144,7 @@ def _find(context: Context, work: Work, agent: str | None, paths: tuple[str, ...
 
 
 def _default_agent(context: Context, work: Work) -> str | None:
-    """Return the session that a person means without naming one, if it has turns."""
+    """Return the agent session in which the user has entered this command, if that session has turns."""
     if work_access.acting_agent(context):
         return None
     session = work_access.meant_session(context)
@@ -136,15 +159,19 @@ def _select(
         return records.latest(work.store, limit)
     recorded = records.of(work.store, agent) if agent else records.latest(work.store)[0]
     if paths:
-        recorded = _at_places(context, work, recorded, paths)
+        recorded = _turns_that_changed(context, work, recorded, paths)
     listed = recorded if limit is None else recorded[-limit:]
     return listed, len(recorded) - len(listed)
 
 
-def _operands(
+def _resolve_operands(
     context: Context, work: Work, agent: str | None, paths: tuple[str, ...]
 ) -> tuple[str | None, tuple[str, ...]]:
-    """``--`` may be left out before a file that exists, and may stand before an agent. Raises: UsageError."""
+    """Decide which operand is the agent and which are paths. Raises: UsageError.
+
+    The user may leave out ``--`` before an existing file (``turns a.py``), or put it before an agent (``turns --
+    ana``).
+    """
     if not agent and len(paths) == 1 and records.of(work.store, paths[0]) and not _exists(context, paths[0]):
         return paths[0], ()
     if not agent or records.of(work.store, agent) or work_access.is_known(context, work, agent):
@@ -158,17 +185,18 @@ def _exists(context: Context, place: str) -> bool:
     return bool(turn_names.existing_path(context.directory, place))
 
 
-def _at_places(context: Context, work: Work, recorded: Sequence[Turn], paths: Sequence[str]) -> list[Turn]:
+def _turns_that_changed(context: Context, work: Work, recorded: Sequence[Turn], paths: Sequence[str]) -> list[Turn]:
+    """Return the turns among ``recorded`` that changed ``paths``, which may have line numbers such as ``a.py:30``."""
     from synapse_git.changes.undo_stack import place_turns  # slow to load
     from synapse_git.cli.review import line_ranges
 
     work_access.refresh_for_reading(context, work)
-    there, pathspecs, ranges = line_ranges.parse_for_turns(context, work, paths, recorded)
-    if ranges and there is not work:
-        output.message(f"In the worktree {work_access.typed_path(there.tree.root)}:")
-    found = place_turns.find(there, recorded, pathspecs, ranges)
+    target_work, pathspecs, ranges = line_ranges.parse_for_turns(context, work, paths, recorded)
+    if ranges and target_work is not work:
+        output.message(f"In the worktree {work_access.typed_path(target_work.tree.root)}:")
+    matching = place_turns.find(target_work, recorded, pathspecs, ranges)
     for lines in ranges:
-        if found and not context.json and place_turns.is_edited_by_person(there, found, lines):
+        if matching and not context.json and place_turns.is_edited_by_person(target_work, matching, lines):
             place = f"{repo_paths.show(lines.path)}:{lines.first}"
             if lines.last != lines.first:
                 place += f"-{lines.last}"
@@ -176,27 +204,31 @@ def _at_places(context: Context, work: Work, recorded: Sequence[Turn], paths: Se
                 output.message(f"The user has changed {place} since an agent wrote it.")
             else:
                 output.message(f"You have changed {place} since an agent wrote it.")
-    return found
+    return matching
 
 
 def _rows(work: Work, summaries: Sequence[TurnSummary], agent: str | None) -> list[_TurnRow]:
-    """``summaries``: oldest first. ``agent``: the name that was asked for, which may be a subagent's."""
+    """Build a row for each of ``summaries``, which are oldest first.
+
+    ``agent`` is the name from the command line, which may be a subagent's name.
+    """
     if not summaries:
         return []
     since = summaries[0].turn.start
     restarts = _first_turns_of_later_sessions(work.store, {summary.turn.agent for summary in summaries})
     undone = UndoneTurns(work.store, work.tree, since)
-    made = makers.commits_since(work.store, since)
-    tentative = [commit for commit, maker in made.items() if maker.is_tentative]
+    commit_makers = makers.commits_since(work.store, since)
+    # `land` makes tentative commits in a temporary worktree. Leave out those that no branch or reflog can reach.
+    tentative = [commit for commit, maker in commit_makers.items() if maker.is_tentative]
     for commit in makers.discarded(work.tree.git_dir, tentative):
-        del made[commit]
+        del commit_makers[commit]
     activities = sorted(activity.read(work.store), key=lambda event: event.at)
     rows = []
     for summary in summaries:
         turn = summary.turn
         name = agent or turn.agent
         commits, actions = [], []
-        for commit, maker in made.items():
+        for commit, maker in commit_makers.items():
             is_only_rebased = bool(maker.originals) and commit not in maker.originals
             if turn.start <= maker.at < turn.end and is_called(maker.agent, name) and not is_only_rebased:
                 commits.append(commit)
@@ -210,7 +242,7 @@ def _rows(work: Work, summaries: Sequence[TurnSummary], agent: str | None) -> li
 
 
 def _first_turns_of_later_sessions(store: Store, agents: Iterable[str]) -> set[tuple[str, int]]:
-    """By agent and number: the turns with which another session began under the same name."""
+    """Return (agent, turn number) for each turn with which a new session began under a name that was used before."""
     firsts = set()
     for agent in agents:
         for earlier, turn in pairwise(records.of(store, agent)):
@@ -274,19 +306,21 @@ def _what_it_did(row: _TurnRow, reader: Reader) -> str:
 
 
 def _files(summary: TurnSummary, reader: Reader) -> str:
-    """Name as many of the turn's files as fit; '' if it has none."""
-    whose: dict[str, str] = {}
+    """List as many of the turn's files as fit into the column. Return '' if the turn changed no file."""
+    doubt_notes: dict[str, str] = {}
     for part in summary.parts:
-        whose |= dict.fromkeys(part.uncertain, "may be another agent's")
-        whose |= dict.fromkeys(part.doubts, "may be yours" if reader.name(YOU) == YOU else "may be the user's")
+        doubt_notes |= dict.fromkeys(part.uncertain, "may be another agent's")
+        doubt_notes |= dict.fromkeys(part.doubts, "may be yours" if reader.name(YOU) == YOU else "may be the user's")
     names = []
     for file in summary.files:
         name = repo_paths.show(file.path)
-        names.append(f"{name} (some {whose[file.path]})" if file.path in whose else name)
+        names.append(f"{name} (some {doubt_notes[file.path]})" if file.path in doubt_notes else name)
     for part in summary.parts:
         names += map(repo_paths.show, part.not_kept)
         names += (f"{repo_paths.show(path)} (ignored)" for path in part.ignored)
-        names += (f"{repo_paths.show(path)} ({whose[path]})" for path in part.uncertain if not part.patch_counts[path])
+        names += (
+            f"{repo_paths.show(path)} ({doubt_notes[path]})" for path in part.uncertain if not part.patch_counts[path]
+        )
     for most in (3, 2):
         listed = texts.few(names, most)
         if len(listed) <= _FILES_WIDTH:

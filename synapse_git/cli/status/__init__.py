@@ -1,1 +1,1 @@
-"""``status``, ``web`` and ``statusline``."""
+"""The commands ``status``, ``web`` and ``statusline``."""

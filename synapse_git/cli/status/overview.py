@@ -1,4 +1,8 @@
-"""Gather what ``status`` shows, from the hub, Git and the history. `report` prints it."""
+"""Gather what ``status`` shows, from the hub (the background server), Git and the edit history.
+
+Start at `gather`. The module `report` prints the result. A "namespace" identifies a project: it is a team's name or
+``local:ID``.
+"""
 
 from __future__ import annotations
 
@@ -38,11 +42,13 @@ if TYPE_CHECKING:
 
 
 class StatusScope(NamedTuple):
-    """What ``status`` covers, and where it runs.
+    """The part of the machine that ``status`` covers, and the checkout in which the command runs.
 
-    ``here``: the checkout whose repository is shown; None for the whole machine.
-    ``tree``, ``namespace``: those of the checkout in which the command runs, also with ``--all``; else ''.
-    ``worktree_ids``: all worktrees of that checkout's repository.
+    Attributes:
+        here: the checkout whose repository is shown, or None to show the whole machine.
+        tree: the worktree id of the checkout in which the command runs, even with ``--all``. '' outside of a checkout.
+        namespace: the namespace of the same checkout, or ''.
+        worktree_ids: the ids of all worktrees of that checkout's repository.
     """
 
     here: Checkout | None
@@ -52,11 +58,18 @@ class StatusScope(NamedTuple):
 
 
 class Overview(NamedTuple):
-    """What ``status`` shows. ``now``: by the hub's clock. ``seq``: the number of the newest event that it includes.
+    """Everything that ``status`` shows.
 
-    ``listed``: the hub's worktrees. ``shown``: the same, nearest first, without those that are gone and unclaimed.
-    ``files``: the uncommitted paths, by the root of their row and by writer.
-    With ``--all-hosts``, ``hosts`` has the peers and their claims, and ``machines`` the team's unmerged work.
+    Attributes:
+        items: what needs the user's attention.
+        listed: the worktrees in scope that the hub knows.
+        shown: ``listed`` with the current worktree first, and without those that are gone and have no claim.
+        files: the uncommitted paths, keyed by the worktree's root and then by the writer's name.
+        unfinished: the ids of unfinished tasks.
+        hosts: with ``--all-hosts``, the other machines and their claims.
+        machines: with ``--all-hosts``, the team's unmerged work.
+        now: the current time by the hub's clock.
+        seq: the number of the newest journal event that the overview includes.
     """
 
     scope: StatusScope
@@ -76,27 +89,27 @@ class Overview(NamedTuple):
 
     @property
     def names(self) -> dict[str, str]:
-        """The short names of the worktrees, by id."""
+        """Return the short name of each worktree, keyed by its id."""
         return {row.worktree: row.name for row in self.rows}
 
 
 def find_scope(context: Context, *, everywhere: bool) -> StatusScope:
     """Choose what to cover. If the checkout cannot be read, print a note and cover the whole machine."""
-    around = context.checkout_if_any
-    here = None if everywhere else around
+    current_checkout = context.checkout_if_any
+    here = None if everywhere else current_checkout
     tree, namespace, ids = "", "", set[str]()
     try:
-        if around:
-            tree, namespace = around.tree(), around.namespace()
-            ids = _trees(around)
-        _ = context.agent
-    except CheckoutError as error:  # what is claimed is shown all the same
+        if current_checkout:
+            tree, namespace = current_checkout.tree(), current_checkout.namespace()
+            ids = _worktree_ids(current_checkout)
+        _ = context.agent  # resolving the caller's name can raise CheckoutError too
+    except CheckoutError as error:  # the claims can still be shown
         output.message(f"note: {error}")
         here = None
     return StatusScope(here, tree, namespace, ids)
 
 
-def _trees(here: Checkout) -> set[str]:
+def _worktree_ids(here: Checkout) -> set[str]:
     return {f"wt:{checkout_ids.lookup(one, 'worktree')}" for one in checkout.all_git_dirs(here.outer.common_dir)}
 
 
@@ -133,7 +146,7 @@ def gather(context: Context, scope: StatusScope, *, all_hosts: bool, verbose: bo
         listed=listed,
         shown=shown,
         rows=rows,
-        files={_as_path(root): found.files for root, found in writers.items()},
+        files={_as_path(root): worktree_writers.files for root, worktree_writers in writers.items()},
         waits=waits,
         warnings=warnings,
         unfinished=unfinished,
@@ -145,10 +158,12 @@ def gather(context: Context, scope: StatusScope, *, all_hosts: bool, verbose: bo
 
 
 def _claims_in(context: Context, scope: StatusScope) -> list[Claim]:
+    """Return the claims in the scope's worktrees, and those that apply to its whole project."""
     claims = hub_client.claims(context.hub)
     if not scope.here:
         return claims
-    # In a team, the repository's local namespace has the landing queue.
+    # Claims on names rather than files use the pseudo-worktree `NAMES_TREE`. One such name is the queue of `land`,
+    # which stays in the repository's local namespace even if the project has a team.
     local = f"local:{checkout_ids.lookup(scope.here.outer.common_dir, 'repository')}"
     shared = [(scope.namespace, ""), (scope.namespace, NAMES_TREE), (local, NAMES_TREE)]
     return [
@@ -161,10 +176,13 @@ def _claims_in(context: Context, scope: StatusScope) -> list[Claim]:
 def _worktrees_in(
     context: Context, scope: StatusScope, reply: Worktrees, claims: Sequence[Claim], *, verbose: bool
 ) -> list[Listed]:
+    """Return the worktrees in ``scope``, with their current hooks and branches."""
     known = reply.worktrees
     if scope.here:
         known = [item for item in known if item.worktree in scope.worktree_ids]
-    may_advise_hooks = not any(claim["worktree"] == scope.tree for claim in claims)  # see `report._next_step`
+    # If this worktree has no claims, `report._next_step` may advise installing agent hooks. It then needs to know which
+    # agent programs ("tools") have hooks here.
+    may_advise_hooks = not any(claim["worktree"] == scope.tree for claim in claims)
     with_tools = context.json or verbose or may_advise_hooks
     return status_worktrees.as_they_stand(context, known, scope.here, with_tools=with_tools)
 
@@ -175,7 +193,7 @@ def _without_deleted_worktrees(claims: Sequence[Claim], listed: Sequence[Listed]
 
 
 def _worktrees_to_show(scope: StatusScope, listed: Sequence[Listed], claimed: set[str]) -> list[Listed]:
-    """List the worktrees that exist or have a claim: this one first, then those of its namespace."""
+    """Return the worktrees that exist or have a claim: first the current one, then the others of its namespace."""
     shown = [item for item in listed if not item.gone or item.worktree in claimed]
     shown.sort(key=lambda item: (item.worktree != scope.tree, item.namespace != scope.namespace, str(item.root)))
     return shown
@@ -184,11 +202,13 @@ def _worktrees_to_show(scope: StatusScope, listed: Sequence[Listed], claimed: se
 def _of_repositories_in_use(
     worktrees: Sequence[ShownWorktree], shown: Sequence[Listed], claimed: set[str]
 ) -> list[ShownWorktree]:
+    """Keep only the worktrees of repositories that have a claim, an agent or our hooks, or that are the current one."""
     in_use = {item.repository for item in shown if item.worktree in claimed or status_worktrees.matters(item)}
     return [worktree for worktree in worktrees if worktree.repository in in_use]
 
 
 def _team_work(context: Context, scope: StatusScope, conflicts: Predicted) -> list[RemoteMachine]:
+    """Summarise the unmerged work that the team's other machines have reported."""
     if scope.here and not scope.namespace:
         return []
     from synapse_git.merging.outlines import from_hub
@@ -201,7 +221,8 @@ def _team_work(context: Context, scope: StatusScope, conflicts: Predicted) -> li
 def _unfinished(context: Context, namespaces: set[str]) -> list[str]:
     tasks = []
     for namespace in sorted(namespaces - {""}):
-        with suppress(Refused):  # a hub of an earlier release, which SYNAPSE_HUB names, has no such route
+        # SYNAPSE_HUB may point to a hub of an earlier release, which lacks this route.
+        with suppress(Refused):
             tasks += context.query("/v2/unfinished", namespace=namespace).document["tasks"]
     return tasks
 
@@ -211,33 +232,33 @@ def _with_real_spelling(wait: RunningWait) -> RunningWait:
 
 
 def _missing_copies(listed: Sequence[Listed]) -> set[str]:
-    """Word a warning for each reason why a worktree's files are not copied."""
+    """Return a warning for each distinct reason why a worktree's files are not being backed up."""
     reasons = {item.watch.copies for item in listed if not item.gone}
     return {f"lost work cannot be recovered: {why}" for why in reasons if why}
 
 
 def _is_deleted(item: Listed) -> bool:
-    """Is it gone from a repository that is still there? Then the hub is about to end its claims."""
+    """Return true if the worktree was deleted but its repository still exists. The hub will soon end its claims."""
     return os.path.isdir(item.repository) and not os.path.lexists(repo_paths.from_wire(item.root))
 
 
 def _as_path(root: str) -> str:
-    """Spell a root of the file system as the hub's documents do."""
+    """Convert a file system path to the spelling that the hub's documents use."""
     return repo_paths.from_bytes(os.fsencode(root))
 
 
 def _rows(
     worktrees: Sequence[ShownWorktree],
     writers: Mapping[str, Writers],
-    found: Predicted,
+    predicted: Predicted,
     items: Sequence[Item],
 ) -> list[StatusRow]:
-    """One for each worktree. One that was deleted gets a row only for its claims or commits."""
+    """Build a table row for each worktree. A deleted worktree gets a row only if it has claims or unmerged commits."""
     worktrees = [
         worktree for worktree in worktrees if worktree.root in writers or worktree.is_gone or worktree.branch.ahead
     ]
     names = worktree_rows.short_names({worktree.root for worktree in worktrees})
-    by_root = conflict_items.by_worktree(found)
+    by_root = conflict_items.by_worktree(predicted)
     rows = []
     for worktree in worktrees:
         is_gone = worktree.is_gone or worktree.root not in writers
@@ -253,8 +274,12 @@ def _rows(
             agents=worktree_rows.agents_by_urgency(agents),
             conflicts=status_conflicts.local(conflicts, worktrees),
         )
-        rivals = [conflict_items.other_side_name(conflict) for conflict in conflicts if conflict.files]
+        conflicting_names = [conflict_items.other_side_name(conflict) for conflict in conflicts if conflict.files]
         breaks = any(conflict.breaks for conflict in conflicts)
         has_losses = any(item.kind is Kind.LOSS and item.root == worktree.root for item in items)
-        rows.append(worktree_rows.with_branch(row, worktree.branch, conflicts=rivals, losses=has_losses, breaks=breaks))
+        rows.append(
+            worktree_rows.with_branch(
+                row, worktree.branch, conflicts=conflicting_names, losses=has_losses, breaks=breaks
+            )
+        )
     return rows

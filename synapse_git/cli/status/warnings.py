@@ -1,4 +1,4 @@
-"""What `status` warns of: anything that makes the guard protect less than its user thinks."""
+"""Collect the warnings of `status`: anything that leaves work less protected than the user would assume."""
 
 from __future__ import annotations
 
@@ -25,9 +25,13 @@ _MAX_LOSSES = 5
 
 
 class Warnings(NamedTuple):
-    """``also_items``: losses and failed landings, which JSON has both here and in `needs_you`.
+    """The warnings for one run of `status`.
 
-    ``seen_at``: the Unix time up to which the person has seen the warnings about other events.
+    Attributes:
+        also_items: warnings about losses and failed landings. These are also items of the "Needs you" list, and the
+            JSON output has them in both places.
+        other: all other warnings.
+        seen_at: the Unix time up to which the user has dismissed the warnings about other events.
     """
 
     also_items: list[str]
@@ -36,7 +40,7 @@ class Warnings(NamedTuple):
 
 
 def find(context: Context, here: Checkout | None) -> Warnings:
-    """For the repository of ``here``; without one, for this machine."""
+    """Return the warnings for the repository of ``here``, or for the whole machine if ``here`` is None."""
     env, seen = context.hub, marks.SEEN.read(context.hub)
     seen_at = max(seen.get(marks.key_of_warnings(where), 0.0) for where in ("", here.outer.common_dir if here else ""))
     warnings = Warnings([], [], seen_at)
@@ -49,21 +53,25 @@ def find(context: Context, here: Checkout | None) -> Warnings:
         _add_untrusted_hooks(warnings, here, context.env)
         _add_history(warnings, here, env, Reader.of(context))
         _add_landings(warnings, here, seen)
-    for stored in (agent_tasks, pending_calls, running_calls, unchecked_calls):
-        warnings.other.extend(stored.refusals(env))
+    # Warn of stored files that a newer release has written in a format that this release cannot read.
+    for storage_module in (agent_tasks, pending_calls, running_calls, unchecked_calls):
+        warnings.other.extend(storage_module.refusals(env))
     warnings.other.extend(marks.FORMAT.refusals(marks.SEEN.path(env)))
-    for one in unchecked_calls.recent(env):
-        if one.at > seen_at and (here is None or _same_repository(one.root, here)):
-            calls = "1 call of an agent was" if one.calls == 1 else f"{one.calls} calls of agents were"
+    for unchecked in unchecked_calls.recent(env):
+        if unchecked.at > seen_at and (here is None or _same_repository(unchecked.root, here)):
+            calls = "1 call of an agent was" if unchecked.calls == 1 else f"{unchecked.calls} calls of agents were"
             warnings.other.append(
-                f"{calls} not checked in {repo_paths.show(one.root)}, "
-                f"the last one {texts.span(time.time() - one.at)} ago: {texts.safe(one.why, most=None)}"
+                f"{calls} not checked in {repo_paths.show(unchecked.root)}, "
+                f"the last one {texts.span(time.time() - unchecked.at)} ago: {texts.safe(unchecked.why, most=None)}"
             )
     return warnings
 
 
 def _add_teams(warnings: Warnings, context: Context, here: Checkout | None) -> None:
-    """A team that does not work sends no warnings, which would look like no conflicts."""
+    """Warn if the connection to a team has a problem.
+
+    No conflict warnings arrive from the team then, and the user would assume that there are no conflicts.
+    """
     if not checkout.read_projects(hub_process.state_dir(context.hub)) or (here and not here.project()):
         return
     for team in other_hosts.team_status(context).namespaces:
@@ -72,13 +80,17 @@ def _add_teams(warnings: Warnings, context: Context, here: Checkout | None) -> N
 
 
 def _add_untrusted_hooks(warnings: Warnings, here: Checkout, env: Mapping[str, str]) -> None:
-    """Codex skips hooks that the user has not trusted, and its app does not say so."""
+    """Warn if an agent program does not run our hooks.
+
+    Codex skips hooks that the user has not trusted, and its app does not say so.
+    """
     names = [name for name, program in PROGRAMS.items() if program.trust_file and os.path.isdir(program.directory(env))]
     if not names:
         return
     from synapse_hooks.agents import install  # slow to load
 
-    # Only a hook records where a session is. An option of Codex runs hooks without that trust.
+    # Codex has an option that runs hooks even without that trust. Only a hook records a session's location (`places`),
+    # so a live session with a location proves that the hooks run.
     hooked = [program_of(actor.name) for actor in agent_names.sessions(env) if actor.places and not actor.is_over()]
     for name, state in sorted(install.states(here.outer.root, env, names)):
         if state == "off" and PROGRAMS[name] not in hooked:
@@ -89,7 +101,7 @@ def _add_untrusted_hooks(warnings: Warnings, here: Checkout, env: Mapping[str, s
 
 
 def _add_history(warnings: Warnings, here: Checkout, env: Mapping[str, str], reader: Reader) -> None:
-    """Recent losses, damage, pruned worktrees, and work that is too large to be copied."""
+    """Warn of recent losses, a damaged edit history, pruned worktrees, and files that are too large to back up."""
     folder = location.folder(env, here.outer.common_dir)
     if not location.exists(folder):
         return
@@ -123,7 +135,7 @@ def _add_history(warnings: Warnings, here: Checkout, env: Mapping[str, str], rea
                 f"Git no longer works in {repo_paths.show(worktree.root)}: its record was pruned, "
                 f"perhaps from a container. Its files are still there. To repair it: {repair}"
             )
-    if large := [path for some in pending for path, state in some.items() if upkeep.is_too_large(path, state)]:
+    if large := [path for states in pending for path, state in states.items() if upkeep.is_too_large(path, state)]:
         warnings.other.append(
             f"too large to be copied, so it could not be recovered: {texts.few([*map(repo_paths.show, large)])}"
         )
