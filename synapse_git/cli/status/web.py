@@ -1,4 +1,7 @@
-"""``web``: open the page in a browser."""
+"""The command ``web``: open the page on which the user reviews and undoes the agents' work.
+
+The hub (the background server) serves the page. A link can undo only if it has a secret. Otherwise it is read-only.
+"""
 
 from __future__ import annotations
 
@@ -36,7 +39,8 @@ def web(context: Context, no_browser: bool, read_only: bool) -> None:
       synapse-git web --no-browser  # print the link
     """
     wants_browser = not no_browser and not context.json and _has_browser(context)
-    # A model reads the output of a command that is typed with `!`, so that must not have the secret.
+    # If the user runs `!synapse-git web` inside an agent, the model reads the output. The printed link must then be
+    # read-only. A second link, with the secret, goes directly to the browser.
     hides_secret = not read_only and agent_names.within_agent(context.env) and not agent_names.by_agent(context.env)
     url = _new_link(context, may_act=not read_only and not hides_secret)
     context.answer({"url": url, "read_only": "&secret=" not in url}, url)
@@ -58,20 +62,24 @@ def web(context: Context, no_browser: bool, read_only: bool) -> None:
 
 
 def _has_browser(context: Context) -> bool:
-    if context.env.get("BROWSER"):  # an editor's remote terminal sets one that also forwards the port
+    # An editor's remote terminal sets BROWSER to a program that also forwards the port.
+    if context.env.get("BROWSER"):
         return True
     has_screen = sys.platform == "darwin" or any(map(context.env.get, ("DISPLAY", "WAYLAND_DISPLAY")))
     return has_screen and not _ssh_host(context)
 
 
 def _ssh_host(context: Context) -> str:
-    """This machine's address in the SSH connection of the terminal; '' without one."""
+    """Return this machine's address in the terminal's SSH connection, or '' if there is no such connection."""
     fields = context.env.get("SSH_CONNECTION", "").split()
     return fields[2] if len(fields) > 2 else ""
 
 
 def _open_silently(context: Context, url: str) -> bool:
-    """Open a browser and discard its output, in which xdg-open and others repeat the link."""
+    """Open ``url`` in a browser and return true on success.
+
+    The output is discarded, because xdg-open and others print the link, and that would reveal its secret.
+    """
     opener = subprocess.run(
         [sys.executable, "-I", "-c", _OPEN_BROWSER],
         input=url.encode(),
@@ -84,6 +92,7 @@ def _open_silently(context: Context, url: str) -> bool:
 
 
 def _new_link(context: Context, *, may_act: bool) -> str:
+    """Return a new link to the page. If ``may_act`` is true, try to add a secret that allows undoing."""
     url: str = context.command("/v2/web", {}).document["url"]
     if here := context.checkout_if_any:
         url += f"#in={quote(os.fsencode(here.outer.root))}"
@@ -95,7 +104,7 @@ def _new_link(context: Context, *, may_act: bool) -> str:
 
 
 def _grant(context: Context, url: str) -> str:
-    """Let the link act in this repository. Returns its secret, or '' after saying why it cannot."""
+    """Allow the link to undo in this repository, and return its secret. On failure, print the reason and return ''."""
     here = context.checkout_if_any
     if here is None or not here.outer.installed():
         output.message("The page is read-only. To undo there, run this in a repository that has the guard.")

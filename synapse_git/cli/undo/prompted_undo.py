@@ -1,4 +1,10 @@
-"""What differs if `undo` is typed as an agent's prompt or after its ``!``, where nobody can answer a question."""
+"""Handle an `undo` that the user enters inside an agent, where there is no terminal for asking questions.
+
+The user can send the word `undo` as a prompt, or run `!synapse-git undo` in the agent's shell. Where `undo` on a
+terminal would ask a question, these functions refuse and suggest a command instead.
+
+A file is "guessed" if it changed while an agent's command ran. The user may have saved it by hand at that moment.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +19,7 @@ from synapse_git.cli.undo.undo_report import UndoReport
 
 
 def require_no_question(call: UndoCall, request: UndoRequest) -> None:
-    """Stop where a terminal would ask or refuse. Raises: Declined, with the reason and the command."""
+    """Raise Declined, with the reason and a command to run, if this undo would ask or be refused on a terminal."""
     plan = call.plan(request)
     if not ways_on.is_complete(plan):
         report = UndoReport(call.context, call.work, request, plan)
@@ -23,14 +29,14 @@ def require_no_question(call: UndoCall, request: UndoRequest) -> None:
 
 
 def misses_a_question(context: Context, request: UndoRequest) -> bool:
-    """Has the person typed this undo after ``!`` in an agent, without saying what to do with their possible saves?"""
+    """Return true if the user runs this undo after ``!`` in an agent, with no option that decides on guessed files."""
     if request.actor or request.dry_run or request.force or request.with_doubtful or context.json:
         return False
     return bool(work_access.meant_session(context))
 
 
 def require_no_guess(call: UndoCall, request: UndoRequest, plan: UndoResult) -> None:
-    """Stop if the plan takes a file that the person may have saved. Raises: Declined, with the command."""
+    """Raise Declined, with a command to run, if ``plan`` would undo a file that the user may have saved."""
     guessed = ways_on.guessed_paths(plan)
     if not guessed:
         return
@@ -50,7 +56,11 @@ def _heading(report: UndoReport) -> str:
 
 
 def mention_commands(call: UndoCall, request: UndoRequest, outcome: UndoResult) -> None:
-    """Say that only files went back. The model, had it got the word, might have reversed a migration too."""
+    """If the undone turns ran commands, warn that only the files were restored.
+
+    The prompt `undo` does not reach the model. The model might also have reversed other effects, such as a database
+    migration, so the user may be expecting that.
+    """
     undone = UndoReport(call.context, call.work, request, outcome).turns
     numbers = [turn.number for turn in undone if turn.ran_commands]
     if outcome.done and numbers:

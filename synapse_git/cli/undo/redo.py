@@ -1,4 +1,9 @@
-"""``redo``: reverse an undo. The hub does it, since it records the history."""
+"""The command ``redo``: reverse an earlier `undo`.
+
+`redo_choice` selects the undos. The hub (the background server) writes the files, since it records the edit history. A
+"turn" is all that an agent does for one prompt, and a `StandingUndo` is an undo that has not been fully reversed. The
+parameter ``typed`` is the user's command line, from which suggested commands are built.
+"""
 
 from __future__ import annotations
 
@@ -63,7 +68,8 @@ def redo(
     with work_access.open_work(context) as work:
         turn_access.forget_hidden_prompts(context, work)
         undos = [undo for undo in standing_undos.find(work.store) if os.path.lexists(f"{undo.root}/.git")]
-        if any(undo.id == name for undo in undos):  # an ID may be all digits
+        # An undo's ID may consist only of digits, and must not be parsed as a turn number.
+        if any(undo.id == name for undo in undos):
             operands = Operands(name, turn_names.parse(turn_words), paths, is_short=False)
         else:
             operands = turn_access.split_operands(context, work, name, paths, turn_words)
@@ -80,7 +86,10 @@ def redo(
 def _carry_out(
     context: Context, work: Work, undos: Sequence[StandingUndo], operands: Operands, *, dry_run: bool
 ) -> int:
-    """Reverse the chosen undos one by one, until one is refused. Raises: Declined, SynapseError."""
+    """Reverse the chosen undos one by one, and stop at the first that is refused. Return the exit status.
+
+    Raises: Declined, SynapseError.
+    """
     options = ["--dry-run"] if dry_run else []
     typed = CommandLine(["redo", *options], operands.paths, context.directory_option)
     choice = redo_choice.choose(context, work, undos, operands, typed)
@@ -106,20 +115,25 @@ def _reverse(
     *,
     dry_run: bool,
 ) -> int:
-    """``wanted``: those of the undo's turns that were named, if any."""
+    """Reverse one undo, print the result, and return the exit status.
+
+    ``wanted`` has the undo's turns that the user has named. If it is empty, all of them come back.
+    """
     pathspecs = choice.pathspecs
-    leaves_turns = 0 < len(wanted) < len(undo.turns)
-    if leaves_turns and dry_run:
+    skips_some_turns = 0 < len(wanted) < len(undo.turns)
+    if skips_some_turns and dry_run:
         some, together = reasons.numbered(wanted), reasons.numbered(undo.turns)
         raise Declined(f"There is no preview of {some} alone. For {together}: {typed.adding(undo.id)}")
     work = work_access.one_of(context, work, [undo.root], "the files of that undo", typed)
     call, actor = UndoCall(context, work), work_access.acting_agent(context)
-    again = _request_to_repeat(call, undo, pathspecs, typed) if leaves_turns else None
+    # Say turns 3 and 4 were undone together, and the user runs `redo 3`. The hub can only bring back both. So prepare a
+    # request now that undoes turn 4 again afterwards.
+    repeat_request = _request_to_repeat(call, undo, pathspecs, typed) if skips_some_turns else None
     body = {"id": undo.id, "agent": actor, "dry_run": dry_run, "paths": repo_paths.paths_to_wire(pathspecs)}
     answer = call.post("/v2/redo", body)
-    redone = _read(answer)
-    if again and redone.paths:
-        redone = redone._replace(paths=_keep_only(call, undo, again, wanted, redone.paths, typed))
+    redone = _parse_answer(answer)
+    if repeat_request and redone.paths:
+        redone = redone._replace(paths=_keep_only(call, undo, repeat_request, wanted, redone.paths, typed))
         answer["redone"] = repo_paths.paths_to_wire(redone.paths)
         undo = undo._replace(turns=tuple(wanted))
     if context.json:
@@ -129,13 +143,13 @@ def _reverse(
     else:
         subject = redo_choice.subject(context, work, undo)
         is_part_already = undo.touched_turns and not undo.turns
-        rest = _other_undo_of_same_turns(choice.others, undo)
-        leaves_files = pathspecs and len(redone.paths) < len(undo.paths)
-        if (rest or leaves_files) and not is_part_already:
+        other_undo = _other_undo_of_same_turns(choice.others, undo)
+        skips_some_files = pathspecs and len(redone.paths) < len(undo.paths)
+        if (other_undo or skips_some_files) and not is_part_already:
             subject = f"a part of {subject}"
         _print(context, work, subject, redone, dry_run=dry_run)
-        if rest and not dry_run:
-            output.result(f"Another undo took out more of it. To reverse that too: {typed.adding(rest.id)}")
+        if other_undo and not dry_run:
+            output.result(f"Another undo took out more of it. To reverse that too: {typed.adding(other_undo.id)}")
     return 0 if redone.paths else EXIT_REFUSED
 
 
@@ -147,10 +161,11 @@ def _other_undo_of_same_turns(undos: Sequence[StandingUndo], undo: StandingUndo)
 
 
 def _request_to_repeat(call: UndoCall, undo: StandingUndo, pathspecs: Sequence[str], typed: CommandLine) -> UndoRequest:
-    """The request that takes out what a redo of ``undo`` is about to bring back, and no more. Raises: Declined."""
+    """Build an undo request that removes exactly what redoing ``undo`` is about to bring back. Raises: Declined."""
     work = call.work
     for stored in undo.entries:
-        # A line that was typed since could count as a correction, and go with the turns.
+        # If the user has edited the file since the undo, the new lines could count as corrections of the agent's lines.
+        # The repeated undo would then remove them too, so refuse.
         if not versions.before(work.store, work.tree.root, stored).is_as_left():
             raise Declined(
                 f"Nothing was redone: {reasons.numbered(undo.turns)} were undone together, "
@@ -171,9 +186,9 @@ def _keep_only(
     paths: Sequence[str],
     typed: CommandLine,
 ) -> list[str]:
-    """An undo of several turns comes back as one, so the others are undone again. Returns the files that stay changed.
+    """After a redo of several turns, undo those not in ``wanted`` again. Return the files that stay changed.
 
-    Raises: Declined, if the turn cannot stand alone. Then it is undone again too.
+    Raises: Declined, if the wanted turns depend on the others. The wanted turns are then undone again too.
     """
     others = [other for other in undo.turns if other not in wanted]
     request = request._replace(pathspecs=[*map(glob.escape, paths)])
@@ -182,20 +197,23 @@ def _keep_only(
         unchanged = {path for path, copy in as_undone.items() if versions.matches(copy, call.work.tree.full(path))}
         return [path for path in paths if path not in unchanged]
     why = f"{reasons.numbered(wanted).capitalize()} cannot come back without {reasons.numbered(others)}"
-    again = call.run(request._replace(with_corrections=not request.actor)).outcome
-    if not again.id:
+    repeated_undo = call.run(request._replace(with_corrections=not request.actor)).outcome
+    if not repeated_undo.id:
         raise Declined(f"{why}. All of them are back now, and could not be undone again.")
-    raise Declined(f"{why}, so all stay undone. To bring them back together: {typed.adding(again.id)}")
+    raise Declined(f"{why}, so all stay undone. To bring them back together: {typed.adding(repeated_undo.id)}")
 
 
 def _leave_deleted_directory(context: Context) -> None:
-    """An undo from elsewhere may have removed the directory in which this is typed. Raises: CheckoutError."""
+    """If the current directory no longer exists, use its nearest existing parent. Raises: CheckoutError.
+
+    An undo that ran in another directory may have removed this one.
+    """
     directory = current_directory(context)
     if not os.path.isdir(directory):
         context.directory_option = next(filter(os.path.isdir, repo_paths.upwards(directory)), "/")
 
 
-def _read(answer: Mapping[str, Any]) -> Redone:
+def _parse_answer(answer: Mapping[str, Any]) -> Redone:
     return Redone(
         paths=[*map(repo_paths.from_wire, answer["redone"])],
         blocked=[Blocked(repo_paths.from_wire(row["path"]), row["why"]) for row in answer["blocked"]],
@@ -241,6 +259,7 @@ def _git_add(work: Work, paths: Sequence[str]) -> str:
 
 
 def _refusal(context: Context, work: Work, undo: StandingUndo, redone: Redone, typed: CommandLine) -> list[str]:
+    """Return the lines that explain why no file was redone, and what to try next."""
     subject = redo_choice.subject(context, work, undo)
     if not redone.blocked:
         return [f"Nothing to redo: the files have {subject} already."]
@@ -250,7 +269,8 @@ def _refusal(context: Context, work: Work, undo: StandingUndo, redone: Redone, t
         lines.append(f"A later undo has changed the same files. Reverse that one first: {typed.adding(redone.first)}")
         return lines
     lines += _about_turns_in_the_way(context, work, undo, redone, typed)
-    if _has_edited_name(work, undo):
+    # `recover` restores files one by one, and would leave a renamed file under both names. Do not suggest it then.
+    if _has_edited_deleted_or_renamed_file(work, undo):
         for number in sorted(undo.touched_turns)[:_MAX_ADVISED_COMMANDS]:
             diff = CommandLine(["diff", undo.writer, str(number)], (), context.directory_option)
             lines.append(f"To see turn {number}, and bring it back by hand: {diff}")
@@ -263,6 +283,7 @@ def _refusal(context: Context, work: Work, undo: StandingUndo, redone: Redone, t
 def _about_turns_in_the_way(
     context: Context, work: Work, undo: StandingUndo, redone: Redone, typed: CommandLine
 ) -> list[str]:
+    """Return lines that name the later turns which block the redo, and say how to undo those turns first."""
     from synapse_git.changes.undo_stack import redo_order  # slow to load
 
     asked = UndoRequest("", work_access.acting_agent(context), dry_run="--dry-run" in typed.words)
@@ -276,9 +297,9 @@ def _about_turns_in_the_way(
     return lines
 
 
-def _has_edited_name(work: Work, undo: StandingUndo) -> bool:
-    """Has a file changed that the redo deletes or renames? `recover` goes file by file, and would leave both names."""
-    taken = [versions.before(work.store, work.tree.root, stored) for stored in undo.entries]
-    deleted = [version for version in taken if not version.copy.mode]
-    created = [version for version in taken if version.left and not version.left.mode]
+def _has_edited_deleted_or_renamed_file(work: Work, undo: StandingUndo) -> bool:
+    """Return true if the redo deletes or renames files, and a file that it deletes or creates has changed since."""
+    before_undo = [versions.before(work.store, work.tree.root, stored) for stored in undo.entries]
+    deleted = [version for version in before_undo if not version.copy.mode]
+    created = [version for version in before_undo if version.left and not version.left.mode]
     return bool(deleted) and not all(version.is_as_left() for version in (*deleted, *created))

@@ -1,4 +1,9 @@
-"""Find the undos that a `redo` means. It takes the same operands as `undo`, or the ID of one."""
+"""Find the undos that a `redo` command refers to. Start at `choose`.
+
+`redo` takes the same operands as `undo`, or an undo's ID. A `StandingUndo` is an undo that has not been fully reversed.
+A "turn" is all that an agent does for one prompt. The parameter ``typed`` is the user's command line, from which
+suggested commands are built.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +25,12 @@ from synapse_git.history.storage import turns
 
 
 class RedoChoice(NamedTuple):
-    """The undos to reverse, newest first. ``others``: those that also stand in the files of ``pathspecs``."""
+    """The undos that a `redo` will reverse.
+
+    Attributes:
+        undos: the chosen undos, newest first.
+        others: the undos that were not chosen, but also affect files in ``pathspecs``.
+    """
 
     undos: Sequence[StandingUndo]
     others: Sequence[StandingUndo]
@@ -30,7 +40,7 @@ class RedoChoice(NamedTuple):
 def choose(
     context: Context, work: Work, undos: Sequence[StandingUndo], operands: Operands, typed: CommandLine
 ) -> RedoChoice:
-    """Choose among ``undos``, which are newest first. The writer of ``operands`` may be an ID. Raises: Declined."""
+    """Choose from ``undos``, which are newest first. ``operands.writer`` may be an undo's ID. Raises: Declined."""
     changed = [path for undo in undos for path in undo.paths]
     whole_files = [_without_lines(context, work, operand, changed) for operand in operands.paths]
     pathspecs = work_access.pathspecs(context, work, whole_files, changed)
@@ -48,6 +58,7 @@ def choose(
 
 
 def _without_lines(context: Context, work: Work, operand: str, changed: Sequence[str]) -> str:
+    """Strip the line numbers from an operand such as ``a.py:30``, if that leaves a path in ``changed``."""
     readings = turn_names.split_place(operand)
     if readings and not operand.startswith(":"):
         for path, _ in [(operand, ""), *readings]:
@@ -59,32 +70,34 @@ def _without_lines(context: Context, work: Work, operand: str, changed: Sequence
 def _by_name(
     context: Context, work: Work, undos: Sequence[StandingUndo], operands: Operands, typed: CommandLine
 ) -> list[StandingUndo]:
+    """Select undos by ID, by writer or by turn number. If none of these is given, select the newest undo."""
     name = operands.writer
     if with_id := [undo for undo in undos if undo.id == name]:
         return with_id
     if not (name or operands.turns):
         return [_newest(context, work, undos, typed)]
     writer = name or work_access.meant_session(context)
-    found = [undo for undo in undos if writer in ("", undo.writer)]
+    matching = [undo for undo in undos if writer in ("", undo.writer)]
     if operands.turns:
-        found = _newest_of_each_turn(found, operands.turns)
-    if not found:
+        matching = _newest_of_each_turn(matching, operands.turns)
+    if not matching:
         words = " ".join([*filter(None, [name]), *operands.turns.words])
         message = f"Nothing to redo: {texts.safe(words)} names no undo that stands in this repository."
         if undos and not work_access.acting_agent(context):
             message += f"\nTo bring back {subject(context, work, undos[0])}: {typed.adding(undos[0].id)}"
         raise Declined(message)
-    writers = sorted({undo.writer for undo in found})
+    writers = sorted({undo.writer for undo in matching})
     if len(writers) > 1:
         commands = [f"  {typed.adding(writer, *operands.turns.words)}" for writer in writers]
         raise Declined("\n".join(["Nothing was redone: such turns of several agents are undone. Name one:", *commands]))
-    missing = set(operands.turns.numbers).difference(*(undo.touched_turns for undo in found))
+    missing = set(operands.turns.numbers).difference(*(undo.touched_turns for undo in matching))
     if missing and not context.json:
         output.message(f"Skipping {reasons.numbered(sorted(missing))}: there is nothing to redo.")
-    return found if operands.turns else [_unless_outdated(context, work, found[0], typed)]
+    return matching if operands.turns else [_unless_outdated(context, work, matching[0], typed)]
 
 
 def _newest_of_each_turn(undos: Sequence[StandingUndo], named: turn_names.TurnNames) -> list[StandingUndo]:
+    """Return the newest undo of each turn in ``named``."""
     chosen, covered = [], set[tuple[str, int]]()
     for undo in undos:
         wanted = {(undo.writer, number) for number in undo.touched_turns if named.includes(number)}
@@ -95,7 +108,7 @@ def _newest_of_each_turn(undos: Sequence[StandingUndo], named: turn_names.TurnNa
 
 
 def _newest(context: Context, work: Work, undos: Sequence[StandingUndo], typed: CommandLine) -> StandingUndo:
-    """Raises: Declined."""
+    """Return the undo that a bare `redo` reverses. For an agent, only its own undos count. Raises: Declined."""
     actor, session = work_access.acting_agent(context), work_access.meant_session(context)
     if session and not actor:
         undos = [undo for undo in undos if _is_meant_in(context, session, undo)]
@@ -112,6 +125,7 @@ def _newest(context: Context, work: Work, undos: Sequence[StandingUndo], typed: 
 
 
 def _unless_outdated(context: Context, work: Work, undo: StandingUndo, typed: CommandLine) -> StandingUndo:
+    """Return ``undo``. Raise Declined if the branch was switched since, or a later turn has changed files."""
     if why := standing_undos.why_outdated(work.store, undo):
         raise Declined(
             f"Nothing was redone: the last undo took out {subject(context, work, undo)}, but {why}.\n"
@@ -121,14 +135,18 @@ def _unless_outdated(context: Context, work: Work, undo: StandingUndo, typed: Co
 
 
 def _is_meant_in(context: Context, session: str, undo: StandingUndo) -> bool:
-    """In an agent's terminal, the person means that session's turns. The full command also reverses `undo you`."""
+    """Return true if a bare `redo` that the user enters inside the agent ``session`` can refer to ``undo``.
+
+    That covers the undos of that session's turns. The full command ``!synapse-git redo`` also reverses an undo of the
+    user's own changes (`undo you`), but the plain prompt `redo` does not.
+    """
     if undo.writer == YOU:
         return not context.prompted_in
     return agent_names.related(session, undo.writer)
 
 
 def _of_session(context: Context, work: Work, undos: Sequence[StandingUndo], actor: str) -> list[StandingUndo]:
-    """An earlier session may have had the agent's name."""
+    """Return the undos that ``actor`` ran in its current session. An earlier session may have had the same name."""
     session = next_turn.session_id(work.store, actor, context.hub)
     starts = [turn.start for turn in turns.of(work.store, actor) if turn.session == session]
     began = min(starts, default=0.0)
@@ -136,7 +154,7 @@ def _of_session(context: Context, work: Work, undos: Sequence[StandingUndo], act
 
 
 def subject(context: Context, work: Work, undo: StandingUndo) -> str:
-    """Describe what an undo took out, with the prompts of its turns."""
+    """Describe the changes that an undo removed, quoting the prompts of their turns."""
     if undone := [turn for turn in turns.of(work.store, undo.writer) if turn.number in undo.touched_turns]:
         quoted = reasons.all_quoted(undone, undo.writer)
         return quoted if undo.turns else f"a part of {quoted}"

@@ -1,4 +1,11 @@
-"""``undo``: take back a turn, or one writer's changes."""
+"""The command ``undo``: revert an agent's turn, or all uncommitted changes of one writer.
+
+A "turn" is all that an agent does for one prompt, and a "writer" is an agent or the user. In a request, ``actor`` is
+the agent that runs the command, or '' for the user.
+
+`_parse_arguments` reads the command line. `_carry_out` then finds the turn and its worktree, asks any questions, sends
+the request to the hub (the background server), and prints the result.
+"""
 
 from __future__ import annotations
 
@@ -32,14 +39,19 @@ from synapse_git.cli.undo.undo_questions import Declined
 from synapse_git.cli.undo.undo_report import UndoReport
 from synapse_git.history.storage import turns
 
-# These stay by design, and are no failure beside what was undone.
-_EXPECTED = ("shared", "doubtful", "committed", "unconfirmed")
+# The reasons (`KeptChange.why`) for which a change stays by design. If something else was undone, such a change does
+# not make the command fail.
+_EXPECTED_REASONS = ("shared", "doubtful", "committed", "unconfirmed")
 
 
-class _Wish(NamedTuple):
-    """What was typed. ``request`` has no paths yet. ``is_step``: the turn is the newest that is not undone.
+class _Arguments(NamedTuple):
+    """The parsed command line.
 
-    ``asks``: on a terminal, an obstacle leads to a question. Scripts rely on the refusals of the longer spellings.
+    Attributes:
+        request: the request for the hub, still without its paths.
+        is_step: the turn to undo is the newest one that is not undone yet.
+        asks: on a terminal, an obstacle leads to a question instead of a refusal. This is false for longer spellings
+            such as ``--last``, because scripts rely on their refusals.
     """
 
     request: UndoRequest
@@ -50,7 +62,10 @@ class _Wish(NamedTuple):
 
 
 class _Target(NamedTuple):
-    """``other_roots``: the other checkouts in which the chosen turns have written."""
+    """The worktree in which to undo, and the request with its paths resolved.
+
+    ``other_roots`` has the other checkouts in which the chosen turns have changed files.
+    """
 
     work: Work
     request: UndoRequest
@@ -112,11 +127,11 @@ def undo(context: Context, writer: str | None, paths: tuple[str, ...], **options
     """
     with work_access.open_work(context) as work:
         turn_access.forget_hidden_prompts(context, work)
-        wish = _read(context, work, writer, paths, options)
+        arguments = _parse_arguments(context, work, writer, paths, options)
         try:
-            return _carry_out(context, work, wish)
+            return _carry_out(context, work, arguments)
         except Declined as declined:
-            document: dict[str, object] = {"writer": wish.request.writer or None, "undone": [], "left": []}
+            document: dict[str, object] = {"writer": arguments.request.writer or None, "undone": [], "left": []}
             if declined.exit_status:
                 document |= {"refused": True, "detail": str(declined)}
             if context.json:
@@ -126,8 +141,10 @@ def undo(context: Context, writer: str | None, paths: tuple[str, ...], **options
             return declined.exit_status
 
 
-def _read(context: Context, work: Work, writer: str | None, paths: Sequence[str], options: dict[str, Any]) -> _Wish:
-    """Raises: UsageError."""
+def _parse_arguments(
+    context: Context, work: Work, writer: str | None, paths: Sequence[str], options: dict[str, Any]
+) -> _Arguments:
+    """Parse and check the operands and options. Raises: UsageError."""
     operands = turn_access.split_operands(context, work, writer, paths, options.pop("turn_words"))
     writer, (numbers, short_since), paths, is_short = operands
     since, is_step = options.pop("since"), options.pop("step")
@@ -148,139 +165,154 @@ def _read(context: Context, work: Work, writer: str | None, paths: Sequence[str]
     if not writer and not is_step:
         named = TurnNames(numbers, request.since)
         agent = turn_access.implied_agent(
-            context, work, named, lambda other: _typed(context, request._replace(writer=other), paths)
+            context, work, named, lambda other: _command_line(context, request._replace(writer=other), paths)
         )
         request = request._replace(writer=agent)
         _check_own_session(context, work, request, paths)
-    return _Wish(request, paths, is_step, asks=is_step or is_short or bool(request.turns), with_guessed=with_guessed)
+    return _Arguments(
+        request, paths, is_step, asks=is_step or is_short or bool(request.turns), with_guessed=with_guessed
+    )
 
 
-def _carry_out(context: Context, work: Work, wish: _Wish) -> int:
-    """Raises: Declined, SynapseError."""
-    request, passes_an_answer = wish.request, False
-    work_access.check_outside_sandbox(context, work, _typed(context, request, wish.paths))
-    if wish.is_step:
-        step = undo_step.choose(context, work, request, wish.paths)
+def _carry_out(context: Context, work: Work, arguments: _Arguments) -> int:
+    """Run the undo, print the result, and return the exit status. Raises: Declined, SynapseError."""
+    request, passes_an_answer = arguments.request, False
+    work_access.check_outside_sandbox(context, work, _command_line(context, request, arguments.paths))
+    if arguments.is_step:
+        step = undo_step.choose(context, work, request, arguments.paths)
         request = request._replace(writer=request.writer or request.actor or step.turn.agent, turn=step.turn.number)
         passes_an_answer = undo_step.passes_an_answer(work, step)
-    typed = _typed(context, request, wish.paths)
-    locate = _of_turns if request.is_of_turns else _of_all
-    target = locate(context, work, request, typed)
-    # It may be another worktree now.
-    work_access.check_outside_sandbox(context, target.work, _typed(context, request, wish.paths))
+    command_line = _command_line(context, request, arguments.paths)
+    locate = _target_for_turns if request.is_of_turns else _target_for_writer
+    target = locate(context, work, request, command_line)
+    # Check again, since the target may be another worktree.
+    work_access.check_outside_sandbox(context, target.work, _command_line(context, request, arguments.paths))
     call, request = UndoCall(context, target.work), target.request
     may_ask = undo_questions.may_ask(context, request)
     if request.lists_changes:
-        request = _with_chosen_changes(call, request, with_commits=may_ask and wish.asks)
+        request = _with_chosen_changes(call, request, with_commits=may_ask and arguments.asks)
     elif context.prompted_in:
         prompted_undo.require_no_question(call, request)
-    elif may_ask and wish.asks:
+    elif may_ask and arguments.asks:
         request = undo_questions.about_obstacles(call, request, passes_an_answer=passes_an_answer)
     elif may_ask and not request.force:
         request = undo_questions.about_your_saves(call, request)
-    elif not wish.with_guessed and prompted_undo.misses_a_question(context, request):
+    elif not arguments.with_guessed and prompted_undo.misses_a_question(context, request):
         prompted_undo.require_no_guess(call, request, call.plan(request))
     with warning_if_broken_off("undo", dry_run=request.dry_run):
         answer = call.run(request)
         _print(context, target._replace(request=request), answer)
     if context.prompted_in:
         prompted_undo.mention_commands(call, request, answer.outcome)
-    _mention_the_rest(context, target, typed)
+    _mention_the_rest(context, target, command_line)
     mention_passed_to(context, target.work, request.writer)
-    return _exit_status(answer.outcome, wish)
+    return _exit_status(answer.outcome, arguments)
 
 
-def _typed(context: Context, request: UndoRequest, paths: Sequence[str]) -> CommandLine:
+def _command_line(context: Context, request: UndoRequest, paths: Sequence[str]) -> CommandLine:
     return CommandLine(words_of(request), paths, context.directory_option)
 
 
-def _exit_status(outcome: UndoResult, wish: _Wish) -> int:
+def _exit_status(outcome: UndoResult, arguments: _Arguments) -> int:
     has_undone = bool(ways_on.changed_paths(outcome))
-    if outcome.refused or (wish.is_step and not has_undone):
+    if outcome.refused or (arguments.is_step and not has_undone):
         return EXIT_REFUSED
     has_doubts = any(place.why == "doubtful" for place in outcome.left)
-    if wish.request.last and not (has_undone or has_doubts):
+    if arguments.request.last and not (has_undone or has_doubts):
         return EXIT_REFUSED
-    tolerated = _EXPECTED if has_undone else ("shared", "doubtful")
+    tolerated = _EXPECTED_REASONS if has_undone else ("shared", "doubtful")
     return EXIT_REFUSED if any(place.why not in tolerated for place in outcome.left) else 0
 
 
-# ---- what may be asked ----
+# ---- checks of the arguments ----
 
 
 def _check_not_a_file(context: Context, work: Work, request: UndoRequest, paths: Sequence[str]) -> None:
-    """Raises: UsageError, if the caller has typed a path in the place of the writer."""
+    """Raise UsageError if the operand for the writer is really a path, as in ``undo a.py``."""
     word = request.writer
     exists = turn_names.existing_path(context.directory, word)
     may_be_deleted = "/" in word or "." in word
     if not (exists or may_be_deleted) or work_access.is_known(context, work, word):
         return
     if exists or work.files(work_access.pathspecs(context, work, [word])):
-        command = _typed(context, request._replace(writer=""), [word, *paths])
+        command = _command_line(context, request._replace(writer=""), [word, *paths])
         raise UsageError(f"{texts.safe(word)} is a path, not a writer. Put it after --: {command}")
 
 
 def _check_own_session(context: Context, work: Work, request: UndoRequest, paths: Sequence[str]) -> None:
-    """Numbers go on from an earlier session with the same name, but an agent counts from 1. Raises: Refused."""
+    """Raise Refused if an agent has named a turn of an earlier session by its number alone.
+
+    Turn numbers continue from an earlier session that had the same name, but an agent counts its own turns from 1. So
+    its `undo 1` could revert the wrong turn.
+    """
     if not request.actor:
         return
-    first = turn_review.find(work.store, request.actor, _numbers(request)[0])
+    first = turn_review.find(work.store, request.actor, _turn_numbers(request)[0])
     session = next_turn.session_id(work.store, request.actor, context.hub)
     if first.session == session:
         return
     detail = f"{reasons.quoted(first)} is from an earlier session. Nothing was undone"
     if own := [turn.number for turn in turns.of(work.store, request.actor) if turn.session == session]:
         detail += f". This session has {reasons.numbered(own)}"
-    fix = f"If the user means that earlier turn, name its agent: {_typed(context, request, paths)}"
+    fix = f"If the user means that earlier turn, name its agent: {_command_line(context, request, paths)}"
     raise output.refused("NOT_OWNER", detail, fix)
 
 
 # ---- the worktree and the files ----
 
 
-def _numbers(request: UndoRequest) -> Sequence[int | None]:
-    """Of the turns that the request names. None stands for the last one."""
+def _turn_numbers(request: UndoRequest) -> Sequence[int | None]:
+    """Return the numbers of the turns that the request names. None stands for the last turn."""
     return request.turns or [request.turn or request.since or None]
 
 
-def _of_all(context: Context, work: Work, request: UndoRequest, typed: CommandLine) -> _Target:
+def _target_for_writer(context: Context, work: Work, request: UndoRequest, typed: CommandLine) -> _Target:
+    """Find the worktree and the paths for undoing all uncommitted changes of the request's writer."""
     work = work_access.where_lines_are(context, work, [request.writer], typed)
     work_access.check_known(context, work, request.writer)
     pathspecs, ranges = line_ranges.parse(context, work, typed.paths)
     return _Target(work, request._replace(pathspecs=pathspecs, lines=ranges))
 
 
-def _of_turns(context: Context, work: Work, request: UndoRequest, typed: CommandLine) -> _Target:
+def _target_for_turns(context: Context, work: Work, request: UndoRequest, typed: CommandLine) -> _Target:
+    """Find the worktree and the paths for undoing the request's turns."""
     agent = request.writer
-    named = [turn_review.find(work.store, agent, number) for number in _numbers(request)]
+    named_turns = [turn_review.find(work.store, agent, number) for number in _turn_numbers(request)]
     entries = []
-    for turn in named:
+    for turn in named_turns:
         entries += turn_review.entries_of(work.store, agent, turn.start, math.inf if request.since else turn.end)
-    written = {stored.worktree for stored in entries}
-    roots = sorted(worktree.root for worktree in work.store.worktrees() if worktree.id in written)
+    worktree_ids = {stored.worktree for stored in entries}
+    roots = sorted(worktree.root for worktree in work.store.worktrees() if worktree.id in worktree_ids)
     present = [root for root in roots if os.path.lexists(f"{root}/.git")]
-    what = f"the changes of {reasons.all_quoted(named, agent)}"
+    subject = f"the changes of {reasons.all_quoted(named_turns, agent)}"
     if roots and not (present or request.committed):
-        fix = f"To see them: {turn_access.command_for('diff', agent, named[0].number)}"
+        fix = f"To see them: {turn_access.command_for('diff', agent, named_turns[0].number)}"
         fix += f"\nIf they have landed here: {typed.adding('--committed')}"
-        raise CheckoutError(f"{what} were made in {work_access.typed_path(roots[0])}, which is gone. {fix}")
+        raise CheckoutError(f"{subject} were made in {work_access.typed_path(roots[0])}, which is gone. {fix}")
     worktrees = [root for root in present if whereabouts.is_worktree_of(work.tree.common_dir, root)]
-    if not roots:  # the turn to ask for instead is where the agent works
+    # The turns changed no files. Use the worktree where the agent last worked, since the turn to suggest instead is
+    # there.
+    if not roots:
         places = (place.root for place in whereabouts.last_places(work.store, agent))
         worktrees = [*islice((root for root in places if whereabouts.is_worktree_of(work.tree.common_dir, root)), 1)]
-    work = work_access.one_of(context, work, worktrees, what, typed)
+    work = work_access.one_of(context, work, worktrees, subject, typed)
     changed = sorted({stored.path for stored in entries if stored.worktree == work.worktree})
     pathspecs, ranges = line_ranges.parse(context, work, typed.paths, changed)
     others, words = OtherRepositories(), ["undo", agent, *manner_of(request)]
-    for turn in named:
-        found = OtherRepositories.of(work.store, agent, turn.number, words, and_later=bool(request.since))
-        others = found._replace(places=[*others.places, *found.places])
+    for turn in named_turns:
+        of_turn = OtherRepositories.of(work.store, agent, turn.number, words, and_later=bool(request.since))
+        others = of_turn._replace(places=[*others.places, *of_turn.places])
     other_roots = [root for root in present if root != work.tree.root]
     return _Target(work, request._replace(pathspecs=pathspecs, lines=ranges), other_roots, others)
 
 
 def _with_chosen_changes(call: UndoCall, request: UndoRequest, *, with_commits: bool) -> UndoRequest:
-    """Ask about each change. ``with_commits``: also about committed ones. Raises: Declined, if all are to stay."""
+    """Ask the user about each change (``--patch``), and return a request for the chosen ones.
+
+    If ``with_commits`` is true, committed changes are offered too.
+
+    Raises: Declined, if the user chooses no change.
+    """
     listing = call.run(request).outcome
     if with_commits and any(place.why == "committed" for place in listing.left):
         output.message("This is committed. What you choose is taken out as an uncommitted change.")
@@ -295,7 +327,8 @@ def _with_chosen_changes(call: UndoCall, request: UndoRequest, *, with_commits: 
     chosen = undo_patch.choose(listing.changes, call.context.env)
     if not chosen:
         raise Declined("No change was chosen. Nothing was undone.", exit_status=0)
-    if request.last:  # another turn may have begun meanwhile
+    # Pin the turn by its number, since another turn may have begun during the questions.
+    if request.last:
         request = request._replace(last=False, turn=listing.turns[0])
     return request._replace(lists_changes=False, changes=[offer.id for offer in chosen])
 
@@ -304,7 +337,7 @@ def _with_chosen_changes(call: UndoCall, request: UndoRequest, *, with_commits: 
 
 
 def _print(context: Context, target: _Target, answer: UndoAnswer) -> None:
-    """For a dry run, standard output has only the patch."""
+    """Print the result. For a dry run, only the patch goes to standard output, and the report to standard error."""
     work, outcome = target.work, answer.outcome
     report, advice = UndoReport(context, work, target.request, outcome), UndoAdvice(context, work, target.request)
     if context.json:
@@ -318,16 +351,16 @@ def _print(context: Context, target: _Target, answer: UndoAnswer) -> None:
         commands = advice.after(outcome)
     elif outcome.turns and not ways_on.changed_paths(outcome):
         commands = advice.for_previous_turn(report.turns[0]) or advice.for_listing()
-    said = "\n".join(report.lines(commands))
+    report_text = "\n".join(report.lines(commands))
     if outcome.preview:
         pager.show(outcome.preview.patch, work.tree.root, context.env)
-        output.message(said)
+        output.message(report_text)
     else:
-        output.result(said)
+        output.result(report_text)
 
 
 def _mention_the_rest(context: Context, target: _Target, typed: CommandLine) -> None:
-    """Name the writer's changes that this checkout's undo does not reach."""
+    """Point out the writer's changes that this undo does not cover, such as those in other checkouts."""
     work, request = target.work, target.request
     target.other_repositories.mention()
     for root in target.other_roots:

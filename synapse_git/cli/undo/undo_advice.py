@@ -1,4 +1,8 @@
-"""The commands that `undo` prints. `ways_on` has planned each undo among them."""
+"""Build the commands that `undo` suggests after a refusal or a partial undo.
+
+The module `ways_on` finds the alternative undos and checks each with a dry run, which the code calls a "plan". A "turn"
+is all that an agent does for one prompt.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +30,7 @@ _SWITCHES = ("last", "committed", "with_corrections", "with_doubtful", "force", 
 
 
 def words_of(request: UndoRequest) -> list[str]:
-    """The command for ``request``, without its paths."""
+    """Return the words of the `undo` command for ``request``, without its paths."""
     words = ["undo", *filter(None, [request.writer])]
     words += repeated("--turn", [request.turn] if request.turn else request.turns)
     if request.since:
@@ -40,15 +44,15 @@ def words_of(request: UndoRequest) -> list[str]:
 
 
 def manner_of(request: UndoRequest) -> list[str]:
-    """The options that also apply to the same turn in another repository."""
+    """Return the options of ``request`` that also apply when undoing the same turn in another repository."""
     manner = UndoRequest("", dry_run=request.dry_run, committed=request.committed, lists_changes=request.lists_changes)
     return words_of(manner)[1:]
 
 
 class UndoAdvice(NamedTuple):
-    """Works out the commands to suggest after an undo or a refusal.
+    """The source of suggested commands for one `undo` call. Most methods return lines to print.
 
-    ``asked``: the caller's request. The advice of a dry run is a dry run. Methods return lines to print.
+    ``asked`` is the caller's request. If that is a dry run, the suggested commands are dry runs too.
     """
 
     context: Context
@@ -56,25 +60,27 @@ class UndoAdvice(NamedTuple):
     asked: UndoRequest
 
     def after(self, outcome: UndoResult) -> list[str]:
-        """What can be done about the changes that ``outcome`` has left."""
+        """Suggest what to do about the changes that ``outcome`` has not undone."""
         if ways_on.is_too_large(outcome):
             part = self.asked._replace(pathspecs=[glob.escape(outcome.left[0].path)], lines=())
             first_step = f"You may name several paths, or use wildcards. Begin with: {self.command(part)}"
             return [reasons.TOO_LARGE, first_step]
-        found = ways_on.find(self.work, self.asked, outcome, self._call.plan)
-        lines = [*map(self._offer, found.ways)]
-        if found.alone:
+        options = ways_on.find(self.work, self.asked, outcome, self._call.plan)
+        lines = [*map(self._offer, options.ways)]
+        # `alone` is a forced undo, for when only adjacent lines are in the way. Suggest it as a dry run, so that its
+        # patch is seen first.
+        if options.alone:
             as_dry_run = self._replace(asked=self.asked._replace(dry_run=True))
-            lines.insert(0, as_dry_run._offer(found.alone))
+            lines.insert(0, as_dry_run._offer(options.alone))
         has_conflict = any(place.why in ("built_on", "shared", "written_again") for place in outcome.left)
-        is_stuck = not found.ways and not ways_on.is_complete(outcome)
+        is_stuck = not options.ways and not ways_on.is_complete(outcome)
         if is_stuck or (outcome.refused and has_conflict):
             diff = self._diff(self.asked, outcome)
             lines.insert(0, f"To edit the files yourself instead, see what it changed: {diff}")
         return lines
 
     def for_turn(self, turn: Turn, *, as_last: bool = False) -> list[str]:
-        """How to undo another turn, with the caller's options and files. Empty if it has nothing to undo."""
+        """Suggest how to undo another turn, with the caller's options and paths. Return [] if nothing is left."""
         advice = self.where(turn)
         request = self.asked._replace(
             writer=turn.agent, last=as_last, turn=0 if as_last else turn.number, turns=(), since=0
@@ -92,7 +98,7 @@ class UndoAdvice(NamedTuple):
         return [f"Later changes depend on {name}. To see what it changed: {advice._diff(request, plan)}"]
 
     def for_previous_turn(self, turn: Turn) -> list[str]:
-        """`for_turn` for the last one before ``turn`` that has something to undo."""
+        """Suggest how to undo the latest turn before ``turn`` that has something to undo."""
         with closing(TurnStates(self.work, self.asked.pathspecs)) as states:
             for earlier in islice(next_turn.earlier_undoable(self.work.store, states, turn), _MAX_SEARCHED_TURNS):
                 if lines := self.for_turn(earlier):
@@ -100,7 +106,7 @@ class UndoAdvice(NamedTuple):
         return []
 
     def for_other_checkouts(self, turn: Turn) -> list[str]:
-        """How to undo what is left of a turn in submodules, other worktrees and other repositories."""
+        """Suggest how to undo the rest of ``turn`` in submodules, other worktrees and other repositories."""
         with closing(TurnStates(self.work, self.asked.pathspecs)) as states:
             numbers = states.rest_elsewhere(turn)
         lines = []
@@ -111,7 +117,7 @@ class UndoAdvice(NamedTuple):
         return lines
 
     def for_listing(self) -> list[str]:
-        """Where to look next if no undo is left to offer."""
+        """Suggest listing the turns. This is the fallback if there is no undo to suggest."""
         listing = CommandLine(["turns"], (), self.context.directory_option)
         return [f"To list the turns: {listing}"]
 
@@ -129,7 +135,7 @@ class UndoAdvice(NamedTuple):
         return UndoCall(self.context, self.work)
 
     def where(self, turn: Turn) -> UndoAdvice:
-        """The same advice for the worktree in which ``turn`` has written."""
+        """Return an `UndoAdvice` for the worktree in which ``turn`` changed files, preferring the current worktree."""
         work = self.work
         roots = turn_review.written_roots(work.store, turn.agent, turn.start, turn.end)
         worktrees = [root for root in roots if whereabouts.is_worktree_of(work.tree.common_dir, root)]
@@ -138,12 +144,13 @@ class UndoAdvice(NamedTuple):
         return self._replace(work=work_access.in_worktree(self.context, work, worktrees[0]))
 
     def _offer(self, way: UndoOption) -> str:
+        """Format one suggestion. If an agent is asking and only the user may run the command, say so."""
         command = self.command(way.request)
         if self.asked.actor and not way.request.actor:
             return f"{way.advice}, the user can run: {work_access.for_user(self.context, self.work, command)}"
         return f"{way.advice}: {command}"
 
     def _diff(self, request: UndoRequest, outcome: UndoResult) -> CommandLine:
-        """`diff` shows one turn at a time."""
+        """Build the `diff` command for the outcome's changes. It names only the first turn, if there are several."""
         words = ["diff", request.writer, *repeated("--turn", outcome.turns[:1])]
         return work_access.for_pathspecs(self.context, self.work, words, request.pathspecs)

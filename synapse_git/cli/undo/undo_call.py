@@ -1,4 +1,7 @@
-"""Send an undo to the hub, which does it because it records the history, and read the answer."""
+"""Send an undo request to the hub (the background server), and parse the answer.
+
+The hub changes the files itself, because it records the edit history.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +34,7 @@ from synapse_git.history.storage import replacing
 
 _PATIENCE_S = 600.0
 _CLEAN_UP_PATIENCE_S = 10.0
-# The fields of a request that the route takes under the same name.
+# The fields of `UndoRequest` that the hub's route accepts under the same name.
 _OPTIONS = (
     *("last", "turn", "turns", "since", "changes", "committed"),
     *("force", "dry_run", "only_sure", "with_doubtful", "with_corrections"),
@@ -46,14 +49,14 @@ Row = TypeVar("Row")
 
 
 class UndoAnswer(NamedTuple):
-    """The hub's answer to an undo. ``document``: the outcome for ``--json``."""
+    """The hub's answer to an undo. ``document`` is the same outcome in the form that ``--json`` prints."""
 
     outcome: UndoResult
     document: dict[str, Any]
 
 
 class UndoCall(NamedTuple):
-    """Sends undos and redos for the checkout of ``work``. Methods may raise `Refused` and `HubUnreachable`."""
+    """A client for undos and redos in the checkout of ``work``. Methods may raise `Refused` and `HubUnreachable`."""
 
     context: Context
     work: Work
@@ -68,7 +71,7 @@ class UndoCall(NamedTuple):
         return UndoAnswer(_outcome(answer), document)
 
     def plan(self, request: UndoRequest) -> UndoResult:
-        """A dry run."""
+        """Return the result of a dry run of ``request``."""
         return self.run(request._replace(dry_run=True)).outcome
 
     def post(self, route: str, body: Mapping[str, object]) -> dict[str, Any]:
@@ -77,24 +80,27 @@ class UndoCall(NamedTuple):
         try:
             return self._send(route, {"root": root, **body})
         except HubUnreachable:
-            # If the hub was killed, its watchdog cleans up too. But the user's next command must not wait for that.
+            # The hub may have been killed while it was writing files. Its watchdog process cleans up too, but the
+            # user's next command must not have to wait for that.
             with suppress(CheckoutError, OSError):
                 replacing.clean_up(self.work.store.folder, _CLEAN_UP_PATIENCE_S)
                 index.repair(self.work.tree, _CLEAN_UP_PATIENCE_S)
             raise
 
     def _send(self, route: str, body: dict[str, object]) -> dict[str, Any]:
+        """Send the request. Ask the hub not to remove the caller's current directory, even if the undo empties it."""
         if directories := self._current_directories():
             try:
                 keeping = body | {"kept_directories": repo_paths.paths_to_wire(directories)}
                 return self.context.command(route, keeping, patience_s=_PATIENCE_S).document
             except Refused as refusal:
-                if "kept_directories" not in str(refusal):  # a hub of an earlier release refuses the key
+                # A hub of an earlier release refuses this key. Retry without it.
+                if "kept_directories" not in str(refusal):
                     raise
         return self.context.command(route, body, patience_s=_PATIENCE_S).document
 
     def _current_directories(self) -> list[str]:
-        """Where the shell stands and where ``-C`` points, if that is below the root."""
+        """Return the current directory and that of ``-C``, relative to the root. Omit those not below the root."""
         prefix, found = f"{self.work.tree.root}/", set()
         for directory in (os.curdir, self.context.directory):
             with suppress(FileNotFoundError):
@@ -106,7 +112,10 @@ class UndoCall(NamedTuple):
 
 @contextmanager
 def warning_if_broken_off(action: str, *, dry_run: bool) -> Iterator[None]:
-    """Say that files may have changed if the command ends before its report. The hub goes on without the command."""
+    """Warn that files may have changed if the block is interrupted or loses its connection to the hub.
+
+    The hub continues the operation even if this command has ended.
+    """
     try:
         yield
     except (KeyboardInterrupt, HubUnreachable):
@@ -116,7 +125,10 @@ def warning_if_broken_off(action: str, *, dry_run: bool) -> Iterator[None]:
 
 
 def _body(request: UndoRequest) -> dict[str, object]:
-    """Defaults are left out, since a hub of an earlier release refuses keys that it does not know."""
+    """Build the JSON body for ``request``.
+
+    Default values are left out, because a hub of an earlier release refuses keys that it does not know.
+    """
     body: dict[str, object] = {
         "writer": request.writer,
         "agent": request.actor,
@@ -133,7 +145,7 @@ def _body(request: UndoRequest) -> dict[str, object]:
 
 
 def _outcome(answer: Mapping[str, Any]) -> UndoResult:
-    """A hub of an earlier release may send only ``undone`` and ``left``."""
+    """Parse the hub's answer. A hub of an earlier release may send only the keys ``undone`` and ``left``."""
     done, preview = _rows(answer, "undone", Done), None
     if "patch" in answer:
         done, preview = [], Preview(done, repo_paths.to_bytes(repo_paths.from_wire(answer["patch"])))

@@ -1,4 +1,8 @@
-"""The questions of ``undo --patch``. They go to standard error, which leaves the output to the result."""
+"""Ask the user which changes to undo, for ``undo --patch``.
+
+An `Offer` is one hunk, or a change to a whole file. The questions go to standard error, so that standard output has
+only the result.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +31,9 @@ _SHOWN_CHARACTERS = 2000
 def choose(offers: Sequence[Offer], env: Mapping[str, str]) -> list[Offer]:
     """Ask about each change, and return those to undo. Raises: UsageError, if the input is empty."""
     chosen = []
+    # For each file, the answer that also applies to its remaining changes.
     standing_answers: dict[str, str] = {}
+    # A moved block is two changes, its removal and its insertion. Group these halves, so that they get one question.
     by_move: dict[str, list[Offer]] = {}
     for offer in offers:
         by_move.setdefault(offer.move or offer.id, []).append(offer)
@@ -60,18 +66,22 @@ def choose(offers: Sequence[Offer], env: Mapping[str, str]) -> list[Offer]:
 
 
 def _split(offer: Offer) -> list[Offer]:
-    """The paragraphs among its added lines or, if it is one paragraph, its lines. Each has the blank lines above it."""
+    """Split the added lines of a hunk into smaller offers. Return [] if the hunk cannot be split.
+
+    Split into paragraphs, or into single lines if there is only one paragraph. Each part includes the blank lines above
+    it.
+    """
     if offer.whole:
         return []
-    text_at = dict(enumerate((line[1:].strip() for line in offer.diff if line.startswith("+")), offer.first))
+    text_by_number = dict(enumerate((line[1:].strip() for line in offer.diff if line.startswith("+")), offer.first))
     for by_line in (False, True):
         runs: list[list[int]] = []
         for number in offer.added:
             is_adjacent = bool(runs) and runs[-1][-1] == number - 1
-            if not is_adjacent or (text_at[number - 1] and (by_line or not text_at[number])):
+            if not is_adjacent or (text_by_number[number - 1] and (by_line or not text_by_number[number])):
                 runs.append([])
             runs[-1].append(number)
-        if len(runs) > 1 or len(offer.added) < len(text_at):
+        if len(runs) > 1 or len(offer.added) < len(text_by_number):
             return [part for run in runs if (part := offer.part(run[0], run[-1]))]
     return []
 
@@ -96,7 +106,7 @@ def show(offer: Offer, env: Mapping[str, str]) -> None:
 
 
 def _ask(question: str, *, can_split: bool) -> str:
-    """One of `_ANSWERS`, or '' at the end of the input."""
+    """Ask until the answer is valid. Return a key of `_ANSWERS`, or '' at the end of the input."""
     answers = dict(_ANSWERS)
     if not can_split:
         del answers["s"]

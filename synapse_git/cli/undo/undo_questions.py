@@ -1,4 +1,9 @@
-"""What `undo` asks the person on a terminal. Enter never changes anything."""
+"""Ask the user the questions of `undo` on a terminal. Pressing only Enter never changes anything.
+
+Start at `about_obstacles` and `about_your_saves`. A "turn" is all that an agent does for one prompt. A "plan" is the
+result of a dry run. A "way" is an alternative undo that would work, such as one that includes later turns. A file is
+"guessed" if it changed while an agent's command ran, so the user may have saved it by hand at that moment.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +23,7 @@ from synapse_git.cli.undo.undo_report import UndoReport, limited
 
 
 class Declined(Exception):
-    """Nothing is to be undone. The message says what has happened instead."""
+    """The signal that nothing is undone. Its message tells the user why, or what was done instead."""
 
     def __init__(self, message: str = "Nothing was changed.", exit_status: int = EXIT_REFUSED) -> None:
         super().__init__(message)
@@ -26,25 +31,30 @@ class Declined(Exception):
 
 
 def may_ask(context: Context, request: UndoRequest) -> bool:
-    """Is a person at the terminal, with a command that will change files?"""
+    """Return true if the user is at a terminal and the command will change files, so that it may ask questions."""
     if request.actor or request.dry_run or context.json:
         return False
     return confirmation.is_interactive()
 
 
 def about_obstacles(call: UndoCall, request: UndoRequest, *, passes_an_answer: bool) -> UndoRequest:
-    """Ask at most once, about all that is in the way. Returns the request to run. Raises: Declined.
+    """Ask one question about everything that blocks the undo, if anything does. Return the request to run.
 
-    ``passes_an_answer``: the last turn only answered, and ``request`` is for an earlier one.
+    Args:
+        passes_an_answer: true if the agent's last turn only answered a question, and ``request`` is for an earlier
+            turn. The user has to confirm that.
+
+    Raises:
+        Declined.
     """
     plan = call.plan(request)
     if request.lines and (chosen := _about_named_lines(call, request, plan)):
         return chosen
     report = UndoReport(call.context, call.work, request, plan)
     if not ways_on.is_complete(plan):
-        found = ways_on.find(call.work, request, plan, call.plan)
-        if _way_past_obstacles(found) or found.comment or found.alone:
-            return _choose_way(call, report, found)
+        options = ways_on.find(call.work, request, plan, call.plan)
+        if _way_past_obstacles(options) or options.comment or options.alone:
+            return _choose_way(call, report, options)
     paths = ways_on.changed_paths(plan)
     asks_about_guesses = ways_on.guessed_paths(plan) and not request.force
     if paths and passes_an_answer and not asks_about_guesses:
@@ -56,7 +66,7 @@ def about_obstacles(call: UndoCall, request: UndoRequest, *, passes_an_answer: b
 
 
 def about_your_saves(call: UndoCall, request: UndoRequest) -> UndoRequest:
-    """Ask about the changes that are not the writer's for certain. Returns the request to run."""
+    """Ask about the changes that the user may have made instead of the agent. Return the request to run."""
     plan = call.plan(request)
     request = _about_guesses(call, request, plan)
     if doubtful := [place for place in plan.left if place.why == "doubtful"]:
@@ -69,9 +79,9 @@ def about_your_saves(call: UndoCall, request: UndoRequest) -> UndoRequest:
 
 
 def _about_named_lines(call: UndoCall, request: UndoRequest, plan: UndoResult) -> UndoRequest | None:
-    """If the named lines are part of a larger change and can go alone, ask which is meant. Raises: Declined.
+    """If the requested lines are part of a larger change and can be undone alone, ask which of the two to undo.
 
-    Returns the request to run, or None to go on with the whole change and its obstacles.
+    Return the request to run, or None to continue with the whole change and its obstacles. Raises: Declined.
     """
     is_committed = any(place.why == "committed" for place in plan.left)
     if is_committed:
@@ -82,7 +92,8 @@ def _about_named_lines(call: UndoCall, request: UndoRequest, plan: UndoResult) -
     parts = _named_parts(request, plan)
     if parts == list(plan.changes) or any(place.why != "built_on" for place in plan.left):
         return None
-    # Unlike line numbers, ids are refused if a file is saved during the question.
+    # Select the changes by id. If a file is saved during the question, the hub refuses an outdated id, whereas line
+    # numbers could select other lines.
     narrow = request._replace(changes=[part.id for part in parts])
     if call.plan(narrow._replace(force=False)).refused:
         return None
@@ -104,7 +115,10 @@ def _about_named_lines(call: UndoCall, request: UndoRequest, plan: UndoResult) -
 
 
 def _about_lines_of_new_file(call: UndoCall, request: UndoRequest, *, is_committed: bool) -> UndoRequest | None:
-    """Offer just the named lines of a file that the turn created. None if they cannot go alone. Raises: Declined."""
+    """Offer to undo only the requested lines of a file that the turn created.
+
+    Return the request to run, or None if those lines cannot be undone alone. Raises: Declined.
+    """
     listing = call.run(request._replace(lists_changes=True)).outcome
     parts = _named_parts(request, listing)
     if not parts or listing.left:
@@ -125,11 +139,12 @@ def _about_lines_of_new_file(call: UndoCall, request: UndoRequest, *, is_committ
 
 
 def _whole_subject(call: UndoCall, request: UndoRequest, plan: UndoResult) -> str:
+    """Describe the turn as a whole, without the request's paths and lines."""
     return UndoReport(call.context, call.work, request._replace(pathspecs=()), plan._replace(changes=())).subject
 
 
 def _named_parts(request: UndoRequest, plan: UndoResult) -> list[Offer]:
-    """The planned changes, each cut down to the named lines where that is possible."""
+    """Return the plan's changes, each narrowed to the requested lines where that is possible."""
     result = []
     for offer in plan.changes:
         parts = []
@@ -144,37 +159,42 @@ def _named_parts(request: UndoRequest, plan: UndoResult) -> list[Offer]:
     return result
 
 
-def _way_past_obstacles(found: UndoOptions) -> UndoOption | None:
-    return next((way for way in found.ways if not way.is_first_step and ways_on.is_complete(way.plan)), None)
+def _way_past_obstacles(options: UndoOptions) -> UndoOption | None:
+    """Return the first alternative that completes the undo in one step, or None."""
+    return next((way for way in options.ways if not way.is_first_step and ways_on.is_complete(way.plan)), None)
 
 
-def _choose_way(call: UndoCall, report: UndoReport, found: UndoOptions) -> UndoRequest:
-    way, agent = _way_past_obstacles(found), texts.safe(report.request.writer)
-    _show_obstacles(report, found, way)
-    if found.alone:
-        _show_alone(found.alone)
-    # The first choice is the question, which a yes answers. The others get a letter each.
+def _choose_way(call: UndoCall, report: UndoReport, options: UndoOptions) -> UndoRequest:
+    """Show the obstacles, let the user choose an alternative, and return its request.
+
+    Raises: Declined, if the user declines, or chooses to send the agent a message instead.
+    """
+    way, agent = _way_past_obstacles(options), texts.safe(report.request.writer)
+    _show_obstacles(report, options, way)
+    if options.alone:
+        _show_alone(options.alone)
+    # The best alternative is asked as a yes/no question. Each further alternative gets its own letter.
     questions, answers = [], ["yes"]
-    first = way or found.alone
-    questions.append(first.question if first else f"Ask {agent} to take it out?")
-    if way and found.alone:
+    main_choice = way or options.alone
+    questions.append(main_choice.question if main_choice else f"Ask {agent} to take it out?")
+    if way and options.alone:
         questions.append("Or type o to undo only this turn, as in the patch.")
         answers.append("only")
-    if first and found.comment:
+    if main_choice and options.comment:
         questions.append(f"Or type a to ask {agent} to take it out.")
         answers.append("ask")
     answer = confirmation.choose("\n".join(questions), answers)
     if not answer:
         raise Declined
-    way = found.alone if answer == "o" else first
+    way = options.alone if answer == "o" else main_choice
     if answer == "a" or way is None:
-        raise Declined(_ask_agent(call, report, found), exit_status=0)
+        raise Declined(_ask_agent(call, report, options), exit_status=0)
     _check_unchanged(call, way.request, way.plan)
     return way.request
 
 
 def _check_unchanged(call: UndoCall, request: UndoRequest, shown: UndoResult) -> None:
-    """An answer covers only what was planned before the question. Raises: Declined."""
+    """Raise Declined if the undo would now differ from the plan ``shown``, which is all that the user agreed to."""
     plan = call.plan(request)
     if plan.turns != shown.turns:
         raise Declined("A new turn began while you were asked. Nothing was changed. To see it: synapse-git turns")
@@ -182,20 +202,22 @@ def _check_unchanged(call: UndoCall, request: UndoRequest, shown: UndoResult) ->
         raise Declined("The files were edited while you were asked. Nothing was changed. Run it again.")
 
 
-def _show_obstacles(report: UndoReport, found: UndoOptions, way: UndoOption | None) -> None:
+def _show_obstacles(report: UndoReport, options: UndoOptions, way: UndoOption | None) -> None:
+    """Print why the undo cannot run as requested, and what the alternative ``way`` would do."""
     plan = report.outcome
     subject = report.subject[0].upper() + report.subject[1:]
     if plan.refused and any(place.why != "committed" for place in plan.left):
         lines = [f"{subject} cannot be undone alone:", *report.places(plan.left)]
     else:
         committed = {place.path for place in plan.left if place.why == "committed"}
-        if way and way.plan.turns == plan.turns:  # only a plan with the commits finds all of their files
+        # Only a plan that includes the committed changes finds all the files that have such changes.
+        if way and way.plan.turns == plan.turns:
             committed |= set(ways_on.changed_paths(way.plan)) - set(ways_on.changed_paths(plan))
         lines = [f"{subject} has committed changes in {output.listed(sorted(committed))}."]
-    if found.at_stake:
+    if options.at_stake:
         lines.append("These lines depend on it:")
     rows = []
-    for path, number, text in found.at_stake:
+    for path, number, text in options.at_stake:
         rows.append(f"  {repo_paths.show(path)}:{number} | {texts.safe_indented(text.expandtabs(4))}")
     output.message("\n".join([*lines, *limited(rows)]))
     if way is None:
@@ -210,6 +232,7 @@ def _show_obstacles(report: UndoReport, found: UndoOptions, way: UndoOption | No
 
 
 def _show_alone(alone: UndoOption) -> None:
+    """Print the patch of a forced undo, which is offered if only changes on adjacent lines are in the way."""
     patch = alone.plan.preview.patch if alone.plan.preview else b""
     lines = ["The changes may just be neighbours. To undo only this turn, this patch would be applied:"]
     for line in patch.decode(errors="replace").splitlines():
@@ -222,15 +245,16 @@ def _is_gone(file: Done) -> bool:
     return file.result == "deleted" and not file.moved_to
 
 
-def _ask_agent(call: UndoCall, report: UndoReport, found: UndoOptions) -> str:
-    """Send the comment. Returns how it is delivered, in words."""
-    path, number, text = found.at_stake[0] if found.at_stake else (report.outcome.left[0].path, 0, "")
-    remark = Comment(call.work.tree.root, path, number, text, comments.checked(found.comment))
+def _ask_agent(call: UndoCall, report: UndoReport, options: UndoOptions) -> str:
+    """Send the agent a comment that asks it to remove the turn's changes. Return a sentence on how it is delivered."""
+    path, number, text = options.at_stake[0] if options.at_stake else (report.outcome.left[0].path, 0, "")
+    remark = Comment(call.work.tree.root, path, number, text, comments.checked(options.comment))
     recipient = comment_delivery.resolve(call.context.hub, report.request.writer)
     return comment_delivery.send(call.context.hub, recipient, [remark]).in_words()
 
 
 def _about_guesses(call: UndoCall, request: UndoRequest, plan: UndoResult) -> UndoRequest:
+    """Ask whether to undo the guessed files too. Return the request to run. Raises: Declined."""
     guessed = ways_on.guessed_paths(plan)
     if request.force or not guessed:
         return request
@@ -246,15 +270,18 @@ def _about_guesses(call: UndoCall, request: UndoRequest, plan: UndoResult) -> Un
     except Declined as declined:
         if can_keep or not report.turns:
             raise
-        # Otherwise each further `undo` would only ask the same again.
-        way_on = UndoAdvice(call.context, call.work, request).for_previous_turn(report.turns[0])
-        raise Declined("\n".join([str(declined), *way_on])) from None
+        # Suggest undoing the previous turn. Otherwise each further `undo` would only ask the same question again.
+        advice = UndoAdvice(call.context, call.work, request).for_previous_turn(report.turns[0])
+        raise Declined("\n".join([str(declined), *advice])) from None
     _check_unchanged(call, request, plan)
     return request._replace(only_sure=not takes_all)
 
 
 def _takes_all(*, can_keep: bool) -> bool:
-    """Ask whether the files that were just named go too. False: they stay, and the rest goes. Raises: Declined."""
+    """Ask whether to undo the files that were just listed too. Return false to keep them and undo the rest.
+
+    Raises: Declined.
+    """
     if can_keep:
         answer = confirmation.choose(
             "Undo all of it? Or type k to keep these files, and undo the rest.", ("yes", "keep")

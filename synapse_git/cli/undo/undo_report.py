@@ -1,4 +1,8 @@
-"""What `undo` has done, or would do, in words."""
+"""Describe what `undo` has done, or what it would do in a dry run. Start at `UndoReport.lines`.
+
+A "turn" is all that an agent does for one prompt. In an outcome, ``left`` lists the changes that were not undone. The
+code calls each of these a "place".
+"""
 
 from __future__ import annotations
 
@@ -23,7 +27,7 @@ _RESULTS = {"deleted": "deleted", "clean": "restored to HEAD", "restored": "rest
 
 
 class UndoReport(NamedTuple):
-    """Describes the outcome of one undo. Methods return lines to print."""
+    """The report on the outcome of one undo. Its methods return text and print nothing."""
 
     context: Context
     work: Work
@@ -31,7 +35,7 @@ class UndoReport(NamedTuple):
     outcome: UndoResult
 
     def lines(self, advice: Sequence[str]) -> list[str]:
-        """Build the whole report. ``advice``: about what was left."""
+        """Return the whole report. ``advice`` has the suggested commands for the changes that were not undone."""
         outcome = self.outcome
         if outcome.refused:
             report = [f"Cannot undo {self.subject}. Nothing was changed:", *self.places(outcome.left)]
@@ -50,12 +54,12 @@ class UndoReport(NamedTuple):
 
     @property
     def turns(self) -> list[Turn]:
-        """The chosen turns, oldest first."""
+        """Return the turns that the undo selected, oldest first."""
         return [turn for turn in turns.of(self.work.store, self.request.writer) if turn.number in self.outcome.turns]
 
     @property
     def subject(self) -> str:
-        """What was asked for, with the prompt of each turn."""
+        """Describe what the undo was asked to remove, quoting the prompt of each turn."""
         what = f"the changes by {work_access.label(self.context, self.request.writer)}"
         if chosen := self.turns:
             what = reasons.all_quoted(chosen, self.request.writer)
@@ -66,6 +70,7 @@ class UndoReport(NamedTuple):
         return what
 
     def _has_other_files(self, chosen: Sequence[Turn]) -> bool:
+        """Return true if the turns also changed files that were neither requested nor undone, and are not ignored."""
         undone = {file.path for file in self._done}
         for turn in chosen:
             for stored in review.entries_of(self.work.store, self.request.writer, turn.start, turn.end):
@@ -74,19 +79,20 @@ class UndoReport(NamedTuple):
         return False
 
     def places(self, left: Sequence[KeptChange]) -> list[str]:
-        """Each place with the reason why it stays."""
+        """Return a row for each change that was not undone, with the reason."""
         rows = [f"  {_place(place)}: {self._why(place)}" for place in left]
-        return limited(list(dict.fromkeys(rows)))  # two files may have had one name
+        # Drop duplicate rows, since two files may have had the same name.
+        return limited(list(dict.fromkeys(rows)))
 
     def kept_versions(self) -> list[str]:
-        """Name the ignored files and staged versions that the undo has not taken."""
+        """List the ignored files that were not undone, and the staged versions that were backed up."""
         report = []
         if self.outcome.ignored:
             report.append("Not undone, since others or later turns may also have written these ignored files:")
-            report += limited([*map(self._way_back, self.outcome.ignored)])
+            report += limited([*map(self._recovery_row, self.outcome.ignored)])
         if self.outcome.unstaged:
             report.append("The index had lines that were not in the file. Its version is kept:")
-            report += limited([*map(self._way_back, self.outcome.unstaged)])
+            report += limited([*map(self._recovery_row, self.outcome.unstaged)])
         return [*report, *reasons.about_new_ignored(self.outcome, self.request.actor)]
 
     @property
@@ -102,7 +108,10 @@ class UndoReport(NamedTuple):
         return report
 
     def _left_beside_undone(self) -> list[str]:
-        """A file that was undone in part has one row, among the undone ones."""
+        """List the changes that stay in files where nothing was undone.
+
+        A partly undone file is left out here, since it already has a row among the undone files.
+        """
         undone = {file.path for file in self._done}
         untouched = [place for place in self.outcome.left if place.path not in undone]
         if not untouched:
@@ -174,21 +183,23 @@ class UndoReport(NamedTuple):
         git = f"git -C {work_access.typed_path(self.work.tree.root)} --literal-pathspecs"
         return f"{why}. To reset it: {git} submodule update -- {texts.shell(place.path)}"
 
-    def _way_back(self, file: Updated | Unstaged) -> str:
+    def _recovery_row(self, file: Updated | Unstaged) -> str:
+        """Return a row with the `recover` command that restores the file's earlier copy."""
         name = repo_paths.show(file.path)
         if not file.at:
             return f"  {name}: the history has no earlier copy"
-        command = f"{self._recover([file.path])} --at {exact_moment(file.at)}"
+        command = f"{self._recover_command([file.path])} --at {exact_moment(file.at)}"
         if isinstance(file, Updated) and file.outdated:
             return f"  {name}: its last copy is older than the turn, and may lack some of your data: {command}"
         return f"  {name}: {command}"
 
     def _reversal(self) -> str:
-        if not self.outcome.id:  # a hub of an earlier release sends none
-            return self._recover([file.path for file in self.outcome.done if file.kept])
+        """Return the command that reverses this undo."""
+        if not self.outcome.id:  # a hub of an earlier release sends no id
+            return self._recover_command([file.path for file in self.outcome.done if file.kept])
         return str(CommandLine(["redo", self.outcome.id], directory=self.context.directory_option))
 
-    def _recover(self, paths: Sequence[str]) -> str:
+    def _recover_command(self, paths: Sequence[str]) -> str:
         tree = self.work.tree
         if self.context.directory_option or work_access.is_elsewhere(self.context, self.work):
             typed = " ".join(map(texts.shell_path, paths))
@@ -197,7 +208,7 @@ class UndoReport(NamedTuple):
 
 
 def limited(rows: Sequence[str]) -> list[str]:
-    """As many indented rows as fit on a screen."""
+    """Return as many of the indented rows as fit on a screen, and a row that counts the rest."""
     if len(rows) <= _SHOWN:
         return list(rows)
     return [*rows[:_SHOWN], f"  and {len(rows) - _SHOWN} more"]

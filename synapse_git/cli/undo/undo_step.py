@@ -1,4 +1,8 @@
-"""Bare ``undo``: find the turn to step back over, or say why there is none."""
+"""Find the turn that ``undo`` without a turn number reverts, or explain why there is none.
+
+A "turn" is all that an agent does for one prompt. Each such `undo` goes one "step" further back. It skips turns that
+changed no file (`NextTurn.passed`), and stops at a turn that has to be named explicitly (`NextTurn.halt`).
+"""
 
 from __future__ import annotations
 
@@ -26,9 +30,11 @@ from synapse_git.history.storage.turns import Turn
 
 
 def choose(context: Context, work: Work, request: UndoRequest, paths: Sequence[str]) -> NextTurn:
-    """Find the turn that a bare `undo` takes.
+    """Find the turn that a bare `undo` reverts.
 
-    ``request``: has the caller's options, and a writer if one was named. Raises: Declined, UsageError.
+    ``request`` has the caller's options, and a writer if the caller named one.
+
+    Raises: Declined, UsageError.
     """
     agent = request.writer or work_access.meant_session(context)
     recorded = turns.of(work.store, agent) if agent else turns.latest(work.store)[0]
@@ -38,17 +44,16 @@ def choose(context: Context, work: Work, request: UndoRequest, paths: Sequence[s
         raise Declined(f"Nothing to undo: {texts.safe(agent)} has no turn here. To see others: synapse-git turns")
     if not recorded:
         raise Declined("Nothing to undo: no turn is on record here. To see who has changes: synapse-git diff --stat")
-    names: list[str] = []
+    file_names: list[str] = []
     if paths:
         work, pathspecs, ranges = line_ranges.parse_for_turns(context, work, paths, recorded)
         request = request._replace(pathspecs=pathspecs, lines=ranges)
         recorded = _preferring_here(work, place_turns.find(work, recorded, pathspecs, ranges))
-        names = place_turns.with_earlier_names(work, [*pathspecs, *(lines.path for lines in ranges)])
-    with closing(TurnStates(work, names, UndoCall(context, work).plan)) as states:
+        file_names = place_turns.with_earlier_names(work, [*pathspecs, *(lines.path for lines in ranges)])
+    with closing(TurnStates(work, file_names, UndoCall(context, work).plan)) as states:
         if agent or paths:
-            steps = [
-                *filter(None, [next_turn.newest_undoable(work.store, states, recorded, request.actor, context.hub)])
-            ]
+            newest = next_turn.newest_undoable(work.store, states, recorded, request.actor, context.hub)
+            steps = [newest] if newest else []
         else:
             steps = next_turn.for_person(work.store, states, context.hub)
     if not steps:
@@ -57,11 +62,12 @@ def choose(context: Context, work: Work, request: UndoRequest, paths: Sequence[s
     if len(steps) > 1:
         raise UsageError(_list_agents(advice, steps))
     (step,) = steps
-    # A typed word is no turn, so the turns alone do not show that /clear has begun a new conversation.
+    # The user may have run /clear and then entered `undo` as the first prompt. That prompt is not recorded as a turn,
+    # so the turns alone do not show that a new conversation has begun. Compare the session ids.
     if context.prompted_in and step.turn.session != next_turn.session_id(work.store, agent, context.hub):
         step = step._replace(halt=StopReason.EARLIER_SESSION)
     if not context.json:
-        _mention_passed(step, request.actor)
+        _mention_skipped_turns(step, request.actor)
     takes_doubtful = step.halt is StopReason.NO_EDITS and request.with_doubtful
     if step.halt and not takes_doubtful:
         raise Declined("\n".join(_explain_halt(advice, step)))
@@ -69,7 +75,11 @@ def choose(context: Context, work: Work, request: UndoRequest, paths: Sequence[s
 
 
 def passes_an_answer(work: Work, step: NextTurn) -> bool:
-    """Did the last turn only answer? After one that has committed, undone or redone, it is clear which is meant."""
+    """Return true if ``step`` skips the agent's last turn, and that turn only answered a question.
+
+    The user may then have meant that last turn. If the last turn made a commit, or ran an undo or a redo, it is clear
+    that an earlier turn is meant.
+    """
     if not step.passed or step.passed[0].end != math.inf:
         return False
     last = step.passed[0]
@@ -79,7 +89,10 @@ def passes_an_answer(work: Work, step: NextTurn) -> bool:
 
 
 def _preferring_here(work: Work, found: Sequence[Turn]) -> list[Turn]:
-    """Another agent may have changed the same path in its own worktree."""
+    """Return the turns that changed files in the current worktree, or all of ``found`` if none did.
+
+    Another agent may have changed the same path in its own worktree.
+    """
     here = []
     for turn in found:
         if work.tree.root in turn_review.written_roots(work.store, turn.agent, turn.start, turn.end):
@@ -107,14 +120,16 @@ def _list_agents(advice: UndoAdvice, steps: Sequence[NextTurn]) -> str:
     return "\n  ".join(lines)
 
 
-def _mention_passed(step: NextTurn, actor: str) -> None:
-    """An agent's running turn is the one in which it was asked to undo."""
+def _mention_skipped_turns(step: NextTurn, actor: str) -> None:
+    """Print which turns were skipped because they changed no file."""
+    # If an agent runs `undo`, leave out its running turn. That is just the turn in which it was asked to undo.
     passed = [turn for turn in reversed(step.passed) if not (actor and turn.end == math.inf)]
     if passed:
         output.message(f"Skipping {reasons.all_quoted(passed, step.turn.agent)}, which edited no file.")
 
 
 def _explain_halt(advice: UndoAdvice, step: NextTurn) -> list[str]:
+    """Return the lines that say why `undo` stopped at this turn, and which commands to try."""
     turn, name = step.turn, reasons.quoted(step.turn)
     if step.halt is StopReason.EARLIER_SESSION:
         commands = advice.for_turn(turn) or advice.for_previous_turn(turn)
@@ -127,12 +142,12 @@ def _explain_halt(advice: UndoAdvice, step: NextTurn) -> list[str]:
         way_back = f"Undo turn {turn.number} by its number only to bring back what it took out."
         return [heading, way_back, *(advice.for_previous_turn(turn) or advice.for_listing())]
     why = absence.explain(advice.work, turn, advice.asked.pathspecs, advice.asked.actor)
-    commands = [*_ways_back(advice, turn), *advice.for_previous_turn(turn)] or advice.for_listing()
+    commands = [*_other_ways_to_restore(advice, turn), *advice.for_previous_turn(turn)] or advice.for_listing()
     return [f"Stopped at {name}: {why}. Nothing was undone.", *commands]
 
 
-def _ways_back(advice: UndoAdvice, turn: Turn) -> list[str]:
-    """For a turn whose files are ignored, may be the person's, or are in another checkout."""
+def _other_ways_to_restore(advice: UndoAdvice, turn: Turn) -> list[str]:
+    """Suggest how to revert a turn whose files are ignored, may be the user's, or are in another checkout."""
     context, work, asked = advice.where(turn)
     request = asked._replace(writer=turn.agent, turn=turn.number, lists_changes=False)
     plan = UndoCall(context, work).plan(request)

@@ -1,1 +1,1 @@
-"""Commands to test work alone, move it to a worktree, and land it."""
+"""Commands to test one writer's changes in isolation, move them to a worktree, and merge them into the main branch."""

@@ -1,4 +1,4 @@
-"""``alone``: run a command on HEAD plus one writer's changes, in a private copy."""
+"""The command ``alone``: run a command on HEAD plus one agent's or the user's changes, in a private copy."""
 
 from __future__ import annotations
 
@@ -39,7 +39,8 @@ def alone(context: Context, words: tuple[str, ...], writers: tuple[str, ...], cl
     publish_queue.wait_before_tests(context)
     ignored = ignored_files.start_listing(os.path.realpath(context.checkout.root))
     try:
-        from synapse_git.cli.worktrees import alone_run  # slow to load, so Git is started first
+        # This import is slow, so it runs while Git is already listing the ignored files.
+        from synapse_git.cli.worktrees import alone_run
 
         return alone_run.run(context, words, writers, ignored, clean=clean)
     finally:

@@ -1,4 +1,8 @@
-"""The notes of `alone` on dependencies, build output, and the files that the command has written."""
+"""Build the notes of `alone` on dependencies, stale build output, and files that the command has written.
+
+`alone` runs a command in a private copy of the checkout. The copy gets its installed packages from the checkout, so
+those may not match the copy's lock files, such as ``package-lock.json``.
+"""
 
 from __future__ import annotations
 
@@ -15,9 +19,11 @@ _MAX_COPIED = 3
 
 
 def on_other_dependencies(copy: PrivateCopy, call: CommandLine, directory: str) -> Iterator[str]:
-    """Name the lock files that the copy has in another version than the checkout, whose packages it gets.
+    """Yield notes on the lock files that differ between the copy and the checkout.
 
-    ``call``: the caller's `alone`, with the command as its paths. ``directory``: where that runs, in the original.
+    Args:
+        call: the caller's `alone` command line. Its ``paths`` are the words of the command to run.
+        directory: the directory in the original checkout from which `alone` was run.
     """
     differing = copy.differing_locks()
     present = [lock for lock in differing if os.path.exists(f"{copy.root}/{lock}")]
@@ -32,7 +38,7 @@ def on_other_dependencies(copy: PrivateCopy, call: CommandLine, directory: str) 
 
 
 def on_failure(copy: PrivateCopy, call: CommandLine, directory: str) -> Iterator[str]:
-    """Name what a failed command may have missed."""
+    """Yield notes on what a failed command may have lacked: files left out of the copy, or packages not installed."""
     if left_out := copy.left_out():
         yield ignored_files.left_out_note(left_out)
     if locks := _not_installed_by(call, copy.uninstalled_locks(), directory, copy):
@@ -41,6 +47,7 @@ def on_failure(copy: PrivateCopy, call: CommandLine, directory: str) -> Iterator
 
 
 def on_old_output(paths: Sequence[str], call: CommandLine) -> str:
+    """Return a note that the build output ``paths`` is older than its sources."""
     return (
         f"{output.listed(paths)} in the private copy is from an earlier run, and the sources have changed since. "
         f"If the command uses that, build first: {_preceded_by('BUILD', call)}"
@@ -48,7 +55,7 @@ def on_old_output(paths: Sequence[str], call: CommandLine) -> str:
 
 
 def on_written(copy: PrivateCopy, paths: Sequence[str], started_at: float) -> str:
-    """Name the files that the command has written, and a way to get them that overwrites nobody's work."""
+    """Return a note on the files that the command wrote, and how to get them without overwriting anybody's work."""
     note = f"the command changed {output.listed(paths)} in the private copy only, which the next run resets"
     if len(paths) > _MAX_COPIED or not all(copy.can_copy_back(path, started_at) for path in paths):
         place = repo_paths.show(copy.root)
@@ -63,7 +70,7 @@ def on_written(copy: PrivateCopy, paths: Sequence[str], started_at: float) -> st
 
 
 def _not_installed_by(call: CommandLine, locks: Iterable[str], directory: str, copy: PrivateCopy) -> list[str]:
-    """Leave out the lock files whose install the command has already."""
+    """Return the lock files whose install command is not already part of the caller's command."""
     return [lock for lock in locks if _install_command(copy, [lock], directory) not in _shell_line(call.paths)]
 
 
@@ -74,6 +81,7 @@ def _install_command(copy: PrivateCopy, locks: Sequence[str], directory: str, *,
 
 
 def _preceded_by(step: str, call: CommandLine) -> CommandLine:
+    """Return the `alone` command line ``call``, changed to run the shell command ``step`` first."""
     line = _shell_line(call.paths) if all(map(str.isprintable, call.paths)) else "COMMAND"
     return call._replace(paths=["sh", "-c", f"{step} && {line}"])
 
