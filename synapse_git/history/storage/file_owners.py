@@ -306,7 +306,10 @@ class Ownership(msgspec.Struct, frozen=True, omit_defaults=True):
 
     @property
     def is_provisional(self) -> bool:
-        """True if a line was written or touched up during a tool call that may still turn out not to have run."""
+        """True if a line was written or touched up during a tool call that is still open.
+
+        The line's owner may yet change, if it turns out that the call was not running at that time.
+        """
         touch_ups = (touch_up for run in self.runs or () if run.touch_up for touch_up in run.touch_up.with_earlier())
         return any(writer.seen for writer in self.owners.union(*(touch_up.by for touch_up in touch_ups)))
 

@@ -1,4 +1,4 @@
-"""Keep a journal while a landing changes files that have uncommitted edits, in case it is killed.
+"""Keep a journal while a landing changes files that have uncommitted edits, in case the process is killed.
 
 A "landing" puts finished commits on a branch. If the branch is checked out, the landed lines are merged into the edited
 files, and HEAD moves "beneath" the uncommitted edits. The folder ``synapse/beneath`` in the checkout's git dir has a
