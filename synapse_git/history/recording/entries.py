@@ -147,7 +147,8 @@ class Entries:
         return self._survival.in_stash(draft.path, hunks, draft.old.whole)
 
     def _not_elsewhere(self, lost: list[Undone], draft: Draft, old: FileState, *, own: bool) -> list[Undone]:
-        """Drop the changes that survive behind a link, in a copy of the file, in a commit, or in another file.
+        """Drop the changes that survive behind a link, in a copy of the file, in a commit, or in another file's new
+        lines.
 
         ``own`` is true if all the changes are the writer's. The checks for the whole file come first, and no search
         runs once nothing significant is left.

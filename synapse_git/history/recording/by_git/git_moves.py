@@ -50,8 +50,8 @@ class GitMoves:
         if not entry.victims and (committed := self._first_committed(draft, entry)):
             rest = Entry(entry.at, entry.writer, entry.call, entry.reason, entry.branch, after=entry.after)
             return [committed] if entry.clean else [committed, replace(rest, at_head=entry.at_head, moved=move)]
-        # If the move has destroyed uncommitted work, do not mark the entry as moved. The exception is a file in
-        # conflict from which nobody else has lost anything.
+        # If a move other than a pop has destroyed uncommitted work, do not mark the entry as moved. The exception is a
+        # file in conflict from which nobody else has lost anything.
         if move != "pop" and _has_work(entry.lost) and (entry.victims or not _was_in_conflict(entry)):
             is_reset = entry.clean and not entry.stashed and not self._head_path.has_commit
             return [replace(entry, discarded_by_move=is_reset)]

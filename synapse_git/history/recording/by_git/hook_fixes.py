@@ -70,7 +70,7 @@ class HookFixes:
         recorded = reading.base.id if reading.base else ""
         if reading.old:
             recorded = reading.old.copy.blob
-        # The change includes somebody else's edit as well.
+        # If the recorded version is not the one that the hook fixed, the change includes somebody else's edit as well.
         if recorded != fix.before:
             return cause
         if not cause.writer.is_uncertain and any(map(cause.writer.has_same_actor, fix.writers)):
