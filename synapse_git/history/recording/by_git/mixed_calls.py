@@ -243,10 +243,9 @@ class MixedCalls:
         objects, reading = self._tree.objects, self._readings.get(path)
         base, result = objects.entry(source.parent, path), source.entry(objects, path)
         is_gone = not os.path.lexists(self._tree.full(path))
-        # A new file that was moved at once has no reading under its own name.
+        # A file without a reading has not changed. The exception is a new file that the call moved right after Git
+        # created it: that file has no reading under its first name either.
         if result is None or (reading is None and (base or not is_gone)):
-            # A file without a reading has not changed. The exception is a new file that the call moved right after Git
-            # created it: that file has no reading under its first name either.
             return
         if reading and (has_content(result, reading.stored) or b"\n>>>>>>> " in (reading.raw or b"")):
             return

@@ -30,7 +30,7 @@ Found = tuple[Reading, Cause]
 
 
 class ResetFiles:
-    """Finds such files among the changes ``found`` by one pass of the recorder.
+    """Finds the files that a call has reset and then changed, among the changes ``found`` by one pass of the recorder.
 
     Methods may raise `CheckoutError`.
     """

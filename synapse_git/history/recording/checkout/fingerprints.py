@@ -1,6 +1,7 @@
 """Compute fingerprints: a few bytes that identify a large file or a nested repository.
 
-The edit history keeps no copy of either. The fingerprint lets it notice that one was moved or replaced.
+The edit history never copies a nested repository, and usually does not copy a large file. The fingerprint lets it
+notice that one of them was moved or replaced.
 """
 
 from __future__ import annotations

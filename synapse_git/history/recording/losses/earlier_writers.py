@@ -110,8 +110,8 @@ class EarlierWriters:
         since = self._cause.undoes_since
         latest = islice(self._store.entries_of(self._worktree, self._path), _MAX_ENTRIES)
         entries = [stored.entry for stored in takewhile(lambda stored: stored.entry.at >= since, latest)]
-        # Skip the user's entries. A version that the user has discarded, such as the result of an identical earlier
-        # undo, is not the version that comes back now.
+        # When committed work is undone, skip the user's entries. A version that the user has discarded, such as the
+        # result of an identical earlier undo, is not the version that comes back now.
         if self._cause.reverts_commit:
             entries = [entry for entry in entries if entry.writer.agents]
         return entries[::-1] if since else entries
