@@ -153,7 +153,8 @@ class Entry(msgspec.Struct, frozen=True, omit_defaults=True):
         late: true if the file did not change, and the entry only adds the delayed copy of an earlier change.
         ownership: the owner of each line of ``before``. It may be None if all changes belonged to ``writer``.
         restored: true if the change brought a lost version back.
-        deliberate: true if an edit quoted the user's lines and removed them. They are kept, but this is not a loss.
+        deliberate: true if an edit quoted the user's lines and removed them. The history keeps the lines, but this
+            is not a loss.
         places: for an undo of only some changes in a text file, the positions of its hunks. Where lines repeat, a diff
             could only guess them.
         undone_turns: for an undo of turns, the agent and the number of each turn.
@@ -269,8 +270,8 @@ class Entry(msgspec.Struct, frozen=True, omit_defaults=True):
         return owner
 
     def _is_loss_for(self, owner: Writer) -> bool:
-        # Ignore what a merge or rebase wrote, and an ignored file whose owner was only guessed from the timing.
         """Return true if discarding a change by ``owner`` counts as a loss."""
+        # It is no loss if a merge or rebase wrote the change, or if Git ignores the file and the owner is only a guess.
         if owner.how == "git" or (self.ignored and owner.is_guess):
             return False
         # A "doubtful" change is either an agent's or the user's. In the next two cases, the writer may have discarded

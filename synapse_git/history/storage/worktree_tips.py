@@ -110,7 +110,7 @@ def forget_removed(store: Store, tips: Iterable[WorktreeTip]) -> None:
 
 
 def _made_at(git_dir: str) -> float:
-    """Return the Unix time at which a linked worktree was created, or 0 if ``git_dir`` is not that of one."""
+    """Return the Unix time at which the linked worktree of ``git_dir`` was created, or 0 for any other git dir."""
     # Git writes this file only once, when it creates the worktree.
     return files.written_at(f"{git_dir}/commondir")
 

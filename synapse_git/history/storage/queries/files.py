@@ -70,7 +70,8 @@ class FileQueries(Connection):
     def provisional_files(self) -> list[tuple[int, str]]:
         """Return the worktree and path of each file whose owners may still change.
 
-        Such a file was written during a tool call that may still turn out not to have run.
+        Such a file was written during a tool call that is still open. It may yet turn out that the call was not running
+        at that time.
         """
         rows = self._execute("SELECT worktree, path FROM files WHERE provisional")
         return [(worktree, repo_paths.from_bytes(path)) for worktree, path in rows]
