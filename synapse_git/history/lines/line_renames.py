@@ -75,7 +75,7 @@ def _separated_group(group: Sequence[Line], touch_up: TouchUp, is_separate: IsSe
     renamers = renamers or touch_up.by
     original_lines = [line._replace(removed_by=renamers) for line in earlier if line.added_by == group[0].added_by]
     renamed_lines = [Line(line.text, renamers) for line in group]
-    if not overlap(touch_up.by, renamers):  # a third writer has touched up the renamed lines
+    if not overlap(touch_up.by, renamers):
         # A third writer has touched up the renamed lines. Keep that touch-up on the renamer's lines.
         renamed_lines[0] = renamed_lines[0]._replace(touch_up=replace(touch_up, earlier=(None,) * len(touch_up.before)))
     return [*original_lines, *renamed_lines]
