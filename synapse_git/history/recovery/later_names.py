@@ -1,7 +1,7 @@
 """Find a file's current name, if it was renamed after it lost uncommitted work.
 
 Say a reset discards edits of a.py, and a.py is then renamed to b.py. `recover` should merge the edits into b.py, and
-not recreate a.py. `LaterNames.of` finds a certain rename, and `LaterNames.similar` lists guesses.
+not recreate a.py. `LaterNames.of` returns the new name if it is beyond doubt, and `LaterNames.similar` lists guesses.
 """
 
 from __future__ import annotations
