@@ -37,8 +37,8 @@ class NextTurn(NamedTuple):
     """The turn that a bare `undo` means.
 
     Attributes:
-        passed: the later turns that were skipped because they changed nothing, newest first. The list ends before the
-            next turn that is already undone.
+        passed: the later turns that were skipped because they changed nothing, newest first. If a later turn is already
+            undone, only the turns between ``turn`` and that turn are listed.
         halt: why the turn must be named explicitly, or None if it can be undone right away.
     """
 

@@ -39,7 +39,7 @@ def is_rename(versions: FileVersions, deletion: Stored, creation: Stored) -> boo
 
 
 def with_later_edits(work: Work, undo: StandingUndo, later: Sequence[StandingUndo]) -> dict[str, Version]:
-    """Return what the redo should write under the old and the new name of each such file, by path.
+    """Return what the redo should write under both names of each renamed and edited file, by path.
 
     A file is left out if its edits cannot be carried over to the new name.
     """

@@ -159,9 +159,10 @@ class Unstaging:
         return {step.path: (entry.mode, separation.join(kept))}
 
     def _staged_remainder(self, step: UndoStep, file: FileWork, entry: TreeEntry) -> Blob | None:
-        """Return what remains of a staged version without the undone changes, if it differs from the worktree's file.
+        """Return what remains of a staged version once the undone changes are taken out.
 
-        Return None if the entry should stay as it is, and a `Blob` without content if it should be reset to HEAD.
+        This is for a staged version that differs from the worktree's file. Return None if the entry should stay as it
+        is, and a `Blob` without content if it should be reset to HEAD.
         """
         content = self._work.tree.objects.read(entry.id, HISTORY_MAX_FILE_BYTES)
         if content is None:
