@@ -356,7 +356,7 @@ class Pushes:
 
 @dataclass(frozen=True)
 class Signals:
-    """``program``, such as ``pkill``, may send a signal. Finding the processes that get it takes the process table."""
+    """``program``, such as ``pkill``, may send a signal. Only the process table can tell which processes get it."""
 
     program: str
     arguments: tuple[str | None, ...]

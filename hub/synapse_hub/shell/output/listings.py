@@ -178,8 +178,8 @@ def _matches_branch(verb: str, pattern: str, branch: ShownBranch) -> bool:
 
 
 def _formatted(form: str, branches: Iterable[ShownBranch]) -> list[str] | None:
-    # The parts alternate between literal text (even indexes) and field names (odd indexes).
     """Expand the ``--format`` string ``form`` for each branch. Return None if it has an unsupported field."""
+    # The parts alternate between literal text (even indexes) and field names (odd indexes).
     parts = _ATOM.split(form)
     lines = []
     for branch in branches:
