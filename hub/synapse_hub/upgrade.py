@@ -129,7 +129,11 @@ class HookRefresh:
             thread.join(patience_s)
 
     def old_hook_asked(self, directory: str) -> None:
-        """Handle a request from an outdated hook: update the repository at ``directory`` once, in the background."""
+        """Handle a request from an outdated hook that ran in ``directory``.
+
+        Update the hooks of the repository that contains the directory, in the background. Do so only once for each
+        directory.
+        """
         if directory not in self._refreshed_directories:
             self._refreshed_directories.add(directory)
             threading.Thread(target=_refresh, args=([directory],), daemon=True).start()

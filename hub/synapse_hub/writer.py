@@ -116,7 +116,7 @@ class Hub:
         self._due = DueLeases(state)
         self._wait_queue = WaitQueue[Ticket]()
         # Tasks whose claims have ended or now cover less. Requests that wait for these tasks are retried.
-        self._task_freed_by: set[TaskKey] = set()
+        self._freed_tasks: set[TaskKey] = set()
         self._capturing = False
         self._needs_compaction = True
         self._batches_since_compaction = 0
@@ -318,12 +318,10 @@ class Hub:
                 # This is a retry of a waiting request. Its refusal was journaled when it first arrived.
                 outcome = replace(outcome, events=())
             if anybody_waits:
-                self._task_freed_by.update(
-                    task for event in outcome.events if (task := _task_freed_by(candidate, event))
-                )
+                self._freed_tasks.update(task for event in outcome.events if (task := _task_freed_by(candidate, event)))
                 if any(isinstance(event, NamespaceGoverned) for event in outcome.events):
-                    # The namespace has a new owner, so the waiting requests may now have to wait at another hub.
-                    self._task_freed_by |= self._wait_queue.tasks()
+                    # The namespace may have a new owner, and the waiting requests may then have to wait at another hub.
+                    self._freed_tasks |= self._wait_queue.tasks()
             candidate = apply_all(candidate, outcome.events)
             events += outcome.events
             answers.append(Answered(outcome, candidate.seq, now))
@@ -379,8 +377,8 @@ class Hub:
         """
         for ticket, refusal in self._wait_queue.ended(float("inf") if final else self.now()):
             self._reply(ticket, Answered(refusal, self._state.seq, self.now()))
-        while self._task_freed_by and self.granting:
-            freed, self._task_freed_by = self._task_freed_by, set()
+        while self._freed_tasks and self.granting:
+            freed, self._freed_tasks = self._freed_tasks, set()
             self._transact_batch(self._wait_queue.waiting_for(freed))
 
     # ---- the journal ----
@@ -414,7 +412,7 @@ class Hub:
         self._due = DueLeases(state)
         self._last_now = max(self._last_now, state.last_at)
         # The failed batch may have been committed, and may have ended any claim. So retry all waiting requests.
-        self._task_freed_by = self._wait_queue.tasks()
+        self._freed_tasks = self._wait_queue.tasks()
         self._state = state
         self._suspect_batch, self._deciding_since, self._unavailable_reason, self._behind = "", None, "", False
         self._notify([])
