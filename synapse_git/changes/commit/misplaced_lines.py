@@ -17,7 +17,7 @@ from synapse_git.history.recording.checkout.working_tree import WorkingTree
 
 
 def has_any(tree: WorkingTree, file: FileWork, chosen: Chosen) -> bool:
-    """Return true if a line that the ``chosen`` writers did not add has moved relative to the file's other lines.
+    """Return true if a line added by somebody other than the ``chosen`` writers has moved among the other lines.
 
     ``file`` describes the file as it was before the hook ran.
     """
