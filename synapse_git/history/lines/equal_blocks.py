@@ -109,8 +109,8 @@ class _Side:
     """Either the removed or the added lines, while they are being paired.
 
     Attributes:
-        keys: the `code_of` each line that counts towards a block, twice if it counts twice. None marks the end of a
-            run, or a line that is already part of a block.
+        keys: the result of `code_of` for each line that counts towards a block. The first line of a definition has
+            two keys. None marks the end of a run, or a line that is already part of a block.
         unpaired: the fingerprints of all lines that have no partner yet.
     """
 

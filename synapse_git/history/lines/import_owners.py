@@ -225,7 +225,7 @@ def _with_owners(lines: Sequence[Line], present: _Located, earlier: Sequence[_Lo
     if b"".join(line_owners.current(own_lines.values())) != present.statement.text:
         return None
     retracted = _retracted(own_lines, in_head, [*earlier, present])
-    # Give up if one writer has removed other words of another writer than those of the retracted entries.
+    # Give up if one writer has removed another writer's words, unless those words belong to the retracted entries.
     if present.indexes and _lost_words(list(own_lines.values())) - words(b" ".join(entry.path for entry in retracted)):
         return None
     # Give up if an uncommitted name was renamed, because that entry has two writers.

@@ -171,8 +171,8 @@ def _equal_runs(old: Sequence[bytes], new: Sequence[bytes]) -> Iterator[tuple[in
 def reindenting_hunks(old: Sequence[bytes], new: Sequence[bytes]) -> list[Hunk] | None:
     """Diff a change that mostly reindents lines. Return None unless it reindents more lines than it edits or removes.
 
-    When code is wrapped in a new block, the `end` of an inner block gets the indentation that the outer `end` had. A
-    plain diff takes the two for the same line. So this function matches lines without their indentation.
+    When nested blocks are indented by one more level, the `end` of the outer block gets the indentation that the inner
+    `end` had. A plain diff takes the two for the same line. So this function matches lines without their indentation.
     """
     runs = list(_equal_runs([line.lstrip(b" \t") for line in old], [line.lstrip(b" \t") for line in new]))
     # Most edits reindent nothing. Comparing slices finds that out without a pass over each pair of lines.
