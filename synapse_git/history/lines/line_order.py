@@ -58,7 +58,7 @@ def overlap(some: Writers, others: Writers) -> bool:
 
 
 def interleaved(lines: Sequence[Line], hunks: Sequence[Hunk], writers: Writers) -> list[Line]:
-    """Return ``lines`` with the replacements paired that ``writers`` are about to change with ``hunks``.
+    """Pair the lines of each replacement that ``writers`` are about to change with ``hunks``. Return the new list.
 
     The positions in ``hunks`` count only the lines that are in the file now.
 
@@ -98,7 +98,7 @@ def interleaved(lines: Sequence[Line], hunks: Sequence[Hunk], writers: Writers) 
 
 
 def with_shared_runs_paired(lines: Sequence[Line]) -> list[Line]:
-    """Return ``lines`` with each replacement paired whose removed lines have different writers.
+    """Pair the lines of each replacement in which different writers have removed lines. Return the new list.
 
     Two agents' edits of adjacent lines may be recorded as one change, and only later be told apart. Without pairing,
     undoing the lower edit would bring its old line back above the new line of the upper edit.

@@ -83,7 +83,8 @@ def _rebase_by_writers(lines: Sequence[Line], head: Sequence[bytes]) -> list[Lin
         if line_owners.with_only(adjusted, committed.__contains__) != head:
             continue
         result = _after_commit(adjusted, committed)
-        # `with_only` adds a missing newline to a former last line. The list lacks that newline, so compare it too.
+        # `with_only` adds a missing newline to a former last line, but the list does not. So the list can still differ
+        # from `head`.
         if head_texts(result) == head:
             return result
     return None
