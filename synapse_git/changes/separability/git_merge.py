@@ -19,8 +19,9 @@ def agrees(tree: WorkingTree, cut: Cut) -> bool | None:
 
     Raises: CheckoutError.
     """
-    # Build three texts: a common start, that start with the left-out changes, and the whole current file. The merge
-    # below applies the difference from `left_out` to `start` to `whole`.
+    # Build three texts: a common start, that start with the left-out changes, and the whole current file. The
+    # difference between `left_out` and `start` reverts the left-out changes. The merge below applies that difference to
+    # `whole`.
     start, left_out, whole = [], [], []
     for line, is_kept in zip(cut.lines, cut.selection.kept, strict=True):
         is_present = not line.removed_by

@@ -59,8 +59,9 @@ def _rewrites(lines: Sequence[Line]) -> Iterator[tuple[Writers, Writers]]:
 def _without_crossings(lines: Sequence[Line]) -> list[Line]:
     """Return ``lines`` without each replaced "crossing" and the line of HEAD above it.
 
-    A crossing is a line that we made up: HEAD's line with a rename that somebody made in an edited version of it. The
-    position of both lines is known, directly above their replacement.
+    A crossing is a line that was never in the file. If Ana edits a line of HEAD, and Ben makes a rename or a
+    reformatting in her version, the crossing is HEAD's line with Ben's change. The position of both lines is known,
+    directly above their replacement.
     """
     result: list[Line] = []
     for line in lines:
