@@ -29,8 +29,8 @@ from synapse_hub.shell.files import programs
 from synapse_hub.shell.files.new_checkouts import made_checkout
 from synapse_hub.shell.parser import TooComplex, read
 
-# Matches a command that may work in another directory or create a repository, such as `cd ../lib`, `git -C lib status`
-# or `git clone URL`. Only such commands are parsed here.
+# Matches a command that may reach into another directory or create a repository, such as `cd ../lib`, `touch ~/lib/a`,
+# `git -C lib status` or `git clone URL`. Only such commands are parsed here.
 _GOES_ELSEWHERE = re.compile(r"\b(cd|pushd|clone|init)\b|\s-C\s|\.\./|\$\{?HOME|[\s'\">=](~|/(?!dev/null))")
 _MAX_PARSED_CHARACTERS = 100_000
 _MAX_VISITS = 1000
@@ -89,7 +89,8 @@ class FirstVisits:
         """Install the guard at ``root`` unless there is a reason not to. Return a message for the user, or ''."""
         session = self._sessions.with_id(event.harness, event.session)
         starts_here = is_home and (session is None or event.source in ("startup", "resume"))
-        # We do not trust a repository that was configured while the agent was running. Find out since when it has run.
+        # The agent may itself have written the settings of a repository that was configured while it was running.
+        # `why_left_alone` needs the session's start time to detect that.
         session_began = session.began if session else time.time()
         began = math.inf if starts_here else session_began
         install_hint = f"To install it: synapse-git -C {texts.shell(root)} install"

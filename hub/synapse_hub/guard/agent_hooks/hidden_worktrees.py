@@ -124,8 +124,8 @@ def _needs_directory(event: AgentEvent) -> bool:
 def _named_worktrees(event: AgentEvent) -> set[str]:
     """Return the roots of the worktrees that the call names.
 
-    A call names the files that it edits, and the directory in which it runs if that is given explicitly, as in `cd
-    /PATH && COMMAND`.
+    A call names the files that it edits. It also names the directory in which it runs, if that directory is given
+    explicitly, as in `cd /PATH && COMMAND`.
     """
     paths = event.edited_paths
     if event.names_directory:

@@ -1,7 +1,8 @@
 """Refuse a patch that no longer applies because of another agent's edit, and show the current lines.
 
-Say Ana reads a file, Ben edits it, and Ana then sends a patch against the old lines. The patch would fail. No hook runs
-after such a failure, so we could not explain the cause afterwards. We refuse the patch beforehand instead.
+Say one agent reads a file, a second agent edits it, and the first then sends a patch against the old lines. The patch
+would fail. No hook runs after such a failure, so we could not explain the cause afterwards. We refuse the patch
+beforehand instead.
 """
 
 from __future__ import annotations
@@ -56,7 +57,7 @@ def check_patch(notices: Notices, work: WorkOwners, claims: ClaimChecks, run: Ho
 
 
 def _meets_agents_edit(file: OthersEdits, hunks: Sequence[PatchHunk]) -> bool:
-    """Return true if a failing hunk applied before another agent's edit, or replaces a line of that edit."""
+    """Return true if a failing hunk would have applied before another agent's edit, or replaces one of its lines."""
     if not any(stored.entry.writer.agents for stored in file.changes):
         return False
     for content in file.earlier_contents():
