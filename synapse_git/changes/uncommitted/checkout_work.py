@@ -9,7 +9,7 @@ Terms:
 - ``chosen`` is a predicate that selects writers. See `written_by`.
 - A change is "uncertain" if several candidates may have made it, and "doubtful" if one of those is the user.
 - A "correction" is the user's edit of an agent's uncommitted lines.
-- A "touch-up" is a rename or reformatting within another writer's uncommitted line, which keeps its owner.
+- A "touch-up" is a rename or reformatting within another writer's uncommitted line. The line keeps its owner.
 - A file is "hidden" if it is marked assume-unchanged or skip-worktree.
 """
 
