@@ -115,8 +115,8 @@ def _agents_of(changes: dict[bytes, IndexChange], record: _Record) -> dict[bytes
 def _list_changes(work: Work) -> dict[bytes, IndexChange]:
     """Return the staged changes that the edit history cannot see, by path.
 
-    These are an untracked file that still exists, an added file that is ignored, and a mode change while
-    ``core.filemode`` is off.
+    There are three kinds: a file that was removed from the index but still exists, an added file that is ignored, and a
+    mode change while ``core.filemode`` is off.
     """
     tree = work.tree
     options = ("--cached", "--raw", "-z", "--no-abbrev", "--no-renames", "--no-relative", "--diff-filter=ADM")

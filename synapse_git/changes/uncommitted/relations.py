@@ -148,8 +148,8 @@ class Viewpoint:
         if not self.agent or len(marked) != 1 or writer.is_doubtful or writer.how == "git":
             return marked
         earlier = self._actors.get(marked[0])
-        # A worker (which has a ``holder``) is no pass of a loop. Its lines stay with its run, even if another run uses
-        # the same prompt.
+        # A session inside a run (its `Actor.holder` is set) is not a pass of a loop. Its lines stay with its run, even
+        # if another run uses the same prompt.
         if earlier is None or not earlier.request or earlier.holder or self._me.has_loop_of(earlier):
             return marked
         running = self._actors.running_pass_after(earlier)

@@ -1,8 +1,8 @@
 """Separate the changes to import statements name by name, for a commit or an undo of some writers' changes. Pure.
 
-Say Ben adds `import os`, and Ana then uses `os` in her own new lines. Working alone, she would have written the import
-herself. So a commit of only her changes includes it. Start at `share`. This module only proposes line owners, and
-`divide` checks the result like any other.
+Say the agent Ben adds `import os`, and Ana then uses `os` in her own new lines. Working alone, she would have written
+the import herself. So a commit of only her changes includes it. An import that the user or Git added is not shared in
+this way. Start at `share`. This module only proposes line owners, and `divide` checks the result like any other.
 
 Terms:
 
