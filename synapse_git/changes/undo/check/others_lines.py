@@ -116,8 +116,8 @@ def _may_include_user(owners: Writers) -> bool:
 
 def _must_remain(line: Line, request: UndoRequest) -> bool:
     """Return true if somebody else added the line, so that its text must remain after the undo."""
-    # A line that the agent has renamed something in or reformatted (`touch_up`) goes back to another text. Looking for
-    # its current text would wrongly report a loss.
+    # If the agent has reformatted the line or renamed something in it (a `touch_up`), the undo gives the line its
+    # earlier text. Looking for its current text would wrongly report a loss.
     if not line.added_by or line.touch_up or not is_significant(line.text):
         return False
     owners = (owner for owner in line.added_by if request.with_doubtful or not owner.is_doubtful)

@@ -130,5 +130,6 @@ def _destroys(entry: Entry) -> bool:
         # The file changed while a background job ran. The user may have saved it, as with `.env` while a dev server
         # runs.
         return False
-    # It is not enough that the file changed during a command. A database may have got a running server's data then too.
+    # It is not enough that the file changed during the agent's command. If the file is a database, a running server may
+    # have written its own data there at the same time.
     return entry.kind is not EntryKind.UNDO and (entry.removal or bool(entry.victims) or not entry.writer.is_guess)
