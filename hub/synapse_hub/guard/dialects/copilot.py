@@ -78,8 +78,8 @@ class Copilot(Dialect):
         parsed = AgentEvent(
             self.name, self.moments.get(event, Moment.OTHER), main_session, text(payload, "cwd"), subagent
         )
-        # Only the CLI can be told to ask the user about a call, and only the CLI uses these spellings. VS Code has
-        # never been observed to ask.
+        # Only the CLI uses these spellings, and it can be told to ask the user about a call. VS Code has not been seen
+        # to ask.
         can_ask_user = event == "preToolUse" and "toolName" in payload
         parsed = self.with_session(parsed, payload, event)._replace(prompts=can_ask_user)
         if parsed.moment is Moment.END:

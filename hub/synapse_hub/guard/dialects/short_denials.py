@@ -25,8 +25,9 @@ class ShortDenial(NamedTuple):
 
 
 def shorten(denial: Explanation, limit: int) -> ShortDenial:
-    """Fit the reason, the hint on how to get approval, and as many whole remedies as possible into ``limit``
-    characters.
+    """Shorten a denial to ``limit`` characters.
+
+    Keep the reason, the hint on how to get approval, and as many whole remedies as fit.
     """
     if len(denial.text()) <= limit:
         return ShortDenial(denial.text())

@@ -99,8 +99,7 @@ class ChangeChecks:
         return self.inspect(hook, change, Staged(exempt_paths=exempt_paths))
 
     def inspect(self, hook: HookCall, change: ProposedChange, staged: Staged = NO_COMMIT) -> Inspection:
-        """Collect the objections to any change, based on the claims and on others' uncommitted changes that it
-        includes.
+        """Collect the objections to any change, from the claims and from others' uncommitted work in it.
 
         If the author overrides the check, the override is logged and there are no objections.
         """

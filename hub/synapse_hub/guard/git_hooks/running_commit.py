@@ -35,10 +35,10 @@ def options(hook: HookCall) -> CommitOptions:
 
 
 def staged_by_hook(hook: HookCall, staged: Collection[str]) -> set[str]:
-    """Return the ``staged`` files that a pre-commit hook must have added, because ``git commit PATH…`` did not name
-    them.
+    """Return the ``staged`` files that ``git commit PATH…`` did not name.
 
-    For any other form of commit there is no way to know, and the result is empty.
+    A pre-commit hook must have added those files. For any other form of commit there is no way to know, and the result
+    is empty.
     """
     env, words = hook.git_env(), _commit_words(hook)
     if not words or not any(words.operands) or "/next-index-" not in env.get("GIT_INDEX_FILE", ""):

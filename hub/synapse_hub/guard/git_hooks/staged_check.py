@@ -23,7 +23,8 @@ from synapse_hub.guard.transport.hook_call import HookCall
 class StagedCheck:
     """The main check that Git's commit hooks run.
 
-    When an agent commits, ``on_agents_commit`` is called with the agent's name and the PID of its Git process.
+    When an agent with tool hooks commits, ``on_agents_commit`` is called with the agent's name and the PID of its Git
+    process.
     """
 
     def __init__(

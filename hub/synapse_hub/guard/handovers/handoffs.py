@@ -119,7 +119,7 @@ class Handoffs:
             for here in self._common_checkouts(task, recipient):
                 self._list_files(task, recipient, self.pass_lines(here, task.owner, recipient, scope))
                 self._histories.of(here).store.put_fact(_MARKED, _key(here, task, recipient), b"1")
-        except (SynapseError, OSError) as error:  # the claim has moved, so the request must not fail
+        except (SynapseError, OSError) as error:
             # The claim has already moved, so the handoff request must not fail.
             self._report_failure(task, error, [task.owner, recipient])
 
