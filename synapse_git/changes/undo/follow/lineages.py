@@ -330,7 +330,6 @@ class Lineages:
             if not self._may_follow(creation, deletion, spans_calls=spans_calls and _is_creation(creation.entry)):
                 return False
             if is_committed and self._through_commits:
-                # A file that was overwritten has a history of its own.
                 arrival = self._versions.change(creation)
                 # If the entry overwrote an existing file, that file has a history of its own, and is not this one.
                 return _is_creation(creation.entry) or self._versions.is_same(arrival.before, arrival.after)

@@ -139,8 +139,8 @@ def _in_one_piece(part: FilePart, file: FileWork, strip: OwnerFilter) -> FilePar
     """Complete ``part`` for a file that others have changed too, and that cannot be undone line by line."""
     owners = file.owned.owners
     others = names_of(strip(owners))
-    # No change is certainly the writer's: one of several agents made it. Keep the content, and only remove the writer
-    # from the owners.
+    # If each of the writer's changes may just as well be another agent's, the content stays. Only the writer's name is
+    # removed from the owners.
     if all(strip(frozenset({owner})) for owner in owners):
         relabel = UndoStep(file.path, file.state, part.now, owned=Owned(None, strip(owners)))
         return replace(part, relabels=[relabel], left=[*part.left, KeptChange(file.path, "shared", others)])
