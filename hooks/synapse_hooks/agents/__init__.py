@@ -1,1 +1,1 @@
-"""The hooks of coding agents: written into each one's configuration, and taken out again."""
+"""Install our hooks in the configuration files of coding agents, and remove them again."""

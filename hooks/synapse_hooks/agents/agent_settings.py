@@ -1,4 +1,8 @@
-"""Read the agents' own settings that decide whether installed hooks run: switches, trust and plugins."""
+"""Find out from a coding agent's own settings whether it runs the hooks that we have installed.
+
+A setting or an environment variable may turn all hooks off. An agent may also skip hooks until the user trusts them, or
+load our hooks from a plugin. Start reading at `why_off`.
+"""
 
 from __future__ import annotations
 
@@ -16,9 +20,9 @@ PLUGIN = "synapse-git@synapse-git"
 
 
 def why_off(program: AgentProgram, path: str, root: str, env: Mapping[str, str]) -> str:
-    """Why ``program`` does not run our hooks in ``path``, and what to do; '' if it runs them.
+    """Explain why ``program`` does not run our hooks in the file ``path``, and what to do. Return '' if it runs them.
 
-    ``root``: the checkout that it is started in, '' for none.
+    ``root`` is the checkout in which the agent is started, or '' for none.
     """
     if why := _why_switched_off(program, path, root, env):
         return why
@@ -26,38 +30,45 @@ def why_off(program: AgentProgram, path: str, root: str, env: Mapping[str, str])
 
 
 def lacks_only_trust(program: AgentProgram, path: str, root: str, env: Mapping[str, str]) -> bool:
-    """For hooks that do not run: will they once the user has trusted them, as is usual after an installation?"""
+    """Return true if hooks that do not run now will run once the user has trusted them.
+
+    That is the usual state just after an installation.
+    """
     return bool(program.trust_file) and not _why_switched_off(program, path, root, env)
 
 
 def _why_switched_off(program: AgentProgram, path: str, root: str, env: Mapping[str, str]) -> str:
+    """Name the variable, unsupported JSON syntax or setting that turns the hooks off. Return '' if there is none."""
     for variable in program.off_variables:
         if env.get(variable, "").lower() in ("1", "true", "yes", "on"):
             return f"{variable} is set in your environment. Unset it"
     if program.script:
         return ""
-    if unread := _unread_syntax(program, _text(path)):
-        return f"it ignores the whole file, which is not plain JSON. Remove from it: {', '.join(unread)}"
+    if unsupported := _unsupported_syntax(program, _text(path)):
+        return f"it ignores the whole file, which is not plain JSON. Remove from it: {', '.join(unsupported)}"
     settings = _SettingsFiles(program, root, env)
     files = list(settings.all_files)
     if program.switches_in_hooks_file:
         files.append(path)
-    for key, off in program.switches.items():
+    for key, off_value in program.switches.items():
         file, value = settings.effective(files, *key.split("."))
-        if value is off:
-            return f"{key} is {json.dumps(off)} in {file}. Remove that setting"
+        if value is off_value:
+            return f"{key} is {json.dumps(off_value)} in {file}. Remove that setting"
     return ""
 
 
 def enables_plugin(program: AgentProgram, root: str, env: Mapping[str, str]) -> str:
-    """The settings file that enables our plugin in the checkout at ``root``; '' if it is off."""
+    """Return the settings file that enables our plugin in the checkout at ``root``, or '' if the plugin is off."""
     settings = _SettingsFiles(program, root, env)
     file, value = settings.effective(settings.all_files, "enabledPlugins", PLUGIN)
     return file if value is True else ""
 
 
 def may_be_trusted(program: AgentProgram, path: str, env: Mapping[str, str]) -> bool:
-    """May the user have trusted the hooks in ``path`` as they are, so that ``program`` would skip changed ones?"""
+    """Return true if the user may have trusted the hooks in ``path`` in their present form.
+
+    If so, ``program`` would skip any of those hooks that we changed.
+    """
     if not program.trust_file:
         return False
     try:
@@ -99,14 +110,14 @@ class _SettingsFiles:
         return ours
 
     def _parsed(self, file: str) -> Any:
-        """The file as the agent reads it; None if it is missing, or the agent cannot parse it."""
+        """Parse the file as the agent would. Return None if the file is missing, or the agent cannot parse it."""
         text = _text(file)
         try:
             if file.endswith(".toml"):
                 import tomllib  # slow to import
 
                 return tomllib.loads(text.removeprefix("\ufeff"))
-            if not self._program.lenient_settings and _unread_syntax(self._program, text):
+            if not self._program.lenient_settings and _unsupported_syntax(self._program, text):
                 return None
             return json_hooks.read(text)
         except (ValueError, RecursionError):
@@ -121,5 +132,6 @@ def _text(file: str) -> str:
         return ""
 
 
-def _unread_syntax(program: AgentProgram, text: str) -> list[str]:
-    return [one for one in json_hooks.extensions(text) if one not in program.tolerates]
+def _unsupported_syntax(program: AgentProgram, text: str) -> list[str]:
+    """List the deviations from strict JSON in ``text``, such as comments, that the agent does not accept."""
+    return [extension for extension in json_hooks.extensions(text) if extension not in program.tolerates]

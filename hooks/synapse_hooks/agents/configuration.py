@@ -1,4 +1,9 @@
-"""An agent's configuration file: our entries in it, put there and taken out without touching what else it holds."""
+"""Add our hooks to a coding agent's configuration file and remove them, without touching the rest of the file.
+
+Start reading at `Configuration`. A "harness" is the name of a coding agent's program, such as ``claude``. The
+"launcher" is the shell script that all of these hooks start. For each file that we change, a "record" in our data
+folder keeps the text before and after the installation, so that uninstalling can restore the file exactly.
+"""
 
 from __future__ import annotations
 
@@ -19,29 +24,38 @@ from synapse_hooks.agents import newer_events
 from synapse_hooks.agents.json_hooks import JsonHooks
 from synapse_hooks.git import hook_files
 
-# A record holds a settings file's text before and after the installation. Releases 0.1.0 and 0.2.0 wrote no marker,
-# and ignore it.
+# Records from releases 0.1.0 and 0.2.0 have no format version. Those releases ignore the version in newer records.
 RECORD = Format(version=1, max_bytes=256 << 20)
 _MODE = 0o644
 
 
 def content(harness: str, left_out: Collection[str] = ()) -> JsonHooks | Script:
-    """What is ours in the configuration of ``harness``. ``left_out``: events that get no entry."""
+    """Return an object that knows our part of the configuration of ``harness``.
+
+    The events in ``left_out`` get no hook.
+    """
     return Script(harness) if PROGRAMS[harness].script else JsonHooks(harness, left_out)
 
 
 def fitting_content(harness: str, env: Mapping[str, str]) -> JsonHooks | Script:
-    """The `content` for the version of the agent that is on this machine. This may start its program."""
+    """Return the `content` for the version of the agent that is on this machine. This may start the agent's program."""
     return content(harness, newer_events.unknown_to(PROGRAMS[harness], env))
 
 
 def launcher(env: Mapping[str, str]) -> str:
-    """The file that every agent starts: the same script as for Git's hooks. Raises: CheckoutError."""
+    """Return the path of the script that every agent's hooks start. Git's hooks have the same text.
+
+    Raises: CheckoutError.
+    """
     return f"{folder(env)}/{LAUNCHER}"
 
 
 def folder(env: Mapping[str, str]) -> str:
-    """Spelled alike in the configuration of every machine, and the same for every process. Raises: CheckoutError."""
+    """Return our data folder, which holds the launcher and the records.
+
+    The hook commands spell this folder the same way on every machine. It must be the same for every process, so a
+    relative XDG_DATA_HOME is refused. Raises: CheckoutError.
+    """
     base = env.get("XDG_DATA_HOME") or hub_process.home(env).rstrip("/") + "/.local/share"
     if not os.path.isabs(base):
         raise CheckoutError(f"XDG_DATA_HOME={base} is relative. Set it to an absolute path, or unset it")
@@ -49,66 +63,72 @@ def folder(env: Mapping[str, str]) -> str:
 
 
 def install_launcher(env: Mapping[str, str]) -> bool:
-    """Put it in place; was that a change? Raises: OSError, and as `launcher`."""
+    """Write the launcher, and return true if that changed anything. Raises: OSError, CheckoutError."""
     os.makedirs(folder(env), exist_ok=True)
     return files.write(launcher(env), hook_files.text(env), 0o755)
 
 
 def launcher_works(env: Mapping[str, str]) -> bool:
-    """Is it there, and does it start this installation?"""
+    """Return true if the launcher exists and starts this installation of synapse-git."""
     return hook_files.holds(launcher(env), hook_files.text(env))
 
 
 def records(env: Mapping[str, str]) -> list[str]:
-    """The paths of all records, one for each file that we have put hooks into."""
+    """Return the paths of all records. There is one for each file that we have put hooks into."""
     return sorted(glob.glob(f"{glob.escape(folder(env))}/agents/*.record"))
 
 
 class Configuration:
-    """The file at ``path``, which may be missing, of ``harness``."""
+    """One configuration file of the coding agent ``harness``. The file at ``path`` need not exist."""
 
     def __init__(self, harness: str, path: str, env: Mapping[str, str]) -> None:
         self.path = path
         self._harness = harness
         self._content = content(harness)
-        self._target = os.path.realpath(path)  # a link stays a link
+        # Write to a symbolic link's target, so that the link is not replaced.
+        self._target = os.path.realpath(path)
         self._env = env
-        mark = digests.of("sha256", os.fsencode(self._target)).hex()[:16]
-        self._record = f"{folder(env)}/agents/{mark}.record"
-        # Where the file is as it was before the last change, '' if there was none.
+        path_digest = digests.of("sha256", os.fsencode(self._target)).hex()[:16]
+        self._record = f"{folder(env)}/agents/{path_digest}.record"
+        # The path of a backup of the file from before our last change, or '' if no backup was made.
         self.copy = ""
 
     def state(self) -> tuple[str, str]:
-        """How it stands: ``installed``, ``outdated``, ``missing`` or ``broken``, and what is amiss, in words.
+        """Return the state of our hooks, and a text that says what is wrong, if anything.
 
-        The hooks count as installed with or without the agent's newer events, so that no program has to be started.
+        The state is ``installed``, ``outdated``, ``missing`` or ``broken``. The hooks count as installed with or
+        without the events that only newer versions of the agent support. This avoids starting the agent to ask for its
+        version.
         """
         try:
-            found = self._understood(self._content.state, self._read() or "")
-            if found == "outdated" and self.missing_newer_events():
-                found = "installed"
+            state = self._understood(self._content.state, self._read() or "")
+            if state == "outdated" and self.missing_newer_events():
+                state = "installed"
         except CheckoutError as error:
             return "broken", str(error)
-        if found == "installed" and not launcher_works(self._env):
+        if state == "installed" and not launcher_works(self._env):
             return "outdated", f"{launcher(self._env)} is missing or of another installation"
-        return found, "it is of another version" if found == "outdated" else ""
+        return state, "it is of another version" if state == "outdated" else ""
 
     @cached_property
     def wanted(self) -> JsonHooks | Script:
-        """What `install` puts there."""
+        """The hooks that `install` writes into the file."""
         return fitting_content(self._harness, self._env)
 
     def missing_newer_events(self) -> list[str]:
-        """List the events that it lacks, if it has exactly the hooks for an older version. Raises: CheckoutError."""
+        """If the file has exactly our hooks for an older version of the agent, list the events that it lacks.
+
+        Otherwise return an empty list. Raises: CheckoutError.
+        """
         newer = PROGRAMS[self._harness].newer_events
-        for first in newer.values():
-            missing = [event for event in newer if newer[event].since >= first.since]
+        for oldest_missing in newer.values():
+            missing = [event for event in newer if newer[event].since >= oldest_missing.since]
             if self._holds(content(self._harness, missing)):
                 return missing
         return []
 
     def fits_version(self) -> bool:
-        """Does it have exactly the hooks for the agent's version on this machine? Raises: CheckoutError."""
+        """Return true if the file has exactly our hooks for the agent's installed version. Raises: CheckoutError."""
         return self._holds(self.wanted)
 
     def _holds(self, hooks: JsonHooks | Script) -> bool:
@@ -116,29 +136,30 @@ class Configuration:
 
     @property
     def was_installed(self) -> bool:
-        """Did we put hooks there, and never take them out?"""
+        """True if we have put hooks into the file, and have not uninstalled them since."""
         return os.path.exists(self._record)
 
     def only_lacks(self) -> bool:
-        """Would `install` only add entries to a file that is outdated? Raises: CheckoutError."""
+        """Return true if `install` can update this outdated file just by adding entries. Raises: CheckoutError."""
         return isinstance(self.wanted, JsonHooks) and self.wanted.only_lacks(self._read() or "")
 
     def install(self) -> bool:
-        """Have our entries in it; was that a change?
+        """Put our hooks into the file, and return true if the file or the launcher has changed.
 
-        Raises: CheckoutError, where the file is no JSON or cannot be written, or its record has a newer format.
-        Nothing was changed then.
+        Raises: CheckoutError, if the file is not JSON or cannot be written, or if its record has a newer format.
+        Nothing was changed in that case.
         """
         self._check_writable()
         with hook_files.locked(os.path.dirname(self._record)):
-            made = RECORD.read(self._record)
-            launched = install_launcher(self._env)
+            record = RECORD.read(self._record)
+            launcher_changed = install_launcher(self._env)
             if self.state()[0] == "installed" and self.fits_version():
-                self._remember(made)
-                return launched
+                self._remember(record)
+                return launcher_changed
             text = self._read()
-            before = self._without(text, made)
-            # Codex trusts each entry by its text and position, the user's own too, and skips changed ones silently.
+            before = self._without(text, record)
+            # Codex trusts each entry by its text and position, and silently skips an entry that has changed. Removing
+            # our entries and adding them again could also move the user's entries. So only append, if that is enough.
             keeps_entries = self._understood(self._content.state, text or "") == "outdated" and self.only_lacks()
             after = self._understood(self.wanted.put, (text if keeps_entries else before) or "")
             self._remember({"before": before, "after": after})
@@ -147,40 +168,48 @@ class Configuration:
             return True
 
     def uninstall(self) -> bool:
-        """Have it as if we had never been there, and gone if we made it; was that a change? Raises as `install`."""
+        """Remove our hooks from the file, and return true if that changed it. Raises: CheckoutError, like `install`.
+
+        If we created the file and it holds nothing else, it is deleted.
+        """
         self._check_writable()
         with hook_files.locked(os.path.dirname(self._record)):
-            made = RECORD.read(self._record)
+            record = RECORD.read(self._record)
             text = self._read()
             changed = self._understood(self._content.state, text or "") != "missing"
             if changed:
-                self._write(text, self._without(text, made))
+                self._write(text, self._without(text, record))
             files.remove(self._target + files.DRAFT)
-            if made and not os.path.lexists(self._target):
-                with suppress(OSError):  # as far as they are empty
+            if record and not os.path.lexists(self._target):
+                # This removes only empty directories.
+                with suppress(OSError):
                     os.removedirs(os.path.dirname(self._target))
             self.forget()
             return changed
 
     def forget(self) -> None:
-        """Delete the file's record, and with the last record the launcher. Raises: OSError."""
+        """Delete the file's record, and the launcher too if no other record or plugin needs it. Raises: OSError."""
         files.remove(self._record)
         if not records(self._env) and not os.path.isdir(f"{folder(self._env)}/claude-plugin"):
             files.remove(launcher(self._env))
 
-    def _without(self, text: str | None, made: Mapping[str, Any]) -> str | None:
-        """``text`` as it would be without us: to the byte as it was, if nobody wrote into it since."""
+    def _without(self, text: str | None, record: Mapping[str, Any]) -> str | None:
+        """Return ``text`` without our hooks, or None if there should be no file.
+
+        If nobody has changed the file since the installation, the result is its earlier text, byte for byte.
+        """
         if text is None or self._understood(self._content.state, text) == "missing":
             return text
-        before: str | None = made.get("before")
-        if text == made.get("after"):
+        before: str | None = record.get("before")
+        if text == record.get("after"):
             return before
-        if before is not None:  # the file is the user's, however little is left in it
+        # The file existed before the installation, so keep it, however little is left in it.
+        if before is not None:
             return self._understood(self._content.cut, text)
         return self._understood(self._content.take, text) or None
 
     def _understood(self, read: Callable[..., str], *arguments: Any) -> str:
-        """What ``read`` makes of the content. Raises: CheckoutError, naming the file."""
+        """Call ``read``, and add the file's path to the message of any CheckoutError that it raises."""
         try:
             return read(*arguments)
         except CheckoutError as error:
@@ -203,7 +232,10 @@ class Configuration:
             ) from None
 
     def _check_writable(self) -> None:
-        """Raises: CheckoutError. Whoever made it read-only meant it, also where a rename would go past that."""
+        """Raise CheckoutError if the file or its directory is read-only.
+
+        Renaming a new file into place could replace a read-only file, but somebody has made it read-only on purpose.
+        """
         for path in (self._target, os.path.dirname(self._target)):
             while not os.path.lexists(path):
                 path = os.path.dirname(path)
@@ -211,12 +243,12 @@ class Configuration:
                 raise CheckoutError(f"cannot write {path}: it is read-only. Make it writable; nothing was changed")
 
     def _write(self, before: str | None, after: str | None) -> None:
-        """Replace the content, where None is no file."""
+        """Replace the text ``before`` by ``after``, and keep a backup. None stands for a missing file."""
         if self._read() != before:
             raise CheckoutError(f"{self.path} was changed by somebody else just now. Try again")
         if before:
-            kept = digests.of("sha256", before.encode()).hex()[:8]
-            self.copy = f"{os.path.dirname(self._record)}/{kept}-{os.path.basename(self._target)}"
+            text_digest = digests.of("sha256", before.encode()).hex()[:8]
+            self.copy = f"{os.path.dirname(self._record)}/{text_digest}-{os.path.basename(self._target)}"
             files.write(self.copy, before.encode(), 0o600)
         if after is not None:
             mode = _MODE if before is None else os.stat(self._target).st_mode & 0o7777
@@ -224,12 +256,15 @@ class Configuration:
         elif before is not None:
             os.unlink(self._target)
 
-    def _remember(self, made: Mapping[str, Any]) -> None:
-        RECORD.write(self._record, {**made, "file": os.fsencode(self._target).decode("utf-8", "replace")})
+    def _remember(self, record: Mapping[str, Any]) -> None:
+        RECORD.write(self._record, {**record, "file": os.fsencode(self._target).decode("utf-8", "replace")})
 
 
 class Script:
-    """The plugin for ``harness``, which is a file of its own. Same methods as `JsonHooks`."""
+    """Our plugin for an agent that loads a script instead of JSON entries. The whole file is ours.
+
+    It has the same methods as `JsonHooks`.
+    """
 
     def __init__(self, harness: str) -> None:
         self._harness = harness
@@ -240,13 +275,16 @@ class Script:
         return self._wanted
 
     def state(self, text: str) -> str:
-        text = text.removeprefix("\ufeff").replace("\r\n", "\n")  # as an editor or Git's autocrlf may leave it
+        # An editor or Git's autocrlf may have added a byte order mark or changed the line endings.
+        text = text.removeprefix("\ufeff").replace("\r\n", "\n")
         if text.strip() and not text.startswith(SCRIPT_START):
             raise CheckoutError("it is not ours")
         # An upgrade tries each agent on each recorded file, and must not replace one agent's plugin with another's.
         if text.strip() and not re.search(rf"\b{self._harness}\b", text):
             raise CheckoutError("it is our plugin for another coding agent")
-        return "installed" if text == self._wanted else "outdated" if text.strip() else "missing"
+        if text == self._wanted:
+            return "installed"
+        return "outdated" if text.strip() else "missing"
 
     def put(self, _text: str) -> str:
         return self._wanted

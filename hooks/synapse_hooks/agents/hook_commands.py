@@ -1,4 +1,4 @@
-"""The commands by which coding agents start our hook, and the entries that hold them."""
+"""Build the shell commands by which coding agents start our hook, and the JSON entries that hold those commands."""
 
 from __future__ import annotations
 
@@ -7,12 +7,13 @@ from synapse_git.agents.own_hooks import LAUNCHER
 from synapse_git.client.hook_protocol import WAIT
 
 _FILE = f'"${{XDG_DATA_HOME:-$HOME/.local/share}}/synapse-git/{LAUNCHER}"'
-# The hook that waits for a comment ends with its session or the next turn, which may be after a holiday.
+# One hook waits in the background for a comment from the user, until the session ends or the next prompt arrives. That
+# may be after a holiday, so its timeout is three weeks.
 _WAIT_TIMEOUT_S = 21 * 86_400
 
 
 def entries(program: AgentProgram) -> dict[str, list[Entry]]:
-    """The entries that we want under each event."""
+    """Return the hook entries to install for ``program``, by event."""
     wanted: dict[str, list[Entry]] = {}
     for event, tools in (*program.events.items(), *program.second_entries.items()):
         wanted.setdefault(event, []).append(program.entry(event, command(program.name, event), tools))
@@ -24,5 +25,5 @@ def entries(program: AgentProgram) -> dict[str, list[Entry]]:
 
 
 def command(name: str, event: str) -> str:
-    """What an agent hands to its shell."""
+    """Return the shell command that the agent ``name`` runs at ``event``. It does nothing if our script is missing."""
     return f"[ ! -x {_FILE} ] || exec {_FILE} {name} {event}"

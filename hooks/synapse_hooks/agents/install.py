@@ -1,4 +1,8 @@
-"""Have coding agents ask the hub: install and uninstall their hooks, see how they stand, and make a plugin of them."""
+"""Install, uninstall and inspect the hooks by which coding agents consult synapse-git.
+
+Start reading at `run_verb`. The end of the file packages the hooks as a plugin for Claude Code. The "launcher" is the
+script that the hooks start. A "record" notes a configuration file that we have changed.
+"""
 
 from __future__ import annotations
 
@@ -30,24 +34,35 @@ from synapse_hooks.agents.configuration import (
 CHECKOUT, PROJECT, USER = "checkout", "project", "user"
 
 _PLUGIN_HOOKS = "hooks/hooks.json"
-_THERE = ("installed", "outdated")
-_KNOWN = ("ls-files", "check-ignore")  # tell of files that Git tracks or passes over already
+_PRESENT_STATES = ("installed", "outdated")
+# These Git commands print a file's name if Git already tracks or ignores the file.
+_TRACKED_OR_IGNORED = ("ls-files", "check-ignore")
 _EXCLUDED = "# synapse-git agents install\n/{}\n"
 
 
 def run_verb(verb: str, names: Sequence[str], scope: str, cwd: str, env: Mapping[str, str]) -> list[dict[str, Any]]:
-    """Install, uninstall, check or print the hooks of the agents ``names``, or of all if it is empty.
+    """Install, uninstall, check or print the hooks of the agents ``names``, or of all agents if it is empty.
 
-    Scopes are ``checkout`` (this one, for its user only), ``project`` (for everybody who works on it, in a file that
-    Git tracks) and ``user`` (all projects of the user).
+    Args:
+        verb: ``install``, ``uninstall``, ``status`` or ``print``.
+        scope: ``checkout`` (this checkout, for this user only), ``project`` (for everybody who works on the project,
+            in a file that Git tracks) or ``user`` (all projects of the user).
 
-    Each has ``name``, ``scope``, ``file``; after ``install`` and ``uninstall`` ``changed`` and ``copy`` (of what the
-    file was, or ''), after the former also ``note`` (what is left to the user); for ``status`` ``state`` (as
-    `Configuration.state` has it, or ``off`` where installed hooks do not run), ``detail``, ``found`` (is it on
-    PATH?) and ``plugin`` (are the hooks those of our plugin, which ``file`` enables?); for ``print`` ``text``.
-    ``install`` gives ``state`` too, which is ``untrusted`` where the hooks lack only the user's trust.
+    Returns:
+        A report for each agent, with ``name``, ``scope`` and ``file``. The other keys depend on the verb:
 
-    Raises: CheckoutError, for a configuration that cannot be read or written, or a project that is none.
+        - ``changed`` (install, uninstall): whether anything was changed.
+        - ``copy`` (install, uninstall): the path of a backup of the file, or ''.
+        - ``note`` (install): what the user still has to do.
+        - ``state`` (install, status): a state of `Configuration.state`, or ``off`` if installed hooks do not run.
+          After ``install`` it is ``untrusted`` if the hooks lack only the user's trust.
+        - ``detail`` (status): an explanation of the state.
+        - ``found`` (status): whether the agent is on PATH.
+        - ``plugin`` (status): whether the hooks come from our plugin. If so, ``file`` enables the plugin.
+        - ``text`` (print): a configuration with our hooks.
+
+    Raises:
+        CheckoutError: if a configuration cannot be read or written, or the scope needs a checkout and there is none.
     """
     try:
         here = checkout.locate(cwd, env)
@@ -55,11 +70,14 @@ def run_verb(verb: str, names: Sequence[str], scope: str, cwd: str, env: Mapping
         if scope != USER:
             raise
         here = None
-    return [_one(verb, name, scope, here, env) for name in names or PROGRAMS]
+    return [_run_for_agent(verb, name, scope, here, env) for name in names or PROGRAMS]
 
 
 def states(root: str, env: Mapping[str, str], names: Sequence[str] = ()) -> set[tuple[str, str]]:
-    """Each agent, or each of ``names``, with the state of its hooks in the checkout's and in the user's settings."""
+    """Return pairs of an agent's name and the state of its hooks, in the checkout's and in the user's settings.
+
+    If ``names`` is empty, all agents are included.
+    """
     git_dir = checkout.at(root)
     here = Directories(root, git_dir, os.path.realpath(checkout.shared(git_dir)))
     found = set()
@@ -74,10 +92,10 @@ def states(root: str, env: Mapping[str, str], names: Sequence[str] = ()) -> set[
 
 
 def uninstall_everywhere(roots: Sequence[str], env: Mapping[str, str]) -> tuple[list[dict[str, Any]], list[str]]:
-    """Take our hooks out of the user's settings, of those of the checkouts at ``roots``, and of all that we recorded.
+    """Remove our hooks from the user's settings, from the checkouts at ``roots``, and from all recorded files.
 
-    A file that Git tracks is the project's, and stays. Returns the files that changed, as `run_verb` does, and the
-    errors.
+    A file that Git tracks belongs to the project, and is left alone. Return reports on the changed files, like those of
+    `run_verb`, and the error messages.
     """
     reports, errors = [], []
     for root, scope in [("/", USER), *((root, CHECKOUT) for root in dict.fromkeys([*roots, *_recorded_roots(env)]))]:
@@ -89,7 +107,8 @@ def uninstall_everywhere(roots: Sequence[str], env: Mapping[str, str]) -> tuple[
                     reports += run_verb("uninstall", [name], scope, root, env)
             except CheckoutError as error:
                 errors.append(str(error))
-    for path in _recorded_files(env):  # variables that are no longer set may have led there
+    # An environment variable that is no longer set may have led to a file elsewhere.
+    for path in _recorded_files(env):
         try:
             reports += _uninstall_recorded(path, env)
         except CheckoutError as error:
@@ -98,12 +117,15 @@ def uninstall_everywhere(roots: Sequence[str], env: Mapping[str, str]) -> tuple[
 
 
 def _uninstall_recorded(path: str, env: Mapping[str, str]) -> list[dict[str, Any]]:
-    """A record does not say whose settings the file holds, so the hooks in it decide. Raises: CheckoutError."""
+    """Remove our hooks from a file that a record names. Raises: CheckoutError.
+
+    The record does not say which agent the file belongs to, so every agent is tried.
+    """
     if _is_projects_own(path):
         return []
     configurations = {name: Configuration(name, path, env) for name in PROGRAMS}
     states = {name: configuration.state() for name, configuration in configurations.items()}
-    names = [name for name, (state, _) in states.items() if state in _THERE]
+    names = [name for name, (state, _) in states.items() if state in _PRESENT_STATES]
     if not names:
         # Any agent with a JSON file can tell whether the file is broken.
         reader = next(name for name, program in PROGRAMS.items() if not program.script)
@@ -121,14 +143,14 @@ def _uninstall_recorded(path: str, env: Mapping[str, str]) -> list[dict[str, Any
 
 
 def _is_projects_own(path: str) -> bool:
-    """Is it an agent's configuration in a project, and tracked there?"""
+    """Return true if ``path`` is an agent's configuration file in a project, and Git tracks it."""
     root = next(layout.projects_around(os.path.dirname(path)), "")
     names = {name for agent in PROGRAMS.values() for name in (agent.project, agent.untracked)}
     return bool(root) and os.path.exists(path) and os.path.relpath(path, root) in names and _is_tracked(path)
 
 
 def leaves_plugin(env: Mapping[str, str]) -> bool:
-    """May Claude Code have our plugin? Only Claude Code can remove that."""
+    """Return true if Claude Code may have our plugin installed. Only Claude Code itself can remove the plugin."""
     return os.path.isdir(f"{folder(env)}/claude-plugin") or bool(agent_settings.enables_plugin(claude.PROGRAM, "", env))
 
 
@@ -138,7 +160,7 @@ def _recorded_files(env: Mapping[str, str]) -> list[str]:
 
 
 def _recorded_roots(env: Mapping[str, str]) -> list[str]:
-    """The checkouts in which `agents install` has changed a file."""
+    """Return the checkouts in which `agents install` has changed a file."""
     paths = filter(os.path.exists, _recorded_files(env))
     return [root for path in paths if (root := next(layout.projects_around(os.path.dirname(path)), ""))]
 
@@ -149,7 +171,7 @@ def _is_tracked(path: str) -> bool:
 
 
 def _names_our_hook(path: str) -> bool:
-    """May a file that we cannot understand hold a hook of ours? Each one starts the launcher."""
+    """Return true if a file that we cannot parse may hold one of our hooks. Each of them mentions the launcher."""
     try:
         return f"synapse-git/{LAUNCHER}".encode() in files.read(path, RECORD.max_bytes)
     except OSError:
@@ -164,41 +186,55 @@ def is_on_path(name: str, env: Mapping[str, str]) -> bool:
 
 
 def is_present(name: str, env: Mapping[str, str]) -> bool:
-    """Is it on this machine? One that runs inside an editor has settings, but no program on PATH."""
+    """Return true if the agent is on this machine.
+
+    An agent that runs inside an editor has a settings directory, but no program on PATH.
+    """
     return is_on_path(name, env) or os.path.isdir(PROGRAMS[name].directory(env))
 
 
-def _one(verb: str, name: str, scope: str, here: Directories | None, env: Mapping[str, str]) -> dict[str, Any]:
+def _run_for_agent(
+    verb: str, name: str, scope: str, here: Directories | None, env: Mapping[str, str]
+) -> dict[str, Any]:
+    """Carry out ``verb`` for the agent ``name``, and return its report for `run_verb`."""
     path = _file(name, scope, here, env)
-    about = {"name": name, "scope": scope, "file": path}
+    report = {"name": name, "scope": scope, "file": path}
     if verb == "print":
-        return about | {"text": fitting_content(name, env).text()}
+        return report | {"text": fitting_content(name, env).text()}
     configuration = Configuration(name, path, env)
     if verb == "uninstall":
         changed = configuration.uninstall()
         if here and scope != USER:
             _exclude(here, path, excluded=False)
-        return about | {"changed": changed, "copy": configuration.copy}
+        return report | {"changed": changed, "copy": configuration.copy}
     changed = verb == "install" and configuration.install()
     root = here.root if here else ""
-    state, detail, enabling = _state(name, scope, configuration, root, env)
-    about["file"] = enabling or path
+    state, detail, enabling_file = _state(name, scope, configuration, root, env)
+    report["file"] = enabling_file or path
     if verb == "status":
-        return about | {"state": state, "detail": detail, "found": is_on_path(name, env), "plugin": bool(enabling)}
+        return report | {
+            "state": state,
+            "detail": detail,
+            "found": is_on_path(name, env),
+            "plugin": bool(enabling_file),
+        }
     if here and scope != USER and changed:
         _exclude(here, path, excluded=scope == CHECKOUT)
     is_untrusted = state == "off" and agent_settings.lacks_only_trust(PROGRAMS[name], path, root, env)
-    about["state"] = "untrusted" if is_untrusted else state
+    report["state"] = "untrusted" if is_untrusted else state
     notes = [detail, PROGRAMS[name].note]
     if scope != USER:
         notes.append(PROGRAMS[name].project_note)
-    return about | {"changed": changed, "copy": configuration.copy, "note": "\n  ".join(filter(None, notes))}
+    return report | {"changed": changed, "copy": configuration.copy, "note": "\n  ".join(filter(None, notes))}
 
 
 def _state(
     name: str, scope: str, configuration: Configuration, root: str, env: Mapping[str, str]
 ) -> tuple[str, str, str]:
-    """The state of an agent's hooks, what is amiss, and the file that enables our plugin if the hooks are its."""
+    """Return the state of an agent's hooks, an explanation, and the settings file that enables our plugin.
+
+    That file is '' unless the hooks come from the plugin.
+    """
     state, detail = configuration.state()
     enabling = _enabling_plugin(PROGRAMS[name], scope, root, env) if state == "missing" else ""
     if enabling:
@@ -212,7 +248,7 @@ def _state(
 
 
 def _enabling_plugin(program: AgentProgram, scope: str, root: str, env: Mapping[str, str]) -> str:
-    """The file of ``scope`` that enables our plugin; '' if none does, or the plugin was never made."""
+    """Return the file of ``scope`` that enables our plugin. Return '' if none does, or the plugin was never made."""
     if not program.takes_plugin or not os.path.isdir(f"{folder(env)}/claude-plugin"):
         return ""
     file = agent_settings.enables_plugin(program, root, env)
@@ -221,20 +257,29 @@ def _enabling_plugin(program: AgentProgram, scope: str, root: str, env: Mapping[
 
 
 def _file(name: str, scope: str, here: Directories | None, env: Mapping[str, str]) -> str:
+    """Return the path of the agent's hooks file for ``scope``."""
     agent = PROGRAMS[name]
     if not here or scope == USER:
         return agent.users(env)
     tracked, untracked = f"{here.root}/{agent.project}", f"{here.root}/{agent.untracked}"
     if scope == PROJECT or not agent.untracked:
         return tracked
-    # Claude Code reads what lies in the main checkout in all worktrees. What everybody has already is enough, too.
-    shared = f"{os.path.dirname(here.common_dir)}/{agent.untracked}"
-    there = (path for path in (untracked, shared, tracked) if Configuration(name, path, env).state()[0] in _THERE)
-    return next(there, untracked)
+    # Prefer a file that already has our hooks. Claude Code reads the main checkout's untracked file in every worktree.
+    # Hooks in the project's tracked file are enough too.
+    in_main_checkout = f"{os.path.dirname(here.common_dir)}/{agent.untracked}"
+    with_our_hooks = (
+        path
+        for path in (untracked, in_main_checkout, tracked)
+        if Configuration(name, path, env).state()[0] in _PRESENT_STATES
+    )
+    return next(with_our_hooks, untracked)
 
 
 def _exclude(here: Directories, path: str, *, excluded: bool) -> None:
-    """Have Git pass over a file that it does not know, since only this user has it; or not any more."""
+    """Add the file ``path`` to .git/info/exclude, or remove our entry for it if ``excluded`` is false.
+
+    This hides a file that only this user has. A file that Git already tracks or ignores is not added.
+    """
     root = here.root if repo_paths.covers(here.root, path) else os.path.dirname(here.common_dir)
     name, excludes = os.path.relpath(path, root), f"{here.common_dir}/info/exclude"
     entry = _EXCLUDED.format(name)
@@ -245,10 +290,11 @@ def _exclude(here: Directories, path: str, *, excluded: bool) -> None:
         text = ""
     if not excluded:
         after = text.replace(entry, "")
-    elif any(git.output(root, asked, "--", name, ok=(0, 1)) for asked in _KNOWN):
+    elif any(git.output(root, git_command, "--", name, ok=(0, 1)) for git_command in _TRACKED_OR_IGNORED):
         return
     else:
-        after = text + "\n" * (bool(text) and not text.endswith("\n")) + entry
+        line_break = "\n" if text and not text.endswith("\n") else ""
+        after = text + line_break + entry
     if after != text:
         os.makedirs(os.path.dirname(excludes), exist_ok=True)
         files.write(excludes, after.encode("utf-8", "surrogateescape"), 0o644)
@@ -276,14 +322,15 @@ description: How to work in a Git checkout that other agents and people use at t
 
 
 def plugin_hooks(env: Mapping[str, str]) -> str:
-    """The path of the file that lists the plugin's hooks."""
+    """Return the path of the file that lists the plugin's hooks."""
     return f"{folder(env)}/claude-plugin/{_PLUGIN_HOOKS}"
 
 
 def plugin_path(env: Mapping[str, str]) -> str:
-    """Bring a plugin for Claude Code with our hooks up to date; its folder. Raises: OSError, CheckoutError.
+    """Write or update a Claude Code plugin with our hooks, and return its folder. Raises: OSError, CheckoutError.
 
-    That is a marketplace as well, whose one entry is the command that makes it: so it is always that of the program.
+    The folder is also a plugin marketplace. Its only entry gets the plugin by running the command that calls this
+    function, so the plugin always matches the installed synapse-git.
     """
     install_launcher(env)
     top = f"{folder(env)}/claude-plugin"

@@ -1,6 +1,7 @@
-"""Our entries among the hooks that a JSON configuration lists by event. Comments and trailing commas may be in it.
+"""Add, find and remove our hook entries in a coding agent's JSON configuration, which lists hooks by event.
 
-Nothing is ever written back from what is read here: text is inserted into text, and cut out of it.
+The file belongs to the user, and may have comments and trailing commas. To keep its formatting, this module never
+serialises the parsed file again. It only inserts text and cuts text out. Start reading at `JsonHooks`.
 """
 
 from __future__ import annotations
@@ -19,14 +20,16 @@ from synapse_hooks.agents import hook_commands
 
 HOOKS = "hooks"
 _STRING = r'"(?:\\.|[^"\\])*"'
+# These two patterns also match whole strings, so that a `//` or a comma inside a string is skipped. See `_blanked`.
 _COMMENT = re.compile(rf"{_STRING}|//[^\r\n]*|/\*.*?\*/|\ufeff", re.DOTALL)
 _LAST_COMMA = re.compile(rf"{_STRING}|,(?=\s*[}}\]])", re.DOTALL)
 _BLANK = re.compile(r"\s*")
 
 
 class JsonHooks:
-    """What ``harness`` wants in its configuration. Every method takes the text of one and raises CheckoutError for
-    one that cannot be understood. ``left_out``: events that get no entry.
+    """The hook entries that the coding agent ``harness`` should have. The events in ``left_out`` get no entry.
+
+    A method that takes the text of a configuration raises CheckoutError if it cannot understand that text.
     """
 
     def __init__(self, harness: str, left_out: Collection[str] = ()) -> None:
@@ -38,36 +41,41 @@ class JsonHooks:
             del self._wanted[event]
 
     def text(self) -> str:
-        """A configuration that says nothing else."""
+        """Return a configuration that has only our hooks."""
         return json.dumps({**self._root_members, HOOKS: self._wanted}, ensure_ascii=False, indent=2) + "\n"
 
     def state(self, text: str) -> str:
-        """``installed``, ``outdated`` or ``missing``."""
+        """Return ``installed``, ``outdated`` or ``missing`` for our entries in ``text``."""
         listed = self._listed(text)
-        found = {event: mine for event, entries in listed.items() if (mine := [*filter(self.owns, entries)])}
-        return "missing" if not found else "installed" if found == self._wanted else "outdated"
+        ours_by_event = {event: ours for event, entries in listed.items() if (ours := [*filter(self.owns, entries)])}
+        if not ours_by_event:
+            return "missing"
+        return "installed" if ours_by_event == self._wanted else "outdated"
 
     def only_lacks(self, text: str) -> bool:
-        """Can it be brought up to date by adding entries, so that each one keeps its text and its position?"""
+        """Return true if ``text`` can be updated just by adding entries, so that no entry changes or moves."""
         for event, entries in self._listed(text).items():
-            mine = [*filter(self.owns, entries)]
-            if mine != self._wanted.get(event, [])[: len(mine)]:
+            ours = [*filter(self.owns, entries)]
+            if ours != self._wanted.get(event, [])[: len(ours)]:
                 return False
         return True
 
     def put(self, text: str) -> str:
-        """``text`` with all that is wanted behind what is there. Any entries of ours must be such that `only_lacks`."""
+        """Return ``text`` with our missing entries appended.
+
+        If ``text`` already has entries of ours, `only_lacks` must be true for it.
+        """
         listed = self._listed(text)
         if _is_empty(text):
             # A lone byte order mark is dropped: most agents would ignore the file for it.
             kept = text.removeprefix("\ufeff").rstrip()
             newline = _newline(text)
             return (kept + newline if kept else "") + self.text().replace("\n", newline)
-        found = read(text)
+        document = read(text)
         for key, value in self._root_members.items():
-            if key not in found:
+            if key not in document:
                 text = _append(text, [], key, value)
-        if HOOKS not in found:
+        if HOOKS not in document:
             return _append(text, [], HOOKS, self._wanted)
         for event, entries in self._wanted.items():
             if event in listed:
@@ -79,41 +87,45 @@ class JsonHooks:
         return text
 
     def cut(self, text: str) -> str:
-        """``text`` without our entries."""
-        while mine := self._first(self._listed(text)):
-            text = _cut(text, mine)
+        """Return ``text`` without our entries."""
+        while path := self._next_to_remove(self._listed(text)):
+            text = _cut(text, path)
         return text
 
     def take(self, text: str) -> str:
-        """As `cut`, but '' if no setting or comment is left."""
+        """Return ``text`` without our entries, or '' if no setting or comment would be left."""
         text = self.cut(text)
         has_settings = not _is_empty(text) and read(text).keys() - {*self._root_members, *self._stamps}
         return text if has_settings or _comments(text) else ""
 
-    def _first(self, listed: dict[str, list[Any]]) -> list[str | int]:
-        """Where to find what is to be taken out next: an entry of ours, or what holds nothing else."""
+    def _next_to_remove(self, listed: dict[str, list[Any]]) -> list[str | int]:
+        """Return the keys and indexes that lead to the next thing to remove, or an empty list if nothing is left.
+
+        That is one of our entries, or a whole list or object that holds only our entries.
+        """
         for event, entries in listed.items():
-            mine = [number for number, entry in enumerate(entries) if self.owns(entry)]
-            if mine and len(mine) < len(entries):
-                return [HOOKS, event, mine[0]]
-            if mine:
+            our_indexes = [number for number, entry in enumerate(entries) if self.owns(entry)]
+            if our_indexes and len(our_indexes) < len(entries):
+                return [HOOKS, event, our_indexes[0]]
+            if our_indexes:
                 return [HOOKS, event] if len(listed) > 1 else [HOOKS]
         return []
 
     def owns(self, entry: Any) -> bool:
-        """Is this an entry of ours, of whatever version?"""
+        """Return true if ``entry`` is one of our hooks, from any release."""
         return own_hooks.is_our_entry(entry, self._harness)
 
     def _listed(self, text: str) -> dict[str, Any]:
+        """Parse ``text``, and return all of its hook entries by event."""
         try:
-            found = {} if _is_empty(text) else read(text)
+            document = {} if _is_empty(text) else read(text)
         except RecursionError:
             raise CheckoutError("it is nested too deeply") from None
         except json.JSONDecodeError as error:
             raise CheckoutError(f"not JSON, line {error.lineno}: {error.msg}") from None
-        listed = found.get(HOOKS, {}) if isinstance(found, dict) else None
+        listed = document.get(HOOKS, {}) if isinstance(document, dict) else None
         if not isinstance(listed, dict):
-            raise CheckoutError(f"{HOOKS if isinstance(found, dict) else 'what it holds'} is not an object")
+            raise CheckoutError(f"{HOOKS if isinstance(document, dict) else 'what it holds'} is not an object")
         for event in self._wanted.keys() & listed.keys():
             if not isinstance(listed[event], list):
                 raise CheckoutError(f"{HOOKS}.{event} is not a list")
@@ -121,12 +133,12 @@ class JsonHooks:
 
 
 def read(text: str) -> Any:
-    """The value that ``text`` holds. Raises: JSONDecodeError."""
+    """Parse JSON that may have comments, trailing commas and a byte order mark. Raises: JSONDecodeError."""
     return json.loads(_plain(text))
 
 
 def extensions(text: str) -> list[str]:
-    """What ``text`` has that a strict JSON parser rejects, in words."""
+    """Name the things in ``text`` that a strict JSON parser rejects, such as "comments"."""
     uncommented = _COMMENT.sub(_blanked, text)
     found = {
         BYTE_ORDER_MARK: text.startswith("\ufeff"),
@@ -137,7 +149,7 @@ def extensions(text: str) -> list[str]:
 
 
 def _is_empty(text: str) -> bool:
-    """Does it hold no value, only blanks, comments and a byte order mark?"""
+    """Return true if ``text`` has nothing but whitespace, comments and a byte order mark."""
     return not _plain(text).strip()
 
 
@@ -150,7 +162,12 @@ def _newline(text: str) -> str:
 
 
 class _Part(NamedTuple):
-    """A member of an object or an item of a list at ``text[begin:end]``; its value starts at ``start``."""
+    """A member of an object or an item of a list, found at ``text[begin:end]``.
+
+    Attributes:
+        key: the member's name, or the item's index.
+        start: where the value starts. For a member, that is after its name.
+    """
 
     key: str | int
     begin: int
@@ -160,34 +177,37 @@ class _Part(NamedTuple):
 
 @lru_cache(maxsize=4)  # one check of a file needs it several times
 def _plain(text: str) -> str:
-    """``text`` with blanks in the place of whatever is no JSON."""
+    """Replace comments, trailing commas and a byte order mark by spaces. All offsets stay the same."""
     return _LAST_COMMA.sub(_blanked, _COMMENT.sub(_blanked, text))
 
 
 def _blanked(found: re.Match[str]) -> str:
+    """Return a matched JSON string unchanged. Turn any other match into spaces, but keep its line breaks."""
     return found[0] if found[0][0] == '"' else re.sub(r"[^\r\n]", " ", found[0])
 
 
 def _find(plain: str, path: Sequence[str | int]) -> tuple[int, list[_Part]]:
-    """Where the object or list at ``path`` starts, and its parts."""
+    """Return the offset of the object or list at ``path``, and its members or items."""
     at = _after_blank(plain, 0)
     parts = _parts(plain, at)
     for key in path:
-        at = next(part.start for part in reversed(parts) if part.key == key)  # of several the last one counts
+        # If a key occurs twice, the last one counts.
+        at = next(part.start for part in reversed(parts) if part.key == key)
         parts = _parts(plain, at)
     return at, parts
 
 
 def _parts(plain: str, at: int) -> list[_Part]:
-    value = json.JSONDecoder().raw_decode
+    """Return the members or items of the object or list that starts at the offset ``at``."""
+    decode = json.JSONDecoder().raw_decode
     parts: list[_Part] = []
-    named, at = plain[at] == "{", _after_blank(plain, at + 1)
+    is_object, at = plain[at] == "{", _after_blank(plain, at + 1)
     while plain[at] not in "}]":
         begin, key = at, len(parts)
-        if named:
-            key, at = value(plain, at)
+        if is_object:
+            key, at = decode(plain, at)
             at = _after_blank(plain, _after_blank(plain, at) + 1)
-        parts.append(_Part(key, begin, at, value(plain, at)[1]))
+        parts.append(_Part(key, begin, at, decode(plain, at)[1]))
         at = _after_blank(plain, parts[-1].end)
         if plain[at] == ",":
             at = _after_blank(plain, at + 1)
@@ -200,27 +220,28 @@ def _after_blank(plain: str, at: int) -> int:
 
 
 def _append(text: str, path: Sequence[str], key: str, value: Any) -> str:
-    """Make ``value`` the last part of what is at ``path``; ``key`` '' for a list. It is indented as the rest is."""
+    """Append ``value`` to the object or list at ``path``, indented like the rest. For a list, ``key`` is ''."""
     start, parts = _find(_plain(text), path)
     at, comma = (parts[-1].end, ",") if parts else (start + 1, "")
     name = f"{json.dumps(key, ensure_ascii=False)}: " if key else ""
     if parts and "\n" not in text[start:at]:
         return f"{text[:at]}, {name}{json.dumps(value, ensure_ascii=False)}{text[at:]}"
     newline = _newline(text)
-    if remark := re.match(r"[ \t]*//[^\r\n]*", text[at:]):  # it stays on the line that it is about
-        comma += remark[0]
-        text = text[:at] + text[at + remark.end() :]
+    # A comment after the previous part stays on that part's line.
+    if line_comment := re.match(r"[ \t]*//[^\r\n]*", text[at:]):
+        comma += line_comment[0]
+        text = text[:at] + text[at + line_comment.end() :]
     indented = re.search(r"\n([ \t]+)\S", text)
-    unit = indented[1] if indented else "  "
+    indent_step = indented[1] if indented else "  "
     line = text[text.rfind("\n", 0, start) + 1 :]
-    outer = newline + line[: len(line) - len(line.lstrip(" \t"))]
-    pretty = json.dumps(value, ensure_ascii=False, indent=unit).replace("\n", outer + unit)
-    end = "" if parts or re.match(r"[ \t]*\r?\n", text[at:]) else outer
-    return f"{text[:at]}{comma}{outer}{unit}{name}{pretty}{end}{text[at:]}"
+    outer_line_start = newline + line[: len(line) - len(line.lstrip(" \t"))]
+    pretty = json.dumps(value, ensure_ascii=False, indent=indent_step).replace("\n", outer_line_start + indent_step)
+    end = "" if parts or re.match(r"[ \t]*\r?\n", text[at:]) else outer_line_start
+    return f"{text[:at]}{comma}{outer_line_start}{indent_step}{name}{pretty}{end}{text[at:]}"
 
 
 def _cut(text: str, path: Sequence[str | int]) -> str:
-    """``text`` without what is at ``path``, the blanks before it, and its comma. Comments inside it stay."""
+    """Remove the part at ``path``, the whitespace before it, and its comma. Comments inside the part are kept."""
     plain = _plain(text)
     _, parts = _find(plain, path[:-1])
     number = next(number for number, part in reversed([*enumerate(parts)]) if part.key == path[-1])
@@ -236,6 +257,7 @@ def _cut(text: str, path: Sequence[str | int]) -> str:
     indent = text[begin : part.begin].rpartition("\n")[2]
     for comment in _comments(text[part.begin : part.end]):
         before += newline + indent + comment
+    # If `before` ends in a `//` comment, that comment would swallow the first line of `after`.
     ends_in_comment = not _plain(before + "x").endswith("x")
     if ends_in_comment and not re.match(r"[ \t]*[\r\n]", after):
         before += newline

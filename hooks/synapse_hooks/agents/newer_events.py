@@ -15,14 +15,15 @@ _TIMEOUT_S = 5.0
 
 
 def unknown_to(program: AgentProgram, env: Mapping[str, str]) -> frozenset[str]:
-    """Ask the agent's program for its version, and select those of its `newer_events` that came later.
+    """Ask the agent's program for its version, and return the hook events that were added after that version.
 
-    If no program tells a version, all events count as known: an editor's own copy is not on PATH, and updates itself.
+    If no version can be found, assume that the agent knows all events. An editor's built-in copy of an agent is not on
+    PATH, and updates itself.
     """
     if not program.newer_events:
         return frozenset()
     home = hub_process.home(env)
-    # A hub that runs as a service lacks the folder into which agents install themselves.
+    # Agents install themselves into ~/.local/bin, which is not on PATH when our server runs as a service.
     search_path = f"{trusted_programs.search_path(env)}:{home}/.local/bin"
     executable = trusted_programs.find(program.name, {"PATH": search_path})
     version = _version(executable, search_path, home) if executable else None

@@ -1,7 +1,10 @@
-"""The include in a repository's configuration that leads Git to hooks in the user's data directory.
+"""Manage the ``[include]`` in a repository's Git configuration that leads to hooks in the user's data directory.
 
-It names either the file of the repository's `stand_ins`, which sets ``core.hooksPath``, or that of the ``configured``
-hooks, which Git 2.54 and newer runs wherever ``core.hooksPath`` leads. Global and system files are never written.
+The included file is one of two kinds. The file of the repository's `stand_ins` sets ``core.hooksPath`` to a directory
+of our hooks. The other file declares the "configured" hooks in ``[hook]`` sections. Git 2.54 and newer runs such hooks
+whatever ``core.hooksPath`` says. Git's global and system configuration files are never written.
+
+A repository may be shared between a host and a container. Each is a "side" with its own installation and include.
 """
 
 from __future__ import annotations
@@ -17,86 +20,96 @@ from synapse_git.repo import git
 from synapse_hooks.git import hook_files
 
 KEY = "core.hooksPath"
-_SINCE = (2, 54)
+_CONFIGURED_HOOKS_SINCE = (2, 54)
 _ROOTS_HOME = "/root/"
 _CONTAINER_MARKS = ("/.dockerenv", "/run/.containerenv")
 _NOTE = b"# synapse-git 1: its guard. `synapse-git uninstall` takes these lines out."
-# Said of a block that had to end the line before it first.
+# Added to the note if the file did not end with a newline and we had to add one. Uninstalling then removes it too.
 _JOINED = b" (And the end of the line before.)"
+# One of our includes. The groups: a newline before it, the note's line, `_JOINED`, the heading, and the `path` line.
 _BLOCK = re.compile(
     rb"(\n?)(" + re.escape(_NOTE) + rb"(" + re.escape(_JOINED) + rb")?\n)(\[include.*\]\n)(\tpath = [^\n]*\n)"
 )
-# The next thing that Git would read in the section: anything but blank lines, comments and the end.
-_MORE = re.compile(rb"(?:[ \t]*(?:[#;][^\n]*)?\n)*[ \t]*[^\[\s#;]")
+# Matches if the section has another setting, perhaps after blank lines and comments.
+_ANOTHER_SETTING = re.compile(rb"(?:[ \t]*(?:[#;][^\n]*)?\n)*[ \t]*[^\[\s#;]")
 
 
 def configured_directory(env: Mapping[str, str]) -> str:
-    """The hooks that Git's configuration names. They ask, and run nothing else."""
+    """Return the directory of the hooks that Git's configuration names. They run our check, and no other hook."""
     return hub_process.data_dir(env) + "/configured"
 
 
 def configured_config(env: Mapping[str, str]) -> str:
-    """The file to include where ``core.hooksPath`` is not set."""
+    """Return the file that a repository includes if ``core.hooksPath`` is not set."""
     return hub_process.data_dir(env) + "/configured.gitconfig"
 
 
 def git_reads_hooks(env: Mapping[str, str]) -> bool:
-    """Does the Git that is found here look for hooks in its configuration?"""
-    said = git.run(["version"], git.scrubbed(env)).decode("ascii", "replace")
-    numbers = said.removeprefix("git version ").split(".")[:2]
-    return len(numbers) == 2 and all(map(str.isdigit, numbers)) and tuple(map(int, numbers)) >= _SINCE
+    """Return true if the Git on this PATH is new enough to run hooks that its configuration names."""
+    printed = git.run(["version"], git.scrubbed(env)).decode("ascii", "replace")
+    numbers = printed.removeprefix("git version ").split(".")[:2]
+    return len(numbers) == 2 and all(map(str.isdigit, numbers)) and tuple(map(int, numbers)) >= _CONFIGURED_HOOKS_SINCE
 
 
 def write_configured(env: Mapping[str, str]) -> list[str]:
-    """Make the hooks that Git's configuration names, and the file to include; what was written.
+    """Write the configured hooks and the file that declares them. Return the names of those that changed.
 
-    Raises: CheckoutError, where they cannot be written.
+    Raises: CheckoutError, if they cannot be written.
     """
-    here = configured_directory(env)
-    # The shell that Git may start for it must not stand between: the hook asks for its parent.
+    directory = configured_directory(env)
+    # Git may run the command through a shell. `exec` replaces that shell, because the hook takes its parent for Git.
     settings = b"".join(
         b'[hook "synapse-git-%s"]\n\tevent = %s\n\tcommand = %s\n'
-        % (name.encode(), name.encode(), value(b'exec %s "$@"' % hook_files.quoted(f"{here}/{name}")))
+        % (name.encode(), name.encode(), value(b'exec %s "$@"' % hook_files.quoted(f"{directory}/{name}")))
         for name in hook_files.DECISIVE
     )
     text, config = hook_files.text(env), configured_config(env)
     try:
-        os.makedirs(here, mode=0o755, exist_ok=True)
-        names = [name for name in hook_files.DECISIVE if files.write(f"{here}/{name}", text, 0o755)]
+        os.makedirs(directory, mode=0o755, exist_ok=True)
+        names = [name for name in hook_files.DECISIVE if files.write(f"{directory}/{name}", text, 0o755)]
         return names + ([config] if files.write(config, settings, 0o644) else [])
     except OSError as error:
-        raise CheckoutError(f"cannot write {error.filename or here}: {error.strerror}") from error
+        raise CheckoutError(f"cannot write {error.filename or directory}: {error.strerror}") from error
 
 
 def leading_to(directory: str, env: Mapping[str, str]) -> bytes:
-    """The text of a configuration file that has Git run the hooks in ``directory``, and the configured ones."""
+    """Return a configuration file that makes Git run the hooks in ``directory``, and also the configured hooks."""
     hooks_path = b"[core]\n\thooksPath = " + value(os.fsencode(directory)) + b"\n"
     return hooks_path + b"[include]\n" + _line(configured_config(env))
 
 
 def switch_on(path: str, included: str, keep: Sequence[str] = ()) -> bool:
-    """Have the config file ``path`` end with an include of the file ``included``; was that a change?
+    """Make the configuration file ``path`` end with an include of ``included``. Return true if the file changed.
 
-    It replaces our other includes there, except those of the files ``keep``.
+    Our other includes are removed, except those of the files in ``keep``.
     """
     section = _heading(path, included) + _line(included)
-    return edit(path, lambda content: _appended(_only(content, keep), section))
+    return edit(path, lambda content: _appended(_with_only_includes(content, keep), section))
 
 
 def switch_off(path: str, keep: Sequence[str] = ()) -> bool:
-    """Take exactly those bytes out of ``path`` that `switch_on` added, but the includes ``keep``; were there any?"""
+    """Remove exactly the bytes that `switch_on` has added to ``path``. Return true if the file changed.
+
+    The includes of the files in ``keep`` stay.
+    """
     if _all_included(path) == list(keep):
         return False
-    return edit(path, lambda content: _only(content, keep))
+    return edit(path, lambda content: _with_only_includes(content, keep))
 
 
 def included(path: str) -> str:
-    """The file that `switch_on` has made ``path`` include, of several that of this side; '' if there is none."""
+    """Return the file that `switch_on` has made ``path`` include, or '' if there is none.
+
+    Of several, prefer the last one whose data directory exists on this side.
+    """
     return max(reversed(_all_included(path)), key=lambda file: os.path.isdir(_data_dir_of(file)), default="")
 
 
 def of_other_sides(path: str, env: Mapping[str, str]) -> list[str]:
-    """The includes of a container or a host that shares the repository. Git skips an include that it cannot find."""
+    """Return the files that ``path`` includes for a container or a host that shares the repository.
+
+    They do no harm here, since Git skips an include that it cannot find.
+    """
     own = hub_process.data_dir(env)
     return [file for file in _all_included(path) if _data_dir_of(file) != own and not os.path.isdir(_data_dir_of(file))]
 
@@ -120,10 +133,10 @@ def _file_of(block: re.Match[bytes]) -> str:
 
 
 def _heading(path: str, included: str) -> bytes:
-    """The section for an include in ``path``. That of a container's root applies only below its mount point.
-
-    The host has a /root too, and every Git command there would fail on an include that it may not look for.
-    """
+    """Return the section heading for an include of ``included`` in the configuration file ``path``."""
+    # Say root installs in a container, so the included file is under /root. The host has a /root too, which its user
+    # may not enter, so every Git command on the host would fail on this include. Limit the include to repositories
+    # below the container's mount point.
     if included.startswith(_ROOTS_HOME) and any(map(os.path.exists, _CONTAINER_MARKS)):
         mount = next(filter(os.path.ismount, layout.upwards(os.path.realpath(path).partition("/.git/")[0])))
         if mount != "/":
@@ -132,9 +145,9 @@ def _heading(path: str, included: str) -> bytes:
     return b"[include]\n"
 
 
-def _only(content: bytes, keep: Sequence[str]) -> bytes:
-    """``content`` with no other includes of ours than ``keep``."""
-    result = _cut(content)
+def _with_only_includes(content: bytes, keep: Sequence[str]) -> bytes:
+    """Return ``content`` without our includes, except those of the files in ``keep``, which move to the end."""
+    result = _without_our_includes(content)
     for block in _BLOCK.finditer(content):
         if _file_of(block) in keep:
             result = _appended(result, block[4] + block[5])
@@ -147,12 +160,12 @@ def _appended(content: bytes, section: bytes) -> bytes:
     return content + _NOTE + b"\n" + section
 
 
-def _cut(content: bytes) -> bytes:
+def _without_our_includes(content: bytes) -> bytes:
     while found := _BLOCK.search(content):
         newline, _, joined, section, _ = found.groups()
         rest = content[found.end() :]
-        # What Git or a person has since put into this section keeps its heading.
-        kept = (b"" if joined else newline) + (section if _MORE.match(rest) else b"")
+        # If Git or the user has since added a setting to our section, keep the section's heading for it.
+        kept = (b"" if joined else newline) + (section if _ANOTHER_SETTING.match(rest) else b"")
         content = content[: found.start()] + kept + rest
     return content
 
@@ -165,16 +178,16 @@ def _line(included: str) -> bytes:
 
 
 def settings(cwd: str, env: Mapping[str, str]) -> list[tuple[str, str]]:
-    """All directories that hold in ``cwd``, weakest first, each with its scope, as ``local``; the last one counts.
+    """Return a (scope, directory) pair for each value of ``core.hooksPath`` in ``cwd``. Git uses the last one.
 
-    Raises: CheckoutError, where Git cannot read its configuration.
+    A scope is a word such as ``local``. Raises: CheckoutError, if Git cannot read its configuration.
     """
     fields = _ask(["-C", cwd, "config", "--show-scope", "--type=path", "-z", "--get-all", KEY], env)
     return list(zip(fields[::2], fields[1::2], strict=True))
 
 
 def in_file(path: str, env: Mapping[str, str]) -> list[str]:
-    """All values that the configuration file ``path`` brings, with what it includes."""
+    """Return all values of ``core.hooksPath`` in the configuration file ``path`` and in the files that it includes."""
     if not os.path.exists(path):
         return []
     return _ask(["config", "--file", path, "--includes", "--type=path", "-z", "--get-all", KEY], env)
@@ -187,18 +200,20 @@ def _ask(arguments: Sequence[str], env: Mapping[str, str]) -> list[str]:
     return [os.fsdecode(field) for field in output.split(b"\0")[:-1]]
 
 
-# ---- change a configuration file the way Git does: locked, whole, its mode kept ----
+# ---- change a configuration file as Git does: lock it, replace it atomically, and keep its mode ----
 
 _PATIENCE_S = 2.0
 _POLL_S = 0.02
 
 
 def edit(path: str, change: Callable[[bytes], bytes]) -> bool:
-    """Replace the content of ``path`` by ``change`` of it; was that a change? A missing file counts as empty.
+    """Replace the content of ``path`` by ``change(content)``, and return true if that differs.
 
-    Raises: CheckoutError, where it cannot be written, or somebody else keeps it locked.
+    A missing file counts as empty. Raises: CheckoutError, if the file cannot be written or somebody else keeps it
+    locked.
     """
-    target = os.path.realpath(path)  # a link stays a link, as under Git
+    # Like Git, write to a symbolic link's target, so that the link is not replaced.
+    target = os.path.realpath(path)
     lock = target + ".lock"
     try:
         descriptor = _locked(lock)
@@ -223,18 +238,18 @@ def edit(path: str, change: Callable[[bytes], bytes]) -> bool:
 
 
 def value(text: bytes) -> bytes:
-    """``text`` as the value of a key."""
+    """Quote ``text`` as a value in a Git configuration file."""
     return b'"' + text.replace(b"\\", b"\\\\").replace(b'"', b'\\"') + b'"'
 
 
 def _locked(path: str) -> int:
-    """Take Git's own lock, the file that is to take the other's place."""
-    patience = time.monotonic() + _PATIENCE_S
+    """Create Git's lock file ``path``, and return its descriptor. The lock file later replaces the locked file."""
+    deadline = time.monotonic() + _PATIENCE_S
     while True:
         try:
             return os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
         except FileExistsError:
-            if time.monotonic() > patience:
+            if time.monotonic() > deadline:
                 raise CheckoutError(f"{path} exists: another git command is at work. If none is, remove it") from None
             time.sleep(_POLL_S)
 

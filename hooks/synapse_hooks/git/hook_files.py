@@ -1,8 +1,12 @@
-"""The files that Git runs: their text, how they stand, and the hooks of others that they run next.
+"""Write, inspect and remove the hook files that Git runs, and keep the hooks that were there before.
 
-What was there keeps its inode and its name, in a directory beside that of the hooks; ours runs it next. There
-``basename $0``, relative links and ways up through ``dirname $0`` are as they were, and links lead to what lies beside
-the hooks. At no instant is there no hook, and a run that was interrupted is completed by the next.
+Say .git/hooks already has the user's ``pre-push``. That file moves to ``.git/hooks.kept-by-synapse-git/pre-push``, and
+our hook runs it after our check. We call it the "kept" hook. It keeps its inode, its name and its depth, so ``basename
+$0``, relative links and ``$(dirname $0)/..`` still work. Symbolic links in its new directory lead to the other files in
+.git/hooks. There is no instant without a hook, and the next installation completes one that was interrupted.
+
+Start reading at `Hook`. The "hub" is our background server, which the hooks ask. A repository may be shared between a
+host and a container. Each is a "side" with its own installation, and one hook file can name several.
 """
 
 from __future__ import annotations
@@ -26,13 +30,13 @@ USUAL: tuple[str, ...] = ("prepare-commit-msg", "commit-msg", "pre-applypatch", 
 """The hooks that ask the hub. Git runs the first one for every commit, merge, pick and revert."""
 
 STRICT = "reference-transaction"
-"""Refuses plumbing as well. Git starts it for every reference that it touches, so it has to be asked for."""
+"""Also checks plumbing commands. Git starts this hook for every ref that it touches, so it is optional."""
 
 FREQUENT: tuple[str, ...] = (STRICT, "post-index-change")
-"""Git starts these again and again, so they stand in for others only where there are some."""
+"""Git starts these very often. Under ``core.hooksPath``, ours only replace them where another tool has such a hook."""
 
 DECISIVE: tuple[str, ...] = ("prepare-commit-msg", "pre-applypatch")
-"""Without any of these there is no guard."""
+"""The essential hooks. If either is missing, the repository counts as unguarded."""
 
 # The first release had these as well.
 _FORMER = ("pre-commit", "pre-merge-commit", "post-commit", "post-merge", "post-checkout", "post-rewrite")
@@ -45,13 +49,13 @@ EVERY: tuple[str, ...] = (
     *("pre-auto-gc", "pre-rebase", "pre-receive", "proc-receive", "push-to-checkout", "sendemail-validate"),
     *("p4-changelist", "p4-post-changelist", "p4-pre-submit", "p4-prepare-changelist"),
 )
-"""All hooks that ``core.hooksPath`` displaces; fsmonitor-watchman is named by a setting of its own."""
+"""All hooks that Git looks for under ``core.hooksPath``. fsmonitor-watchman has a setting of its own."""
 
 _SOURCE = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 _MARK = b"# synapse-git hook "
 _FIRST = _MARK + b"2"
 _BEFORE = b" before "
-_READ = 16384
+_HEAD_BYTES = 16384
 _MAX_BYTES = 16 << 20
 # The last line of our script, and how it ended before release 0.5.0.
 _ENDS = (re.compile(rb"\n# End of synapse-git's hook.*\n"), re.compile(rb'\n\tpush_to_checkout "\$@"\nfi\n'))
@@ -66,15 +70,19 @@ def own_installation(env: Mapping[str, str], release: str = __version__) -> Inst
 def text(
     env: Mapping[str, str], *, kept: str = "", here: str = "", wraps: str = "", sides: Sequence[Installation] = ()
 ) -> bytes:
-    """A hook. ``kept``: the file beside it to run next; ``here``: its directory, for ``core.hooksPath``.
+    """Return the text of a hook, by filling in the template git_hook.sh.
 
-    ``wraps``: another tool's mark, see `Hook._text`. ``sides``: the installations to choose from, by default this one.
+    Args:
+        kept: the hook to run next, relative to the hooks directory.
+        here: the hook's own directory, if ``core.hooksPath`` leads there.
+        wraps: the marker by which another tool recognises its hooks. See `Hook._text`.
+        sides: the installations that the hook chooses from. The default is only this installation.
     """
     with open(_SOURCE + "/git_hook.sh", "rb") as file:
         template = file.read()
     first, *later = sides or [own_installation(env)]
     values = {"kept": kept, "here": here, "wraps": wraps, **first._asdict()}
-    calls = b"".join(map(_call, later))
+    calls = b"".join(map(_also_line, later))
     template = template.replace(b"# ALSO\n", calls, 1)
     variables = "".join(f'\t\t${{{name}+"{name}=${name}"}} \\\n' for name in hook_protocol.VARIABLES)
     template = template.replace(b" VARIABLES ''", b" \\\n%s\t\t''" % variables.encode(), 1)
@@ -86,7 +94,7 @@ def text(
 
 @contextmanager
 def locked(folder: str) -> Iterator[None]:
-    """Nobody else installs there meanwhile. Raises: CheckoutError, for whatever cannot be written in between."""
+    """Lock ``folder`` against other installers. Raises: CheckoutError, for any OSError inside the block."""
     try:
         os.makedirs(folder, mode=0o700, exist_ok=True)
         with files.locked(folder):
@@ -96,22 +104,27 @@ def locked(folder: str) -> Iterator[None]:
 
 
 def interpreter() -> str:
-    """What the hooks start: this interpreter, by the name that it always has, whatever it was called by now."""
+    """Return the Python for the hooks to start: this one, under a stable name, however it was started."""
     python = homebrew.stable_path(sys.executable)
     usual = os.path.dirname(python) + "/python3"
     return usual if os.path.exists(usual) and os.path.samefile(usual, python) else python
 
 
 def quoted(value: str) -> bytes:
-    """``value`` as one word of a shell."""
+    """Quote ``value`` as one shell word."""
     return b"'" + os.fsencode(value).replace(b"'", b"'\\''") + b"'"
 
 
 class HookFile(NamedTuple):
-    """A hook of ours. ``kept``: the file beside it that it runs next, or ''; ``python``, ``ask``: what it starts.
+    """The values that were read from one of our hook files.
 
-    ``version``: of the file's format; ``release``: of the program that wrote it, '' before 0.3.0.
-    ``sides``: all installations that it names. The other fields are of the one that it starts here.
+    Attributes:
+        kept: the hook that it runs next, relative to the hooks directory, or ''.
+        python: the interpreter that it starts on this side.
+        ask: the script that this interpreter runs.
+        version: the version of the file's format.
+        release: the release of this side's installation. It is '' before 0.3.0.
+        sides: all installations that the file names.
     """
 
     kept: str
@@ -123,16 +136,16 @@ class HookFile(NamedTuple):
 
     @property
     def works(self) -> bool:
-        """Is what it starts still there?"""
+        """True if the interpreter and the script that the hook starts still exist."""
         return os.access(self.python, os.X_OK) and os.access(self.ask, os.R_OK)
 
 
 def read(path: str) -> HookFile | None:
-    """Ours at ``path``; None if something else is there, or nothing."""
+    """Parse our hook at ``path``. Return None if the file is missing or not ours."""
     try:
         if os.path.islink(path):
             return None
-        content = files.read(path, _READ)
+        content = files.read(path, _HEAD_BYTES)
     except OSError:
         return None
     lines = content.split(b"\n", 2)
@@ -145,7 +158,7 @@ def read(path: str) -> HookFile | None:
 
 
 def additions(path: str) -> bytes:
-    """What others have appended to our hook at ``path``. Empty for any other file."""
+    """Return the lines that others have appended to our hook at ``path``, or b'' for any other file."""
     found = read(path)
     if found is None:
         return b""
@@ -158,10 +171,13 @@ def additions(path: str) -> bytes:
 
 
 def state(path: str, wanted: bytes) -> str:
-    """How the hook at ``path`` stands.
+    """Compare the hook at ``path`` with the text ``wanted``, and return one of these words.
 
-    ``current``; ``outdated``: ours and at work, but not as we would write it now; ``broken``: ours, and it cannot
-    work; ``foreign``: somebody else's; ``missing``.
+    - ``current``: it is ours and up to date.
+    - ``outdated``: it is ours and works, but we would write it differently now.
+    - ``broken``: it is ours, and cannot work.
+    - ``foreign``: it is somebody else's.
+    - ``missing``: there is no file.
     """
     ours = read(path)
     if ours is None:
@@ -172,7 +188,10 @@ def state(path: str, wanted: bytes) -> str:
 
 
 def holds(path: str, wanted: bytes) -> bool:
-    """Does the hook at ``path`` have this text? It may name another Git than PATH has now, if that still runs."""
+    """Return true if the hook at ``path`` has the text ``wanted``.
+
+    The hook may name a different Git program than ``wanted`` does, if that program is still executable.
+    """
     found = read(path)
     if found is None:
         return False
@@ -183,31 +202,34 @@ def holds(path: str, wanted: bytes) -> bool:
 
 
 def _with_git(hook: bytes, program: str) -> bytes:
-    """Change the Git that the text of a hook names for this installation."""
+    """Return the text ``hook`` with ``program`` as the Git of this side's installation."""
     sides = installations.parse(hook)
     own = installations.preferred(sides)
     if own == sides[0]:
         return hook.replace(b"\ngit=" + quoted(own.git), b"\ngit=" + quoted(program), 1)
-    return hook.replace(_call(own), _call(own._replace(git=program)), 1)
+    return hook.replace(_also_line(own), _also_line(own._replace(git=program)), 1)
 
 
-def _call(side: Installation) -> bytes:
-    """The line by which a hook names one more installation."""
+def _also_line(side: Installation) -> bytes:
+    """Return the line by which a hook names one more installation."""
     return b"also %s\n" % b" ".join(map(quoted, side))
 
 
-# Behind the name of the directory of hooks.
+# Appended to the name of the hooks directory, to name the directory of kept hooks.
 _KEPT = ".kept-by-synapse-git"
-# Names under which lefthook and pre-commit put aside what they find, which may then be ours.
+# lefthook and pre-commit rename an existing hook, which may be ours, by adding these suffixes.
 _ASIDE = (".old", ".legacy")
-# What these two write into their own hooks.
+# Text that shows which of these two tools has written a hook.
 _SIGNATURES = (b"generated by pre-commit", b"lefthook")
-# What they look for to recognise them.
+# The markers by which these tools recognise their own hooks.
 _TOOL_MARK = re.compile(rb"(?<=pre-commit\.com\n# ID: )[0-9a-f]{32}|LEFTHOOK(?=_VERBOSE)")
 
 
 class Hook:
-    """The hook ``name`` in ``directory``. ``stands_in``: ``core.hooksPath`` leads there, in place of another."""
+    """The Git hook ``name`` in ``directory``, whether or not the file exists or is ours.
+
+    ``stands_in`` is true if ``core.hooksPath`` leads to ``directory`` in place of the project's hooks directory.
+    """
 
     def __init__(self, directory: str, name: str, env: Mapping[str, str], *, stands_in: bool = False) -> None:
         self._here = directory if stands_in else ""
@@ -220,86 +242,96 @@ class Hook:
         return f"{self._directory}/{self.name}"
 
     def kept(self) -> str:
-        """The name of the file that our hook runs next; '' if it runs none, or there is no hook of ours."""
+        """Return the relative path of the hook that ours runs next, or '' if there is none or ours is not installed."""
         ours = read(self.path)
         return ours.kept if ours and os.path.lexists(f"{self._directory}/{ours.kept}") else ""
 
     def chained(self) -> bool:
-        """Does a hook of others run after ours? One that is not executable is passed over, as Git does."""
+        """Return true if somebody else's hook runs after ours. As in Git, a non-executable file is skipped."""
         kept = self.kept()
         return bool(kept) and os.access(f"{self._directory}/{kept}", os.X_OK)
 
     def install(self) -> bool:
-        """Put ours in place, or bring it up to date; was that a change? Raises: OSError, where it cannot be written."""
-        settled = self._settle_aside()
+        """Install or update our hook, and return true if anything changed. Raises: OSError, if writing fails."""
+        cleaned_up = self._clean_up_moved_hooks()
         self._drop_superseded()
         if read(self.path):
             kept = self.kept()
         elif os.path.lexists(self.path):
             kept = self._keep(self.path)
         else:
-            # A run that was interrupted between two renames left the hook in the other place only.
+            # An interrupted installation may have moved the earlier hook away, and not yet have written ours.
             kept = next((kept for kept in self._places() if os.path.lexists(f"{self._directory}/{kept}")), "")
-        return files.write(self.path, self._text(kept) + additions(self.path), 0o755) or settled
+        return files.write(self.path, self._text(kept) + additions(self.path), 0o755) or cleaned_up
 
     def _text(self, kept: str) -> bytes:
-        """A tool that is installed again moves an unknown hook aside. If that name is taken, lefthook fails, and
-        pre-commit overwrites the file. So ours then bears the tool's mark, and is simply replaced.
-        """
+        """Return the text that our hook should have if it runs ``kept`` next."""
+        # When lefthook or pre-commit is installed again, it renames an unknown hook to NAME.old or NAME.legacy. If that
+        # name is taken, lefthook fails, and pre-commit overwrites the file. In that case our hook carries the tool's
+        # marker, so that the tool takes it for its own and simply replaces it.
         is_taken = any(os.path.lexists(self.path + suffix) for suffix in _ASIDE)
         wraps = _tool_mark(f"{self._directory}/{kept}") if kept and is_taken else ""
         return text(self._env, kept=kept, here=self._here, wraps=wraps, sides=self.sides())
 
     def sides(self) -> list[Installation]:
-        """The installations that ours is to name. If it was replaced, the hooks beside it still have them."""
+        """Return the installations that our hook should name.
+
+        If another tool has replaced our hook, they are read from our other hooks in the directory.
+        """
         own = own_installation(self._env)
-        if not self._here:  # each side has stand-ins of its own
+        # A directory under `core.hooksPath` is not shared: each side has its own.
+        if not self._here:
             for name in (self.name, *USUAL):
                 if found := read(f"{self._directory}/{name}"):
                     return installations.with_own(found.sides, own, os.path.dirname(self._directory))
         return [own]
 
     def _places(self) -> list[str]:
-        """Where a hook may be kept, best first, seen from the directory of hooks."""
+        """Return the paths at which an earlier hook may be kept, best first, relative to the hooks directory."""
         beside = f"../{os.path.basename(self._directory)}{_KEPT}"
         return [f"{beside}{f'-{number}' if number > 1 else ''}/{self.name}" for number in range(1, 100)]
 
     def _keep(self, path: str) -> str:
-        """Give the hook at ``path`` a second name that it keeps; that name, seen from the directory of hooks."""
+        """Link the hook at ``path`` into a directory of kept hooks, and return its relative path there."""
         if os.path.isdir(path) and not os.path.islink(path):
             raise CheckoutError(f"{path} is a directory, where a hook should be. Move it away and try again")
         for kept in self._places():
             target = f"{self._directory}/{kept}"
             if not os.path.lexists(target):
                 os.makedirs(os.path.dirname(target), exist_ok=True)
-                _copy_name(path, target)
+                _add_second_name(path, target)
                 return kept
             if _same(path, target):
                 return kept
         raise CheckoutError(f"too many directories {self._directory}{_KEPT}-…; remove those that are not needed")
 
     def uninstall(self) -> bool:
-        """Put back what was there, also where another tool has moved ours; was that a change?
+        """Remove our hook, even if another tool has renamed it, and restore the earlier hook.
 
-        Raises: OSError, where it cannot be written.
+        Return true if anything changed. Raises: OSError, if a file cannot be written.
         """
         changed = self._restore(self.path)
-        changed = self._settle_aside() or changed
+        changed = self._clean_up_moved_hooks() or changed
         self._drop_superseded()
         for leftover in self._leftovers():
             os.unlink(leftover)
         return changed
 
-    def _settle_aside(self) -> bool:
-        """Where another tool has moved ours aside, put there what it would have found without us."""
+    def _clean_up_moved_hooks(self) -> bool:
+        """Remove our hook from NAME.old and NAME.legacy, and return true if the hook there was replaced or removed.
+
+        lefthook and pre-commit move the hook that they find to these names. Put there what the tool would have found
+        without us.
+        """
         ours = read(self.path)
         current = f"{self._directory}/{ours.kept}" if ours else self.path
         changed = False
         for suffix in _ASIDE:
             aside = read(self.path + suffix)
             kept = aside and aside.kept and f"{self._directory}/{aside.kept}"
-            if aside and kept and kept != current and _of_one_tool(kept, current):
-                # The tool has come twice: without us it would have replaced its own hook, not moved it aside.
+            if aside and kept and kept != current and _are_from_same_tool(kept, current):
+                # The tool was installed both before and after us. Without us, it would have replaced its own earlier
+                # hook, and not have renamed it.
                 os.unlink(kept)
             elif aside and kept == current:
                 os.unlink(self.path + suffix)
@@ -307,22 +339,26 @@ class Hook:
         return changed
 
     def _drop_superseded(self) -> None:
-        """A tool that took ours for its own has replaced or deleted it. It meant its hook that we keep."""
+        """Delete a kept hook of pre-commit or lefthook, if that tool has since replaced or deleted our hook.
+
+        The tool took our hook for its own, so it meant to get rid of the hook that we keep.
+        """
         if read(self.path):
             return
         for place in _kept_places(self._directory):
             kept = f"{place}/{self.name}"
-            is_replaced = not os.path.lexists(self.path) or _of_one_tool(kept, self.path)
+            is_replaced = not os.path.lexists(self.path) or _are_from_same_tool(kept, self.path)
             if is_replaced and _tool_mark(kept) and not _same(kept, self.path):
                 os.unlink(kept)
 
     def _leftovers(self) -> list[str]:
-        """What an interrupted installation left: drafts, and second names of a hook that is in its place."""
-        seconds = [f"{place}/{self.name}" for place in _kept_places(self._directory)]
+        """List what an interrupted installation has left: a temporary file, and kept links to a hook still in place."""
+        kept_paths = [f"{place}/{self.name}" for place in _kept_places(self._directory)]
         drafts = [self.path + files.DRAFT] if os.path.lexists(self.path + files.DRAFT) else []
-        return drafts + [path for path in seconds if _same(self.path, path)]
+        return drafts + [path for path in kept_paths if _same(self.path, path)]
 
     def _restore(self, path: str) -> bool:
+        """If the file ``path`` is our hook, replace it by the kept hook or delete it, and return true."""
         ours = read(path)
         if not ours:
             return False
@@ -330,7 +366,8 @@ class Hook:
         added = additions(path)
         if ours.kept and os.path.lexists(kept):
             os.rename(kept, path)
-            if added:  # where they would have gone without us
+            # Without us, these lines would have been appended to the kept hook.
+            if added:
                 with open(path, "ab") as file:
                     file.write(b"\n" + added)
         elif added:
@@ -340,30 +377,32 @@ class Hook:
         return True
 
     def state(self) -> str:
-        """As `state`."""
+        """Return the hook's state, in the words of the function `state`."""
         return state(self.path, self._text(self.kept()))
 
 
 def sync_links(directory: str, names: Collection[str] = OURS) -> None:
-    """Have links where hooks are kept lead to what lies beside them in ``directory``; none where none are kept.
+    """Update the symbolic links by which kept hooks still find the other files in the hooks directory ``directory``.
 
-    ``names``: the hooks there that may be ours. Raises: OSError, where it cannot be written.
+    A directory that no longer has any kept hooks is removed. The files ``names`` may be our hooks, and get no links.
+
+    Raises: OSError, if a link cannot be written.
     """
-    back = f"../{os.path.basename(directory)}/"
+    link_prefix = f"../{os.path.basename(directory)}/"
     entries = os.listdir(directory) if os.path.isdir(directory) else []
     others = {entry for entry in entries if entry not in names and not entry.endswith(".sample")}
-    for place in _kept_places(directory):
-        links = {entry for entry in os.listdir(place) if _leads(f"{place}/{entry}", back + entry)}
-        hooks = set(os.listdir(place)) - links
-        # Also where there is none yet: a hook may look for such a directory of its own at any time.
+    for kept_dir in _kept_places(directory):
+        links = {entry for entry in os.listdir(kept_dir) if _is_link_to(f"{kept_dir}/{entry}", link_prefix + entry)}
+        hooks = set(os.listdir(kept_dir)) - links
+        # A hook may look for a directory such as `pre-push.d` at any time, so link to it even before it exists.
         wanted = others | {f"{hook}.d" for hook in hooks}
         for entry in links if not hooks else links - wanted:
-            os.unlink(f"{place}/{entry}")
+            os.unlink(f"{kept_dir}/{entry}")
         if not hooks:
-            os.rmdir(place)
+            os.rmdir(kept_dir)
             continue
         for entry in wanted - links - hooks:
-            os.symlink(back + entry, f"{place}/{entry}")
+            os.symlink(link_prefix + entry, f"{kept_dir}/{entry}")
 
 
 def _kept_places(directory: str) -> list[str]:
@@ -371,12 +410,12 @@ def _kept_places(directory: str) -> list[str]:
     return [f"{parent}/{entry}" for entry in sorted(os.listdir(parent)) if entry.startswith(name + _KEPT)]
 
 
-def _leads(path: str, target: str) -> bool:
+def _is_link_to(path: str, target: str) -> bool:
     return os.path.islink(path) and os.readlink(path) == target
 
 
-def _copy_name(source: str, target: str) -> None:
-    """Let ``target`` be what ``source`` is, without a moment in which ``source`` is not."""
+def _add_second_name(source: str, target: str) -> None:
+    """Make the file or symbolic link ``source`` available as ``target`` too, without removing it if possible."""
     if os.path.islink(source):
         os.symlink(os.readlink(source), target)
         return
@@ -387,24 +426,24 @@ def _copy_name(source: str, target: str) -> None:
 
 
 def _tool_mark(path: str) -> str:
-    """'' unless pre-commit or lefthook has generated the file."""
+    """Return the marker of pre-commit or lefthook in the file, or '' if neither has generated it."""
     try:
-        found = _TOOL_MARK.search(files.read(path, _READ))
+        found = _TOOL_MARK.search(files.read(path, _HEAD_BYTES))
     except OSError:
         return ""
     return found[0].decode() if found else ""
 
 
-def _of_one_tool(one: str, other: str) -> bool:
+def _are_from_same_tool(one: str, other: str) -> bool:
     try:
-        contents = [files.read(path, _READ) for path in (one, other)]
+        contents = [files.read(path, _HEAD_BYTES) for path in (one, other)]
     except OSError:
         return False
     return any(all(signature in content for content in contents) for signature in _SIGNATURES)
 
 
 def _same(one: str, other: str) -> bool:
-    """Are these two names of one file, or links to the same place?"""
+    """Return true if the paths are hard links to one file, or symbolic links with the same target."""
     if os.path.islink(one) or os.path.islink(other):
         return os.path.islink(one) and os.path.islink(other) and os.readlink(one) == os.readlink(other)
     return os.path.lexists(one) and os.path.lexists(other) and os.path.samefile(one, other)

@@ -1,7 +1,11 @@
-"""Put the guard into a repository, take it out again, and see how it stands.
+"""Install, uninstall and inspect the "guard": our Git hooks in one repository.
 
-Hooks go beside those that are there where Git looks into the repository's own directory; where ``core.hooksPath`` sends
-it elsewhere, or is about to, they go into the user's data directory (`stand_ins`).
+Normally our hooks go into .git/hooks, alongside any that are there. But ``core.hooksPath`` may send Git elsewhere, or a
+tool such as husky may be about to set it. Then our hooks go into a directory in the user's data directory, and an
+``[include]`` in the repository's configuration points ``core.hooksPath`` there. Those hooks are "stand-ins": each one
+also runs the project's hook that it has displaced (see `stand_ins`).
+
+Start reading at `install`. A host and a container may share a repository. Each is a "side" with its own installation.
 """
 
 from __future__ import annotations
@@ -25,17 +29,23 @@ _REFUSE_HOOKS_PATH = re.compile(r"\.pre-commit-config\.yaml|\.?lefthook\.(ya?ml|
 
 
 class Repository:
-    """``root``: the checkout it was found from; ``hooks_dir``: where Git looks unless ``core.hooksPath`` is set."""
+    """A repository's hooks and Git configuration.
+
+    Attributes:
+        root: the checkout from which the repository was found.
+        hooks_dir: where Git looks for hooks unless ``core.hooksPath`` is set.
+    """
 
     __slots__ = ("common_dir", "config", "env", "hooks_dir", "root", "stand_ins")
 
     def __init__(self, cwd: str, env: Mapping[str, str]) -> None:
-        """Raises: CheckoutError, if there is none around ``cwd``."""
+        """Find the repository around ``cwd``. Raises: CheckoutError, if there is none."""
         found = checkout.locate(cwd, env)
         self.root = found.root
         self.common_dir = found.common_dir
         self.env = env
-        with suppress(SynapseError):  # then another hub is to grant from now on
+        # If the repository's present hub (background server) cannot be reached, the hub of `env` takes over.
+        with suppress(SynapseError):
             self.env = checkout_ids.env_for_hub(env, found.common_dir)
         self.hooks_dir = found.common_dir + "/hooks"
         self.config = found.common_dir + "/config"
@@ -43,7 +53,7 @@ class Repository:
 
     @property
     def awaits_husky(self) -> bool:
-        """Does the project carry husky, which sets ``core.hooksPath`` whenever the project's packages are installed?"""
+        """True if the project uses husky, which sets ``core.hooksPath`` whenever packages are installed."""
         try:
             if any(map(_REFUSE_HOOKS_PATH.fullmatch, os.listdir(self.root))):
                 return False
@@ -53,110 +63,132 @@ class Repository:
             return os.path.isdir(self.root + "/.husky")
 
     def needs_stand_ins(self) -> bool:
-        """Can our hooks not go into the repository's own directory, for all worktrees?"""
-        # The include is there before husky sets the key, and then counts for more.
+        """Return true if our hooks cannot go into .git/hooks, so that all worktrees need stand-ins."""
+        # With husky, add our include before husky sets `core.hooksPath`. The include then overrides husky's value.
         return bool(self.displaced(everywhere=True)) or self.awaits_husky or self.shares_hooks_dir
 
     @property
     def shares_hooks_dir(self) -> bool:
-        """Is it a link? Then other repositories may use it, which have asked for no guard."""
+        """True if .git/hooks is a symbolic link. Other repositories, which want no guard, may then use its target."""
         return os.path.islink(self.hooks_dir)
 
     def hooks(self) -> list[Hook]:
-        """In the repository's own directory, as far as we care."""
+        """Return the hooks in .git/hooks that may be ours."""
         return (
             [Hook(self.hooks_dir, name, self.env) for name in hook_files.OURS] if os.path.isdir(self.hooks_dir) else []
         )
 
     def displaced(self, *, everywhere: bool = False) -> str:
-        """The directory that ``core.hooksPath`` names, ours aside; '' if it names none.
+        """Return the directory that ``core.hooksPath`` would name without our include, or '' if it would be unset.
 
-        ``everywhere``: what a single worktree has set for itself does not count.
+        With ``everywhere``, ignore a value that a single worktree has set for itself.
         """
         ours, found = self.stand_ins.directory, hook_config.settings(self.root, self.env)
         others = [path for scope, path in found if path != ours and not (everywhere and scope == "worktree")]
         return os.path.join(self.root, others[-1]) if others else ""
 
     def mode(self) -> str:
-        """Where Git finds its hooks here: ``include``, ``hooks``, or '' for a directory that is not ours to fill."""
+        """Say where Git finds its hooks in this checkout.
+
+        Return ``hooks`` for .git/hooks, ``include`` for our stand-ins, and '' for any other directory.
+        """
         found = hook_config.settings(self.root, self.env)
         if not found:
             return "hooks"
         return "include" if found[-1][1] == self.stand_ins.directory else ""
 
     def directory(self, mode: str) -> str:
-        """The directory of hooks that belongs to a `mode`."""
+        """Return the hooks directory for a result of `mode`."""
         return {"hooks": self.hooks_dir, "include": self.stand_ins.directory}.get(mode) or self.displaced()
 
     def others(self) -> list[str]:
-        """The hooks that ours stand in for where ``core.hooksPath`` leads to them, as they are called."""
+        """Return the paths of the other tools' hooks that our stand-ins have to run."""
         displaced = self.displaced() or self.hooks_dir
-        real = _scripts_of(displaced)
-        paths = [f"{displaced}/{name}" for name in hook_files.EVERY if os.path.isfile(f"{real}/{name}")]
+        scripts_dir = _scripts_of(displaced)
+        paths = [f"{displaced}/{name}" for name in hook_files.EVERY if os.path.isfile(f"{scripts_dir}/{name}")]
         return [path for path in paths if shutil.which(path) and not hook_files.read(path)]
 
     def has_lfs_hook(self) -> bool:
-        """Does the pre-push hook that Git would run without us upload the content of Git LFS?"""
+        """Return true if the pre-push hook that Git would run without us uploads the content of Git LFS."""
         hook = f"{_scripts_of(self.displaced() or self.hooks_dir)}/pre-push"
         return lfs.uploads(hook) or lfs.uploads(hook + ".legacy")  # pre-commit runs what it has moved there
 
     def include(self, config: str, file: str) -> bool:
-        """Make ``file`` this installation's include in ``config``; was that a change?"""
+        """Make ``file`` this installation's include in the file ``config``. Return true if ``config`` changed."""
         return hook_config.switch_on(config, file, hook_config.of_other_sides(config, self.env))
 
     def exclude(self, config: str) -> bool:
-        """Remove this installation's include from ``config``; was that a change?"""
+        """Remove this installation's include from the file ``config``. Return true if ``config`` changed."""
         return hook_config.switch_off(config, hook_config.of_other_sides(config, self.env))
 
     def hooks_of_other_sides(self) -> list[str]:
-        """Ours in the repository's own directory that a container or a host still runs, if it has no core.hooksPath."""
+        """Name our hooks in .git/hooks that another side may still run, although ``core.hooksPath`` is set here."""
         shared = [hook.name for hook in self.hooks() if hook_files.read(hook.path) and len(hook.sides()) > 1]
         return shared if shared and self.displaced() else []
 
     def strict(self) -> bool:
-        """Was the guard asked to refuse plumbing as well? The first release did so everywhere."""
+        """Return true if the user has asked the guard to check plumbing commands too."""
         found = hook_files.read(f"{self.hooks_dir}/{hook_files.STRICT}")
+        # The first release installed this hook everywhere, so its hook does not show that the user asked.
         return found is not None and found.version != "1"
 
 
 def _scripts_of(hooks_dir: str) -> str:
-    """Husky has a stub for every hook, which starts the one beside its directory if that is there."""
+    """Return the directory that has the real hook scripts for ``hooks_dir``.
+
+    husky's hooks directory has a stub for every hook, which starts the script of that name in the parent directory.
+    """
     return os.path.dirname(hooks_dir) if os.path.isfile(hooks_dir + "/h") else hooks_dir
 
 
 def install(cwd: str, env: Mapping[str, str], *, strict: bool = False, keep_unused: bool = False) -> dict[str, Any]:
-    """Guard the repository around ``cwd`` in all its worktrees; what was done, as a JSON document.
+    """Install the guard in all worktrees of the repository around ``cwd``.
 
-    ``strict``: plumbing is refused as well; a guard that is strict stays so.
-    ``keep_unused``: update the hooks that only an earlier release needed, instead of deleting them. A running Git
-    command fails if a hook disappears just after Git has found it.
-    The document has ``mode`` (`Repository.mode`), ``hooks_dir``, ``written`` (files), ``chained`` (hooks of others),
-    ``changed``, ``strict``, ``silenced`` (what ``core.hooksPath`` names if that is no directory, such as /dev/null),
-    ``stranded`` (hooks of others that stay in a directory of ours where Git no longer looks).
+    Args:
+        strict: also check plumbing commands. A guard that is already strict stays strict.
+        keep_unused: update the hooks that only an earlier release needed, instead of deleting them. A running Git
+            command fails if a hook disappears just after Git has found it.
 
-    Raises: CheckoutError, where it cannot be guarded; the text says what to do.
+    Returns:
+        A JSON document with ``changed``, ``strict``, ``hooks_dir`` and these keys:
+
+        - ``mode``: see `Repository.mode`.
+        - ``written``: the files that were changed.
+        - ``chained``: the hooks of other tools that run after ours.
+        - ``silenced``: the value of ``core.hooksPath``, if it names something other than a directory, like /dev/null.
+        - ``stranded``: the hooks of other tools that remain in a stand-in directory which Git no longer uses.
+
+    Raises:
+        CheckoutError: if the guard cannot be installed. The message says what to do.
     """
     repository = Repository(cwd, env)
     strict = strict or repository.strict()
     names = (*hook_files.USUAL, *((hook_files.STRICT,) if strict else ()))
     stranded = []
     with hook_files.locked(repository.common_dir):
-        repository = Repository(cwd, env)  # whoever held the lock may have made its stand-ins
-        own_files = [config for config in stand_ins.config_files(repository.common_dir) if config != repository.config]
-        including = [config for config in own_files if _sets_hooks_path(repository, config)]
+        # Read again, since the previous holder of the lock may have created stand-ins.
+        repository = Repository(cwd, env)
+        worktree_configs = [
+            config for config in stand_ins.config_files(repository.common_dir) if config != repository.config
+        ]
+        configs_needing_include = [config for config in worktree_configs if _sets_hooks_path(repository, config)]
         if repository.needs_stand_ins():
-            including.insert(0, repository.config)
-        written = _include(repository, including, strict=strict) if including else []
-        if repository.config in including:
-            beside = names[-1:] if strict and not repository.shares_hooks_dir else ()
-            written += _put_beside(repository, (*beside, *repository.hooks_of_other_sides()))
+            configs_needing_include.insert(0, repository.config)
+        written = _include(repository, configs_needing_include, strict=strict) if configs_needing_include else []
+        if repository.config in configs_needing_include:
+            strict_hook = names[-1:] if strict and not repository.shares_hooks_dir else ()
+            written += _sync_hooks_dir(repository, (*strict_hook, *repository.hooks_of_other_sides()))
         else:
-            stranded = [] if including else _remove_stand_ins(repository, repository.hooks_dir)
+            stranded = [] if configs_needing_include else _remove_stand_ins(repository, repository.hooks_dir)
             if keep_unused:
                 names += tuple(hook.name for hook in repository.hooks() if hook_files.read(hook.path))
-            written += _put_beside(repository, names)
+            written += _sync_hooks_dir(repository, names)
             written += _configure(repository)
-        written += [config for config in own_files if config not in including and repository.exclude(config)]
+        written += [
+            config
+            for config in worktree_configs
+            if config not in configs_needing_include and repository.exclude(config)
+        ]
     mode = repository.mode()
     if not mode:
         raise CheckoutError(
@@ -169,8 +201,8 @@ def install(cwd: str, env: Mapping[str, str], *, strict: bool = False, keep_unus
 def pin(cwd: str, env: Mapping[str, str]) -> None:
     """Make the guard outlast a change of ``core.hooksPath`` in the repository's configuration.
 
-    Our include goes last, so its value wins, and the stand-ins look up the project's directory when they run.
-    `install` takes it out again if it is not needed. Raises: CheckoutError, OSError.
+    Our include goes last, so its value wins. The stand-ins look up the project's hooks directory each time they run.
+    `install` removes the include again if it is not needed. Raises: CheckoutError, OSError.
     """
     with hook_files.locked(checkout.locate(cwd, env).common_dir):
         repository = Repository(cwd, env)
@@ -179,19 +211,17 @@ def pin(cwd: str, env: Mapping[str, str]) -> None:
 
 
 def uninstall(cwd: str, env: Mapping[str, str]) -> dict[str, Any]:
-    """Leave the repository around ``cwd`` as if it had never been guarded; what was done, as `install` says it.
+    """Remove the guard from the repository around ``cwd``, and return a document like that of `install`.
 
-    Its ids stay, which claims go by.
-
-    Raises: CheckoutError, where something cannot be written.
+    The repository keeps its ids, because claims refer to them. Raises: CheckoutError, if something cannot be written.
     """
     repository = Repository(cwd, env)
     mode = repository.mode()
     with hook_files.locked(repository.common_dir):
-        including = stand_ins.config_files(repository.common_dir)
-        written = _put_beside(repository, ())
+        configs = stand_ins.config_files(repository.common_dir)
+        written = _sync_hooks_dir(repository, ())
         stranded = _remove_stand_ins(repository, repository.displaced() or repository.hooks_dir)
-        written += filter(hook_config.switch_off, including)
+        written += filter(hook_config.switch_off, configs)
     return {**_report(repository, mode, written), "chained": [], "stranded": stranded}
 
 
@@ -211,8 +241,8 @@ def _report(repository: Repository, mode: str, written: list[str]) -> dict[str, 
     }
 
 
-def _put_beside(repository: Repository, names: Sequence[str]) -> list[str]:
-    """Have ``names`` and no other of our hooks in the repository's own directory; what was written."""
+def _sync_hooks_dir(repository: Repository, names: Sequence[str]) -> list[str]:
+    """Install the hooks ``names`` in .git/hooks, and remove our other hooks there. Return the changed paths."""
     if names and not os.path.isdir(repository.hooks_dir):
         os.mkdir(repository.hooks_dir)
     hooks = repository.hooks()
@@ -222,12 +252,18 @@ def _put_beside(repository: Repository, names: Sequence[str]) -> list[str]:
 
 
 def _sets_hooks_path(repository: Repository, config: str) -> bool:
-    """A worktree whose own configuration sets ``core.hooksPath`` needs an include of its own."""
+    """Return true if the file ``config`` sets ``core.hooksPath`` to anything but our stand-ins.
+
+    A worktree with such a configuration file needs an include of its own.
+    """
     return any(value != repository.stand_ins.directory for value in hook_config.in_file(config, repository.env))
 
 
 def _remove_stand_ins(repository: Repository, destination: str) -> list[str]:
-    """Hooks of other tools move to ``destination``, unless other repositories may use that. Returns those that stay."""
+    """Remove the stand-ins, and return the paths of other tools' hooks that remain in their directory.
+
+    Such hooks move to ``destination``, unless it is outside the repository, where other repositories may use it.
+    """
     if repository.stand_ins.belongs_to_another(repository.common_dir):
         return []
     places = map(os.path.realpath, (repository.root, repository.common_dir))
@@ -236,18 +272,22 @@ def _remove_stand_ins(repository: Repository, destination: str) -> list[str]:
 
 
 def _configure(repository: Repository) -> list[str]:
-    """Have the repository's configuration name hooks where Git looks for them there too; what was written."""
+    """Also declare our hooks in the repository's configuration, if this Git supports that. Return what was written."""
     wanted, env = hook_config.configured_config(repository.env), repository.env
     if hook_config.included(repository.config) == wanted:
         return hook_config.write_configured(env)
     if hook_config.git_reads_hooks(env):
         written = hook_config.write_configured(env)
-        return written + [repository.config] * repository.include(repository.config, wanted)
+        is_changed = repository.include(repository.config, wanted)
+        return [*written, repository.config] if is_changed else written
     return [repository.config] if repository.exclude(repository.config) else []
 
 
 def _include(repository: Repository, configs: Sequence[str], *, strict: bool) -> list[str]:
-    """Have each of ``configs`` end with the include, unless what it says amounts to that; what was written."""
+    """Write the stand-ins, and make each file in ``configs`` end with their include. Return what was written.
+
+    A file whose last ``core.hooksPath`` already leads to the stand-ins is left alone.
+    """
     wanted = {*map(os.path.basename, repository.others())}
     if strict:
         wanted.add(hook_files.STRICT)
@@ -261,27 +301,29 @@ def _include(repository: Repository, configs: Sequence[str], *, strict: bool) ->
     return written
 
 
-_WORDS = {"foreign": "another tool's", "broken": "not executable, or of an installation that is gone"}
+_STATE_WORDING = {"foreign": "another tool's", "broken": "not executable, or of an installation that is gone"}
 
 
 def status(cwd: str, env: Mapping[str, str]) -> dict[str, Any]:
-    """The guard of the repository around ``cwd``, as a JSON document.
+    """Describe the guard of the repository around ``cwd``, as a JSON document with these keys.
 
-    ``guarded``: do the hooks run that nothing gets past?; ``mode``: as `install` has it; ``hooks``: the state of each
-    (`hook_files.state`); ``configured``: the worst state of those in Git's configuration, '' where this Git looks for
-    none there; ``detail``: what is amiss, in words.
+    - ``guarded``: true if the essential hooks (`hook_files.DECISIVE`) run.
+    - ``mode``: see `Repository.mode`.
+    - ``hooks``: the state of each hook. See `hook_files.state`.
+    - ``configured``: the worst state of the hooks that Git's configuration names, or '' if this Git has no such hooks.
+    - ``detail``: a text that says what is wrong.
     """
     repository = Repository(cwd, env)
     mode = repository.mode()
     states = _states(repository, mode)
-    also = _configured(repository)
+    configured_state = _configured(repository)
     hook = hook_files.read(f"{repository.directory(mode)}/{hook_files.DECISIVE[0]}")
     return {
         "guarded": all(states[name] in ("current", "outdated") for name in hook_files.DECISIVE),
         "mode": mode,
         "hooks": states,
-        "configured": also,
-        "detail": _complaint(repository, mode, states, also, hook),
+        "configured": configured_state,
+        "detail": _complaint(repository, mode, states, configured_state, hook),
     }
 
 
@@ -293,6 +335,7 @@ def _states(repository: Repository, mode: str) -> dict[str, str]:
 
 
 def _configured(repository: Repository) -> str:
+    """Return the value of ``configured`` for `status`."""
     env = repository.env
     if not hook_config.git_reads_hooks(env):
         return ""
@@ -304,13 +347,18 @@ def _configured(repository: Repository) -> str:
 
 
 def _complaint(
-    repository: Repository, mode: str, states: Mapping[str, str], also: str, hook: hook_files.HookFile | None
+    repository: Repository,
+    mode: str,
+    states: Mapping[str, str],
+    configured_state: str,
+    hook: hook_files.HookFile | None,
 ) -> str:
+    """Say what is wrong with the guard, or return '' if nothing is."""
     if not mode:
-        judged = "nothing is checked"
-        if also in ("current", "outdated"):
-            judged = "hooks in Git's configuration still check commits"
-        return f"core.hooksPath points to {repository.displaced()}; {judged}"
+        consequence = "nothing is checked"
+        if configured_state in ("current", "outdated"):
+            consequence = "hooks in Git's configuration still check commits"
+        return f"core.hooksPath points to {repository.displaced()}; {consequence}"
     if all(state == "missing" for state in states.values()):
         return "not installed"
     if hook and not hook.works:
@@ -323,14 +371,14 @@ def _complaint(
         return "it shares its hooks with another repository"
     if mode == "include" and not repository.displaced() and not repository.needs_stand_ins():
         return "only the guard still sets core.hooksPath, which keeps pre-commit and lefthook from installing"
-    if also == "missing" and set(states.values()) == {"current"}:
+    if configured_state == "missing" and set(states.values()) == {"current"}:
         return "they work, but this Git can also run them from its configuration, where no other tool displaces them"
-    if also not in ("", "current"):
-        states = {**states, "what Git would find in its configuration": also}
-    alike = dict[str, list[str]]()
+    if configured_state not in ("", "current"):
+        states = {**states, "what Git would find in its configuration": configured_state}
+    names_by_state = dict[str, list[str]]()
     for name, state in states.items():
-        alike.setdefault(_WORDS.get(state, state), []).append(name)
-    alike.pop("current", None)
+        names_by_state.setdefault(_STATE_WORDING.get(state, state), []).append(name)
+    names_by_state.pop("current", None)
     return "; ".join(
-        f"{', '.join(names)} {'is' if len(names) == 1 else 'are'} {words}" for words, names in alike.items()
+        f"{', '.join(names)} {'is' if len(names) == 1 else 'are'} {words}" for words, names in names_by_state.items()
     )

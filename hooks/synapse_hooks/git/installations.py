@@ -1,7 +1,9 @@
-"""The installations that a hook can start. A checkout that is mounted into a container has one on each side.
+"""Track the installations of synapse-git that one hook file can start.
 
-The hook's own variables name the first, and a line ``also …`` each later one. They are part of the hook, and not a file
-in our folder of the git dir, because a sandboxed agent may write there.
+A checkout that is mounted into a container is used from two "sides", the host and the container. Each side has its own
+installation, but both run the same hook file. The hook's variables name the first installation, and a line ``also …``
+names each later one. The list is in the hook itself, and not in our folder of the git dir, because a sandboxed agent
+may write to that folder.
 """
 
 from __future__ import annotations
@@ -20,7 +22,12 @@ _WORD = r"'[^']*'(?:\\''[^']*')*"
 
 
 class Installation(NamedTuple):
-    """The values of the variables with these names in git_hook.sh."""
+    """One installation, as the values of the variables with these names in git_hook.sh.
+
+    Attributes:
+        hub: the directory in which the hub, our background server, listens for hooks.
+        ask: the script that ``python`` runs if the hub does not answer.
+    """
 
     hub: str
     python: str
@@ -30,15 +37,19 @@ class Installation(NamedTuple):
 
     @property
     def state(self) -> str:
+        """The hub's state directory."""
         return os.path.dirname(self.hub)
 
     def is_same(self, other: Installation) -> bool:
-        """An upgrade, or another Git on PATH, makes no other installation."""
+        """Return true if both are the same installation, perhaps after an upgrade or with another Git on PATH."""
         return (self.hub, self.python, self.ask) == (other.hub, other.python, other.ask)
 
 
 def parse(hook: bytes) -> list[Installation]:
-    """Those in the text of a hook of any release, at least one. What that release did not write is ''."""
+    """Return the installations in the text of a hook from any release. There is always at least one.
+
+    A field that the hook's release did not write is ''.
+    """
     text = os.fsdecode(hook)
     first: dict[str, str] = {}
     for name, word in re.findall(rf"\n(hub|python|ask|launch|git|release)=({_WORD})", text):
@@ -49,28 +60,32 @@ def parse(hook: bytes) -> list[Installation]:
 
 
 def preferred(installations: Sequence[Installation]) -> Installation:
-    """The one that the hook starts on this side: the best fit, and of equals the latest. As `also` in git_hook.sh."""
+    """Return the installation that the hook starts on this side. `also` in git_hook.sh makes the same choice.
+
+    The best `_fit` wins. Among equals, the last one wins.
+    """
     return max(reversed(installations), key=_fit)
 
 
 def with_own(known: Sequence[Installation], own: Installation, common_dir: str) -> list[Installation]:
-    """What a hook is to name: ``own``, and those of ``known`` that belong to other sides.
+    """Return the installations that a hook should name: ``own``, and those in ``known`` that belong to other sides.
 
-    The order stays, so that both sides write the same file.
+    Their order is kept, so that both sides write the same file.
     """
     kept = []
-    for one in known:
-        if one.is_same(own):
+    for installation in known:
+        if installation.is_same(own):
             kept.append(own)
-        elif _is_elsewhere(one, own, common_dir):
-            kept.append(one)
+        elif _is_elsewhere(installation, own, common_dir):
+            kept.append(installation)
     if own not in kept or preferred(kept) != own:
-        kept = [one for one in kept if one != own]
+        kept = [installation for installation in kept if installation != own]
         kept.append(own)
-    return checkout_ids.thinned(kept, lambda one: one.state)
+    return checkout_ids.thinned(kept, lambda installation: installation.state)
 
 
 def _fit(installation: Installation) -> tuple[bool, bool]:
+    """Rank an installation: first by whether this user owns its state directory, then by whether it can be run."""
     try:
         has_state = os.stat(installation.state).st_uid == os.geteuid()
     except OSError:
@@ -79,13 +94,14 @@ def _fit(installation: Installation) -> tuple[bool, bool]:
 
 
 def _is_elsewhere(other: Installation, own: Installation, common_dir: str) -> bool:
-    """Is it another side's? If not, ``own`` replaces it."""
+    """Return true if ``other`` belongs to another side. If it does not, ``own`` replaces it."""
     if not other.hub:
         return False
     if other.state != own.state:
         return not os.path.exists(other.state)
-    # Both sides may have their home at one path. Then the repository knows a hub there that is not ours.
-    outermost = re.sub(r"(?<=/\.git)/.*", "", common_dir)  # a submodule is bound through its superproject
+    # Both sides may have the same home directory, such as /home/ana. In that case, the repository is also bound to a
+    # hub that has the same state directory as ours, but another id. For a submodule, the superproject has the bindings.
+    outermost = re.sub(r"(?<=/\.git)/.*", "", common_dir)
     try:
         bindings = checkout_ids.bindings(outermost)
     except CheckoutError:

@@ -1,7 +1,10 @@
-"""The hooks directory that stands in where ``core.hooksPath`` is set. Each hook there runs the one that it displaces.
+"""Manage the hooks directory that we use for a repository in which ``core.hooksPath`` is set.
 
-Other tools install their hooks wherever Git says that hooks are, so each repository has a directory of its own. It lies
-in the user's data directory under a random name, so that moving the repository does not switch the guard off.
+We point ``core.hooksPath`` at this directory. Each hook in it is a "stand-in": it runs our check, and then the
+project's hook that Git would have run instead.
+
+Other tools install their hooks wherever ``core.hooksPath`` leads, so each repository needs a directory of its own. That
+directory has a random name in the user's data directory, so that moving the repository does not turn our hooks off.
 """
 
 from __future__ import annotations
@@ -24,9 +27,11 @@ _LAST_SHARING_RELEASE = "0.4.3"
 
 
 class StandIns:
-    """``directory``: the hooks; ``config``: the file that a repository includes to lead Git there.
+    """One directory of stand-in hooks. Methods that write raise OSError.
 
-    Methods that write raise OSError.
+    Attributes:
+        directory: the directory with the hooks.
+        config: the file that a repository includes to point ``core.hooksPath`` at ``directory``.
     """
 
     def __init__(self, folder: str, env: Mapping[str, str]) -> None:
@@ -38,14 +43,17 @@ class StandIns:
 
     @property
     def is_shared(self) -> bool:
-        """Is it the one directory that earlier releases made for all repositories?"""
+        """True if this is the single directory that earlier releases used for all repositories."""
         return not _OWN_FOLDER.fullmatch(self._folder)
 
     def hooks(self) -> list[Hook]:
         return [Hook(self.directory, name, self._env, stands_in=True) for name in hook_files.EVERY]
 
     def belongs_to_another(self, common_dir: str) -> bool:
-        """Does another repository use it too? A copy of a repository includes the same file as the original."""
+        """Return true if a repository other than ``common_dir`` uses this directory.
+
+        That happens when a repository is copied, since the copy includes the same file as the original.
+        """
         if self.is_shared:
             return True
         owner = layout.stand_ins_owner(self.directory)
@@ -58,7 +66,7 @@ class StandIns:
         return found is not None and found.config == self.config
 
     def write(self, common_dir: str, names: Collection[str]) -> list[str]:
-        """Install the hooks ``names`` in front of what other tools have put there. Returns what was written."""
+        """Install the hooks ``names``, to run before any that other tools have put here. Return what was written."""
         os.makedirs(self.directory, exist_ok=True)
         files.write(self._owner_file, os.fsencode(os.path.realpath(common_dir)), 0o644)
         written = hook_config.write_configured(self._env)
@@ -71,9 +79,9 @@ class StandIns:
         return written
 
     def remove(self, destination: str) -> list[str]:
-        """Delete our files, and move those of other tools to the directory ``destination``, unless that is ''.
+        """Delete our files, and move other tools' files to the directory ``destination``, unless that is ''.
 
-        Returns the paths of those that stay, such as one whose name is taken there.
+        Return the paths of the files that remain, such as a file whose name is already taken in ``destination``.
         """
         files.remove(self.config)  # first, so that Git never looks into a directory that is half gone
         if not os.path.isdir(self.directory):
@@ -93,7 +101,10 @@ class StandIns:
         return left
 
     def for_repository(self, common_dir: str) -> StandIns:
-        """This directory if it is that repository's alone; else a new one. A copy gets copies of the hooks."""
+        """Return this directory if only the repository ``common_dir`` uses it, and otherwise a new directory.
+
+        For a copied repository, the new directory starts with copies of these hooks.
+        """
         if not self.belongs_to_another(common_dir):
             return self
         own = new(self._env)
@@ -103,7 +114,7 @@ class StandIns:
 
 
 def of(common_dir: str, env: Mapping[str, str]) -> StandIns | None:
-    """The directory that the repository's configuration leads to, in any of its worktrees."""
+    """Return the stand-ins that the configuration of any of the repository's worktrees includes, or None."""
     for config in config_files(common_dir):
         included = hook_config.included(config)
         if included.endswith(_INCLUDED) and included not in hook_config.of_other_sides(config, env):
@@ -112,12 +123,12 @@ def of(common_dir: str, env: Mapping[str, str]) -> StandIns | None:
 
 
 def new(env: Mapping[str, str]) -> StandIns:
-    """A directory that does not exist yet."""
+    """Choose a new directory for stand-ins, but do not create it yet."""
     return StandIns(f"{hub_process.data_dir(env)}/repositories/{os.urandom(8).hex()}", env)
 
 
 def config_files(common_dir: str) -> list[str]:
-    """The repository's configuration file, then those of its worktrees. They need not exist."""
+    """Return the repository's configuration file, and then those of its worktrees. The files need not exist."""
     return [common_dir + "/config", *(git_dir + "/config.worktree" for git_dir in checkout.all_git_dirs(common_dir))]
 
 
@@ -125,9 +136,10 @@ def config_files(common_dir: str) -> list[str]:
 
 
 def refresh_shared(env: Mapping[str, str]) -> None:
-    """Keep it working for the repositories that the hub does not know. Raises: OSError.
+    """Update the hooks in the shared directory, for the repositories that still use it. Raises: OSError.
 
-    Its hooks go on reporting an old release, so the hub gives each repository that runs one a directory of its own.
+    The hub (our background server) may not know all of those repositories. The updated hooks still report an old
+    release. When a repository runs one of them, the hub therefore gives that repository a directory of its own.
     """
     shared = StandIns(hub_process.data_dir(env), env)
     if not os.path.exists(shared.config):
@@ -143,6 +155,9 @@ def refresh_shared(env: Mapping[str, str]) -> None:
 
 
 def foreign_hooks(env: Mapping[str, str]) -> list[str]:
-    """The hooks that other tools have written or added to there. Nothing says which repository they were meant for."""
+    """Return the hooks in the shared directory that other tools have written or appended to.
+
+    Nothing shows which repository they were meant for.
+    """
     paths = [hook.path for hook in StandIns(hub_process.data_dir(env), env).hooks() if os.path.lexists(hook.path)]
     return [path for path in paths if not hook_files.read(path) or hook_files.additions(path)]
