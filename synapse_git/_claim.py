@@ -1,7 +1,11 @@
-"""Hold a claim during a block of Python. Import the names from `synapse_git`.
+"""Claim files for the duration of a Python ``with`` block, so that other agents stay out of them.
 
-This file uses only the standard library, and drives the installed ``synapse-git run``. If it spoke to the hub itself,
-a newer copy in a project's virtual environment would replace the user's hub and hooks.
+Users import these names from `synapse_git`. Start reading at `claim`. Each block starts one ``synapse-git run`` process
+(a "run"), which holds the claim under a task name until the block ends.
+
+This file uses only the standard library, and starts the installed ``synapse-git`` program. If it contacted the hub (our
+background server) itself, a newer copy of this package in a project's virtual environment would replace the user's hub
+and hooks.
 """
 
 from __future__ import annotations
@@ -20,12 +24,13 @@ from datetime import timedelta
 from typing import IO, Any, cast
 
 _VARIABLES = ("SYNAPSE_TASK", "SYNAPSE_AGENT", "SYNAPSE_RUNS")
-# The run's command. It reports its variables, and exits with the status that it reads. If we die, the read fails.
+# The shell command that `synapse-git run` starts once it holds the claim. It prints its variables, waits to read an
+# exit status from this process, and exits with that status. If this process dies, the read fails, and the claim ends.
 _HOLD = r'printf "held\t%s\t%s\t%s\n" "$SYNAPSE_TASK" "$SYNAPSE_AGENT" "$SYNAPSE_RUNS"; read -r code && exit "$code"'
 
 
 class Error(Exception):
-    """A claim has failed. ``reason``: a reason code such as ``OWNER_UNREACHABLE``, or ''."""
+    """An operation on a claim has failed. ``reason`` is a code such as ``OWNER_UNREACHABLE``, or ''."""
 
     def __init__(self, message: str, reason: str = "") -> None:
         super().__init__(message)
@@ -33,25 +38,25 @@ class Error(Exception):
 
 
 class Busy(Error):
-    """Somebody else has the paths or the task, and the wait is over or could never end."""
+    """Somebody else holds the paths or the task, and the wait has timed out or would be a deadlock."""
 
 
 class Lost(Error):
-    """The task is no longer held: it was taken away, or its lease ran out."""
+    """The task is no longer held: somebody has taken it away, or its lease has expired."""
 
 
 _ERRORS = {"SCOPE_CONFLICT": Busy, "LEASE_LIVE": Busy, "WAIT_CYCLE": Busy, "NOT_HELD": Lost, "NOT_OWNER": Lost}
 
 
 class _OpenBlocks(threading.local):
-    """The runs of this thread's ``with`` blocks. None of them can end while the thread waits for another claim."""
+    """The run ids of this thread's open ``with`` blocks. They cannot end while the thread waits for another claim."""
 
     def __init__(self) -> None:
         self.runs: list[str] = []
 
 
 def _close_pipes_in_child() -> None:
-    """A run learns of our death from its pipes, so a forked child must not keep them open."""
+    """Close a forked child's copies of the runs' pipes. A run notices our death only when those pipes close."""
     with open(os.devnull, "r+b") as null:
         for process in _processes:
             for pipe in (process.stdin, process.stdout):
@@ -65,7 +70,7 @@ os.register_at_fork(after_in_child=_close_pipes_in_child)
 
 
 class Task:
-    """A task that is held. ``env``: the environment for the commands that edit or commit for it."""
+    """A task whose claim is held. Pass ``env`` as the environment of any command that edits or commits for it."""
 
     def __init__(self, run: _Run, env: dict[str, str]) -> None:
         self._run = run
@@ -73,11 +78,14 @@ class Task:
         self.name: str = env["SYNAPSE_TASK"]
 
     def load(self) -> Any:
-        """Return the checkpoint of this attempt or an earlier one, or None. Raises: Lost, Error."""
+        """Return the checkpoint that this or an earlier attempt at the task saved, or None. Raises: Lost, Error."""
         return self._checkpoint("--show")
 
     def save(self, data: Any) -> None:
-        """Save a JSON value as the checkpoint. Raises: Lost, Error; TypeError or ValueError, if it is no JSON."""
+        """Save a JSON value as the task's checkpoint.
+
+        Raises: Lost, Error; TypeError or ValueError, if ``data`` cannot be written as JSON.
+        """
         self._checkpoint(f"--data={json.dumps(data, allow_nan=False, ensure_ascii=False)}")
 
     def check(self) -> None:
@@ -95,7 +103,7 @@ class Task:
 
 
 class _Run:
-    """One process of ``synapse-git run``. ``within``: the runs that cannot end while this one waits."""
+    """One ``synapse-git run`` process. ``within`` has the ids of the runs that cannot end while this one waits."""
 
     def __init__(self, arguments: Sequence[str], cwd: str, within: Sequence[str] = ()) -> None:
         self.program = [_find_program(), "--json", "-C", cwd]
@@ -119,7 +127,10 @@ class _Run:
         self.process.communicate()
 
     def finish(self, error: BaseException | None) -> None:
-        """End the task. Raises: Lost, unless the block has raised ``error``, which matters more."""
+        """End the task. ``error`` is the exception that the block has raised, if any.
+
+        Raises: Lost, but only if the block has succeeded. The block's own exception matters more.
+        """
         has_succeeded = error is None or (isinstance(error, SystemExit) and not error.code)
         answer, _ = self.process.communicate("0\n" if has_succeeded else "1\n")
         if has_succeeded and self.process.returncode:
@@ -187,18 +198,22 @@ def claim(
     note: str | None = None,
     cwd: str | os.PathLike[str] = ".",
 ) -> _Claim:
-    """Hold ``paths``, relative to ``cwd``, during a ``with`` or ``async with``.
+    """Claim ``paths``, relative to ``cwd``, for the duration of a ``with`` or ``async with`` block.
 
-    ``wait``: seconds, a text such as "10m", or None for no limit. The others are options of ``synapse-git run``.
-    Entering raises `Busy` or `Error`, and leaving raises `Lost`. An exception in the block keeps the checkpoint.
+    ``wait`` is how long to wait for the claim: seconds, a text such as "10m", or None for no limit. The other
+    arguments are the options of ``synapse-git run`` with the same names.
+
+    Entering the block may raise `Busy` or `Error`, and leaving it may raise `Lost`. If the block raises an exception,
+    the task's checkpoint is kept.
     """
     if not all(isinstance(path, str | os.PathLike) for path in paths):
         raise Error("each path is a string or a Path. For a list, write claim(*paths)", "INVALID_REQUEST")
     if not paths or not all(map(os.fspath, paths)):
         raise Error('name the paths to claim, or "." for all of cwd', "INVALID_REQUEST")
-    # Whoever forgets the environment reads this note in the refusal of their own commit.
+    # If a script commits without `env=task.env`, its own claim refuses the commit, and the refusal shows this note.
     note = note or "a Python block, whose commands need env=task.env"
-    arguments = [os.path.join(".", path) for path in paths]  # none looks like an option
+    # The prefix `./` keeps a path from looking like an option.
+    arguments = [os.path.join(".", path) for path in paths]
     for option, value in (("task", task), ("agent", agent), ("note", note)):
         if value is not None:
             arguments.append(f"--{option}={value}")
@@ -210,7 +225,7 @@ def claim(
 
 
 def _duration(wait: float | str | timedelta) -> str:
-    """Write a length of time as the program reads it. The program also rejects a wrong one."""
+    """Format a duration for the command line. An invalid text is left for the program to reject."""
     if isinstance(wait, timedelta):
         wait = wait.total_seconds()
     if isinstance(wait, int | float):
@@ -219,7 +234,10 @@ def _duration(wait: float | str | timedelta) -> str:
 
 
 async def _readable(stream: IO[str]) -> None:
-    """Wait without a thread. Waiting claims could otherwise fill the executor that their holder needs."""
+    """Wait until ``stream`` can be read, without using a thread.
+
+    Otherwise, waiting claims could occupy all of the executor's threads, and the holder needs one to release its claim.
+    """
     import asyncio
 
     loop, is_readable = asyncio.get_running_loop(), asyncio.Event()
@@ -241,7 +259,7 @@ def _find_program() -> str:
 
 
 def _start(words: Sequence[str], env: dict[str, str]) -> subprocess.Popen[str]:
-    """Start the program in a session of its own, so that Ctrl-C frees no path before the block has cleaned up."""
+    """Start the program in a new session, so that Ctrl-C does not release the claim before the block has cleaned up."""
     pipe = subprocess.PIPE
     try:
         return subprocess.Popen(words, env=env, stdin=pipe, stdout=pipe, encoding="utf-8", start_new_session=True)
@@ -254,7 +272,7 @@ def _start(words: Sequence[str], env: dict[str, str]) -> subprocess.Popen[str]:
 
 
 def _error(answer: str) -> Error:
-    """Turn the program's problem document into an exception."""
+    """Turn the JSON error that the program has printed into an exception."""
     try:
         problem = json.loads(answer)
         detail, reason = problem["detail"], problem.get("reason") or ""
@@ -262,10 +280,12 @@ def _error(answer: str) -> Error:
         return Error(f"{_find_program()} gave no answer. It must be release 0.11.0 or later: upgrade or reinstall it")
     if "there is no command 'run'" in detail:
         return Error(f"{_find_program()} is too old. Upgrade it to 0.11.0 or later, in the way that you installed it")
-    if reason in _ERRORS:  # their advice is about the command line
+    # For these reasons, leave out the program's `fix`, which is advice for the command line.
+    if reason in _ERRORS:
         return _ERRORS[reason](detail, reason)
     pattern, is_pattern, _ = detail.partition(" is a pattern, and ")
     if is_pattern:
         return Error(f"{pattern} is a pattern. Claim its directory, or expand it with glob.glob()", reason)
-    detail = detail.partition("\nMore: ")[0]  # the program's --help
+    # Drop the pointer to the program's --help.
+    detail = detail.partition("\nMore: ")[0]
     return Error(f"{detail}. {problem['fix']}" if problem.get("fix") else detail, reason)

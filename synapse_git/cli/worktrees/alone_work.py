@@ -1,4 +1,9 @@
-"""Choose whose work `alone` tests, and say where that is not just the caller's."""
+"""Choose whose uncommitted changes ``alone`` tests, and explain any surprises in what it tests.
+
+``alone`` runs a command in a private copy of the checkout, which has HEAD plus only the chosen writers' changes. A
+"writer" is an agent or the user, and "work" means uncommitted changes. The copy is made of layers: the checkout first,
+and then its submodules.
+"""
 
 from __future__ import annotations
 
@@ -18,9 +23,12 @@ from synapse_git.isolation.alone.private_copy import Layer
 
 
 class Tested(NamedTuple):
-    """``names``: the writers for whom it runs. ``earlier``: the agents whose work theirs needs, which comes along.
+    """The writers whose changes go into the private copy.
 
-    ``is_complete``: together they are known to need nothing else, outside of submodules.
+    Attributes:
+        names: the writers for whom the command runs.
+        earlier: the agents whose changes are included because those of ``names`` depend on them.
+        is_complete: true if all these changes are known to depend on no others, except perhaps in submodules.
     """
 
     names: Sequence[str]
@@ -33,13 +41,14 @@ class Tested(NamedTuple):
 
 
 def choose(context: Context, work: Work, writers: Sequence[str], *, clean: bool) -> Tested:
-    """Choose the writers, and give them in ``work`` all that their commits would take. Raises: CheckoutError.
+    """Choose the writers to test, and make ``work`` attribute to them everything that their commits would include.
 
-    Without ``writers``, an agent tests the tree that its commit gives, after or with those that it has built on.
+    If no ``writers`` are named, an agent tests the tree that its own commit would produce. That tree includes the
+    changes of other agents that it has built on. Raises: CheckoutError.
     """
     for writer in writers:
         work_access.check_known(context, work, writer)
-    names = [] if clean else [*dict.fromkeys(writers)] or own_writers(context, work)
+    names = [] if clean else ([*dict.fromkeys(writers)] or own_writers(context, work))
     apply_viewpoint(context, work, names)
     work_access.take_corrections(context, work, names)
     tested = Tested(names)
@@ -49,14 +58,13 @@ def choose(context: Context, work: Work, writers: Sequence[str], *, clean: bool)
             tested = Tested(names, needed, is_complete=True)
             work_access.take_corrections(context, work, tested.writers)
     if any(owner.is_doubtful for file in work.files() for owner in file.owners):
-        doubtful_changes.plan(
-            work, commit_plan.CommitSpec(tested.writers)
-        )  # takes the doubtful changes that `commit` takes
+        # Some changes have an uncertain author. This call selects those of them that `commit` would include.
+        doubtful_changes.plan(work, commit_plan.CommitSpec(tested.writers))
     return tested
 
 
 def notes(context: Context, work: Work, layers: Sequence[Layer], tested: Tested) -> Iterator[str]:
-    """Where the copy is not exactly what the caller may expect. Raises: CheckoutError."""
+    """Yield a note for each way in which the copy may differ from what the caller expects. Raises: CheckoutError."""
     names = tested.writers
     chosen = written_by(*names)
     if tested.earlier:
@@ -83,7 +91,7 @@ def notes(context: Context, work: Work, layers: Sequence[Layer], tested: Tested)
 
 
 def missing_work(context: Context, layers: Sequence[Layer], tested: Tested) -> Iterator[str]:
-    """Where the changes in the copy build on others that it lacks. Raises: CheckoutError."""
+    """Yield a note wherever the changes in the copy depend on changes that it lacks. Raises: CheckoutError."""
     names, dependencies = tested.writers, []
     unchecked = layers[1:] if tested.is_complete else layers
     for layer in unchecked:
@@ -91,8 +99,8 @@ def missing_work(context: Context, layers: Sequence[Layer], tested: Tested) -> I
             dependencies.append(dependency._replace(path=layer.content.prefix + dependency.path))
     for needed in writer_notes.dependencies(dependencies):
         whose = work_access.all_called(context, needed.writers)
-        both = " ".join(f"--of {texts.shell(name)}" for name in (*names, *needed.writers))
+        of_options = " ".join(f"--of {texts.shell(name)}" for name in (*names, *needed.writers))
         yield (
             f"these changes build on those of {whose}, which the copy does not have. {needed.where}. "
-            f"To test both: synapse-git alone {both} -- COMMAND"
+            f"To test both: synapse-git alone {of_options} -- COMMAND"
         )

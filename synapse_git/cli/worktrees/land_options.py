@@ -1,4 +1,7 @@
-"""Read the options of ``land`` that name its base and describe its pull request. All raise `UsageError`."""
+"""Interpret the options of ``land`` that name the target branch and describe the pull request.
+
+Each function raises `UsageError` for an invalid option.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +21,7 @@ from synapse_git.repo.remotes import RemoteBranch
 
 
 def local_base(context: Context, known: dict[str, Branch], into: str) -> str:
-    """The name of the local branch that ``--into`` means."""
+    """Return the name of the local branch that ``--into`` refers to."""
     branch = selection.named(known, into, context.directory)
     if branch.is_detached:
         raise UsageError(f"--into needs a branch, and {branch.shown} has a detached HEAD. See: git branch")
@@ -26,19 +29,24 @@ def local_base(context: Context, known: dict[str, Branch], into: str) -> str:
 
 
 def remote_base(context: Context, known: dict[str, Branch], into: str) -> RemoteBranch:
-    """The remote's branch that ``--into`` means. It need not exist here."""
+    """Return the remote's branch that ``--into`` refers to. That branch need not exist in this repository."""
     common_dir = context.checkout.common_dir
-    lines = mainlines.read(common_dir)
-    main = lines.remote_main
+    main_branches = mainlines.read(common_dir)
+    main = main_branches.remote_main
     name = into
     if selection.find(known, into, context.directory):
         name = local_base(context, known, into)
         upstream = remotes.upstream(common_dir, name)
-        # A branch that was created from origin/main tracks that, without being main.
-        if upstream and upstream.remote != "." and (upstream != main or lines.of_ref(LOCAL + name) == lines.main):
+        # Use the local branch's upstream, with one exception. A branch that was created from origin/main has that as
+        # its upstream, but naming the branch does not mean origin/main.
+        if (
+            upstream
+            and upstream.remote != "."
+            and (upstream != main or main_branches.of_ref(LOCAL + name) == main_branches.main)
+        ):
             return upstream
-    elif named := remotes.parse(common_dir, into):
-        return named
+    elif remote_branch := remotes.parse(common_dir, into):
+        return remote_branch
     remote = main.remote if main else remotes.primary(common_dir)
     if not remote:
         raise UsageError(f"name the remote too: --into REMOTE/{texts.safe(name)}    See: git remote -v")

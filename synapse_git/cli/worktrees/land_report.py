@@ -1,4 +1,4 @@
-"""What ``land`` prints: each branch's outcome, the progress line, the summary and the JSON."""
+"""Print the output of the ``land`` command: each branch's outcome, the progress line, the summary and the JSON."""
 
 from __future__ import annotations
 
@@ -22,8 +22,8 @@ _MAX_LISTED_COMMITS = 10
 
 
 def invocation(context: Context, *, by_pr: bool = False, is_rebase: bool = False) -> LandContext:
-    """For work that reports to this command's output."""
-    # Some agents run their commands in a terminal at which nobody sits.
+    """Return a `LandContext` whose messages and progress go to this command's output."""
+    # A terminal does not prove that a user can answer prompts, since some agents run their commands in one.
     attended = sys.stdin is not None and sys.stdin.isatty() and not agent_names.by_agent(context.env)
     report = _Report(context, by_pr=by_pr, is_rebase=is_rebase)
     worktrees = worktree_setup.registry(context)
@@ -33,7 +33,7 @@ def invocation(context: Context, *, by_pr: bool = False, is_rebase: bool = False
 def closing_lines(
     outcomes: Sequence[LandResult], notes: Sequence[str], main: str, *, by_pr: bool, with_summary: bool
 ) -> None:
-    """Print what follows the branches' outcomes."""
+    """Print the notes and the summary that follow the branches' outcomes."""
     if not outcomes:
         output.result(f"nothing to land: no worktree has commits that {repo_paths.show(main)} lacks")
     for note in notes:
@@ -43,7 +43,7 @@ def closing_lines(
 
 
 def _summary(outcomes: Sequence[LandResult], main: str, *, by_pr: bool) -> str:
-    """``2 landed, 1 failed (totals), 1 skipped (manual)``."""
+    """Return a line such as ``2 landed, 1 failed (totals), 1 skipped (manual)``, with branch names in brackets."""
     labels = {Status.ALREADY: f"already in {repo_paths.show(main)}", Status.FAILED: "failed", Status.SKIPPED: "skipped"}
     done = Status.PUSHED if by_pr else Status.LANDED
     parts = [f"{sum(outcome.status is done for outcome in outcomes)} {done}"]
@@ -54,7 +54,7 @@ def _summary(outcomes: Sequence[LandResult], main: str, *, by_pr: bool) -> str:
 
 
 class _Report:
-    """The `Reporter` that prints."""
+    """A `Reporter` that prints a landing's messages, progress and outcomes."""
 
     def __init__(self, context: Context, *, by_pr: bool, is_rebase: bool) -> None:
         self._by_pr = by_pr
@@ -97,12 +97,13 @@ class _Report:
         if failure := outcome.failure:
             headline += f": {failure.detail}"
             lines = [*lines, *(failure.lines() if outcome.status is Status.FAILED else ())]
-        (output.message if outcome.status is Status.FAILED else output.result)("\n  ".join([headline, *lines]))
+        print_text = output.message if outcome.status is Status.FAILED else output.result
+        print_text("\n  ".join([headline, *lines]))
         output.flush()
 
     @contextmanager
     def progress(self) -> Iterator[Progress]:
-        """On a terminal one line that is redrawn, elsewhere a new line now and then."""
+        """Yield a function that shows progress: one redrawn line on a terminal, or else a new line every 30 s."""
         redraws = sys.stderr is not None and output.on_terminal(sys.stderr, self._context.env)
         due_s = _PROGRESS_EVERY_S
 
@@ -127,10 +128,11 @@ class _Report:
 
 
 def _rebase_headline(outcome: LandResult) -> str:
+    # A rebase is reported as if the base had landed in the current branch.
     base, branch = repo_paths.show(outcome.branch), repo_paths.show(outcome.into)
-    news = texts.count(len(outcome.commits), "new commit")
+    new_commits = texts.count(len(outcome.commits), "new commit")
     return {
-        Status.LANDED: f"rebased {branch} on {base} ({news}), now at {outcome.commit[:7]}",
+        Status.LANDED: f"rebased {branch} on {base} ({new_commits}), now at {outcome.commit[:7]}",
         Status.ALREADY: f"nothing has come in: {branch} already has all of {base}",
         Status.PLANNED: f"would rebase {branch} on {base}",
         Status.FAILED: f"{branch} is not rebased on {base}",
@@ -138,7 +140,7 @@ def _rebase_headline(outcome: LandResult) -> str:
 
 
 def _commit_lines(commits: Sequence[UnmergedCommit]) -> Iterator[str]:
-    """List the inherited commits by their branch, and then the branch's own."""
+    """List the commits that came from other branches, grouped by branch, and then the branch's own commits."""
     for source, inherited in inherited_commits.by_source(commits).items():
         for line in _first_commits(inherited):
             yield f"{line}, inherited from {texts.safe(source)}"

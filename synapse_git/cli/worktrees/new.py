@@ -1,4 +1,7 @@
-"""``new``: a worktree for a task, prepared, with a command running in it."""
+"""The ``new`` command: create a worktree for a task, prepare it, and optionally run a command in it.
+
+To "prepare" a worktree is to copy dependencies and .env into it, and to run the project's setup command there.
+"""
 
 from __future__ import annotations
 
@@ -35,7 +38,7 @@ _NOTHING_LEFT = "A branch or worktree that this run had made was removed again"
 
 
 class _Ready(NamedTuple):
-    """A prepared worktree at ``commit``. ``env``: the variables for a command in it."""
+    """A prepared worktree at ``commit``. ``env`` is the environment for a command that runs in it."""
 
     root: str
     commit: str
@@ -70,39 +73,39 @@ def new(context: Context, branch: str, words: tuple[str, ...], start: str | None
     existing = branches.read(here).get(branch)
     if existing and not reuse:
         raise UsageError(f"the branch {texts.safe(branch)} already exists. Choose another name, or add --reuse")
-    place, along = options.directory(context, at), ""
+    directory, unmerged_note = options.directory(context, at), ""
     if existing:
-        root, commit, env, notes = _reuse(context, existing, place, words)
+        root, commit, env, notes = _reuse(context, existing, directory, words)
         if start:
             notes.append("the branch exists, so --from had no effect")
     else:
-        lines = mainlines.read(here.common_dir)
-        start = _start_point(here, lines, branch, start or "", reuse=reuse)
-        worktree = NewWorktree(here, branch, start=start, at=place)
+        main_branches = mainlines.read(here.common_dir)
+        start = _start_point(here, main_branches, branch, start or "", reuse=reuse)
+        worktree = NewWorktree(here, branch, start=start, at=directory)
         worktree.check_branch()
-        upstream = start if _is_tracked_from(here, lines, start) else ""
+        upstream = start if _is_tracked_from(here, main_branches, start) else ""
         root, commit, env, notes = _prepare(context, worktree, words, upstream=upstream)
         if not start:
-            along = start_point.commits_along(root, "new")
-    on_start = [*filter(None, [along, _behind_note(root), _subdirectory_note(context, root)])]
-    notes += on_start
+            unmerged_note = start_point.commits_along(root, "new")
+    start_notes = [*filter(None, [unmerged_note, _behind_note(root), _subdirectory_note(context, root)])]
+    notes += start_notes
     if context.json:
         output.structure({"branch": branch, "worktree": repo_paths.to_wire(root), "commit": commit, "notes": notes})
     else:
         output.message(f"{texts.safe(branch)} is at {commit[:10]}, in {repo_paths.show(root)}")
-    for note in on_start if context.json else notes:
+    for note in start_notes if context.json else notes:
         output.message(f"note: {note}")
     if words:
-        _become(words, root, env)
+        _exec_command(words, root, env)
     elif not context.json:
         output.result(root)
 
 
-def _reuse(context: Context, branch: Branch, place: str, words: Sequence[str]) -> _Ready:
-    """Prepare the worktree of an existing branch, or make one at ``place``. Raises: SynapseError."""
+def _reuse(context: Context, branch: Branch, directory: str, words: Sequence[str]) -> _Ready:
+    """Prepare the worktree of an existing branch, or create one in ``directory``. Raises: SynapseError."""
     here = context.checkout
     if not branch.root:
-        return _prepare(context, NewWorktree(here, branch.name, at=place), words)
+        return _prepare(context, NewWorktree(here, branch.name, at=directory), words)
     root = os.path.realpath(branch.root)
     if not os.path.lexists(f"{root}/.git"):
         advice = unseen_worktrees.advice(here.common_dir, branch.root)
@@ -114,7 +117,7 @@ def _reuse(context: Context, branch: Branch, place: str, words: Sequence[str]) -
         ready = _Ready(root, branch.commit, context.env, [])
     else:
         ready = _prepare(context, worktree, words, root=root)
-    if place not in ("", root):
+    if directory not in ("", root):
         ready.notes.append("the worktree exists, so --at had no effect")
     return ready
 
@@ -122,7 +125,10 @@ def _reuse(context: Context, branch: Branch, place: str, words: Sequence[str]) -
 def _prepare(
     context: Context, worktree: NewWorktree, words: Sequence[str], *, upstream: str = "", root: str = ""
 ) -> _Ready:
-    """Make the worktree unless it is at ``root``, and prepare it. A failure removes only what was made."""
+    """Create the worktree, unless ``root`` names an existing one, and prepare it.
+
+    After a failure, only what this run has created is removed.
+    """
     commit = worktree.first_commit()
     try:
         with interruptible():
@@ -142,7 +148,7 @@ def _prepare(
 
 
 def _behind_note(root: str) -> str:
-    """Say how far the worktree is behind its base; '' if it is not."""
+    """Return a note on how far the worktree is behind its base branch, or '' if it is not behind."""
     try:
         distance = base_distance.measure(checkout.at(root))
         update = distance and base_distance.without_unpushed(checkout.at(root), distance)
@@ -157,47 +163,57 @@ def _behind_note(root: str) -> str:
 
 
 def _subdirectory_note(context: Context, root: str) -> str:
-    """Say where the worktree has the directory in which this was typed; '' at the checkout's top."""
-    inner = os.path.relpath(os.path.realpath(context.directory), os.path.realpath(context.checkout.root))
-    if inner == ".":
+    """If the user ran the command in a subdirectory, return a note on where that is in the new worktree."""
+    subdir = os.path.relpath(os.path.realpath(context.directory), os.path.realpath(context.checkout.root))
+    if subdir == ".":
         return ""
-    there = os.path.join(root, inner)
-    if not os.path.isdir(there):
-        return f"this starts at the top of the worktree, which has no {repo_paths.show(inner)}"
-    return f"this starts at the top of the worktree. To work in {repo_paths.show(inner)}: cd {texts.shell(there)}"
+    target = os.path.join(root, subdir)
+    if not os.path.isdir(target):
+        return f"this starts at the top of the worktree, which has no {repo_paths.show(subdir)}"
+    return f"this starts at the top of the worktree. To work in {repo_paths.show(subdir)}: cd {texts.shell(target)}"
 
 
-def _start_point(here: Checkout, lines: Mainlines, branch: str, start: str, *, reuse: bool) -> str:
-    """``--from``, in which the name of a branch that only the remote has means that one. Raises: UsageError."""
-    if lines.remote_branch(FETCHED + branch):
+def _start_point(here: Checkout, main_branches: Mainlines, branch: str, start: str, *, reuse: bool) -> str:
+    """Return the reference at which the new branch starts, or '' for HEAD. Raises: UsageError.
+
+    ``start`` is the value of ``--from``. If it is ``login`` and only origin/login exists, it means that remote branch.
+    """
+    if main_branches.remote_branch(FETCHED + branch):
         raise UsageError(f"{texts.safe(branch)} would look like a remote's branch. To start there, use --from")
-    namesakes = [] if start else _fetched(lines, branch)
-    if reuse and len(namesakes) == 1:
-        return namesakes[0]
-    if namesakes:
-        way = f"synapse-git new {texts.shell_operand(branch)} --from {texts.shell(namesakes[0])}"
-        raise UsageError(f"{texts.safe(namesakes[0])} exists. Choose another name, or go on with it: {way}")
-    if start and not git.commit_id(here.root, start) and len(candidates := _fetched(lines, start)) == 1:
+    same_name_on_remotes = [] if start else _fetched(main_branches, branch)
+    if reuse and len(same_name_on_remotes) == 1:
+        return same_name_on_remotes[0]
+    if same_name_on_remotes:
+        suggestion = f"synapse-git new {texts.shell_operand(branch)} --from {texts.shell(same_name_on_remotes[0])}"
+        raise UsageError(
+            f"{texts.safe(same_name_on_remotes[0])} exists. Choose another name, or go on with it: {suggestion}"
+        )
+    if start and not git.commit_id(here.root, start) and len(candidates := _fetched(main_branches, start)) == 1:
         return candidates[0]
     return start
 
 
-def _fetched(lines: Mainlines, name: str) -> list[str]:
-    return [f"{remote}/{name}" for remote in lines.remotes if f"{FETCHED}{remote}/{name}" in lines.refs]
+def _fetched(main_branches: Mainlines, name: str) -> list[str]:
+    """List the fetched branches called ``name`` on any remote, such as ``origin/name``."""
+    return [f"{remote}/{name}" for remote in main_branches.remotes if f"{FETCHED}{remote}/{name}" in main_branches.refs]
 
 
-def _is_tracked_from(here: Checkout, lines: Mainlines, start: str) -> bool:
-    """Would `git branch` make ``start`` the upstream?"""
-    fetched = lines.remote_branch(FETCHED + start)
-    if fetched is None or fetched.ref not in lines.refs or LOCAL + start in lines.refs:
+def _is_tracked_from(here: Checkout, main_branches: Mainlines, start: str) -> bool:
+    """Return true if `git branch` would make ``start`` the upstream of a new branch that starts there."""
+    fetched = main_branches.remote_branch(FETCHED + start)
+    if fetched is None or fetched.ref not in main_branches.refs or LOCAL + start in main_branches.refs:
         return False
-    if "*" not in remotes.setting(here.root, f"remote.{fetched.remote}.fetch"):  # Git would refuse it
+    # Without a wildcard in the remote's refspec, Git would refuse to set the upstream.
+    if "*" not in remotes.setting(here.root, f"remote.{fetched.remote}.fetch"):
         return False
     return settings.boolean(remotes.setting(here.root, "branch.autoSetupMerge") or "true") is not False
 
 
 def _make(context: Context, worktree: NewWorktree, commit: str, root: str) -> tuple[str, Preparation]:
-    """Returns the worktree's root. Raises: SynapseError."""
+    """Create the worktree if ``root`` is '', and copy the environment into it. Raises: SynapseError.
+
+    Return its root, and the `Preparation` that the caller must finish.
+    """
     try:
         root = root or worktree.make(commit)
         original = missing.original_of(root, context.env)
@@ -215,7 +231,10 @@ def _make(context: Context, worktree: NewWorktree, commit: str, root: str) -> tu
 
 
 def _run_step(root: str, preparation: Preparation) -> None:
-    """Raises: CheckoutError, KeyboardInterrupt."""
+    """Run the command in synapse.prepare.run, unless it has already run here.
+
+    Raises: CheckoutError, KeyboardInterrupt.
+    """
     step = project_step.command(root)
     if not step or prepared_state.has_run(root, step):
         return
@@ -230,10 +249,13 @@ def _run_step(root: str, preparation: Preparation) -> None:
         raise CheckoutError(f"{PREPARE_RUN.key} failed with exit status {status}. {_NOTHING_LEFT}")
 
 
-def _become(words: Sequence[str], root: str, env: Mapping[str, str]) -> None:
-    """Replace this process, so that the command has the terminal and its signals to itself. Raises: CheckoutError."""
+def _exec_command(words: Sequence[str], root: str, env: Mapping[str, str]) -> None:
+    """Replace this process by the command, which then has the terminal and its signals to itself.
+
+    Raises: CheckoutError.
+    """
     output.flush()
-    # Python ignores these, and a program would inherit that.
+    # Python ignores these signals, and the command would inherit that setting.
     for number in (signal.SIGPIPE, signal.SIGXFSZ):
         signal.signal(number, signal.SIG_DFL)
     try:

@@ -36,7 +36,10 @@ at = click.option(
 
 
 def directory(context: Context, given: str | None) -> str:
-    """Resolve ``--at``. The shell leaves the tilde in ``--at=~/x`` alone. Raises: UsageError."""
+    """Return the absolute path that ``--at`` names, or '' without that option. Raises: UsageError.
+
+    A tilde is expanded here, because the shell does not expand it in ``--at=~/x``.
+    """
     if given is None:
         return ""
     if not given:

@@ -1,4 +1,4 @@
-"""``port``: print a TCP port that belongs to this worktree."""
+"""The ``port`` command: print a TCP port that is reserved for this worktree."""
 
 from __future__ import annotations
 

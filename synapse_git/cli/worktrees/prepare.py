@@ -1,4 +1,4 @@
-"""``prepare``: give a linked worktree the environment and the submodules of the main checkout."""
+"""The ``prepare`` command: copy the main checkout's dependencies, .env and submodules into a linked worktree."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ def prepare(context: Context, worktree: str | None) -> int:
             notes = preparation.finish()
     except OSError as error:
         raise CheckoutError(_explain(error, root)) from error
-    # The step may take long, or be interrupted, so the rest is reported first.
+    # The project's own command (synapse.prepare.run) may take long or be interrupted, so report the copying first.
     if not context.json:
         output.result("\n".join([*_summary(preparation, original), *(f"note: {note}" for note in notes)]))
     step = project_step.command(root)
@@ -62,25 +62,28 @@ def prepare(context: Context, worktree: str | None) -> int:
 
 
 def _find_root(context: Context, given: str | None) -> str:
-    """A directory comes before a branch of the same name. Raises: UsageError, CheckoutError."""
+    """Return the root of the worktree that ``given`` names, or of the current worktree.
+
+    A worktree's root directory takes precedence over a branch of the same name. Raises: UsageError, CheckoutError.
+    """
     if given is None:
         return os.path.realpath(context.checkout.outer.root)
     directory = os.path.join(context.directory, given)
-    named = checkout.find(directory, context.env).outer.root if os.path.isdir(directory) else ""
-    if named and os.path.samefile(named, directory):
-        return os.path.realpath(named)
+    enclosing_root = checkout.find(directory, context.env).outer.root if os.path.isdir(directory) else ""
+    if enclosing_root and os.path.samefile(enclosing_root, directory):
+        return os.path.realpath(enclosing_root)
     if here := context.checkout_if_any:
         for git_dir in checkout.all_git_dirs(here.outer.common_dir):
             root = checkout.work_tree(git_dir, context.env)
             if root != git_dir and refs.branch(git_dir) == given:
                 return os.path.realpath(root)
-    if not named:
+    if not enclosing_root:
         raise UsageError(f"{texts.safe(given)} is neither a worktree nor the branch of one. See: git worktree list")
-    return os.path.realpath(named)
+    return os.path.realpath(enclosing_root)
 
 
 def _find_original(context: Context, root: str) -> str:
-    """Raises: UsageError, CheckoutError."""
+    """Return the checkout to copy from. Raises: UsageError, CheckoutError."""
     original = missing.original_of(root, context.env)
     if not original:
         raise CheckoutError(
@@ -125,7 +128,7 @@ def _listed(paths: list[str]) -> str:
 
 
 def _run_step(step: str, root: str, preparation: Preparation) -> int:
-    """Raises: CheckoutError."""
+    """Run ``step``, the command in synapse.prepare.run, and return its exit status. Raises: CheckoutError."""
     output.message(f"Running {PREPARE_RUN.key}: {texts.safe(step)}")
     try:
         status = project_step.run(step, root, preparation.command_env())

@@ -1,4 +1,7 @@
-"""``tidy``: its options and its report. The work is done in `synapse_git.landing.tidy.tidying`."""
+"""The ``tidy`` command, which removes merged worktrees: its options and its output.
+
+`synapse_git.landing.tidy.tidying` decides what to remove.
+"""
 
 from __future__ import annotations
 
@@ -51,8 +54,8 @@ def tidy(context: Context, dry_run: bool, with_branches: bool) -> None:
             lock = stack.enter_context(state.locked(here, partial(_say_waiting, here.common_dir)))
             steps = Steps(context.env, lock)
             set_aside.remove_expired(here.common_dir)
-        found = tidying.find(here, with_branches=with_branches)
-        judged = tidying.judge(here, found, partial(people_still_in, invocation))
+        candidates = tidying.find(here, with_branches=with_branches)
+        judged = tidying.judge(here, candidates, partial(people_still_in, invocation))
         for planned in tidying.foreseen([*judged]) if dry_run else judged:
             verdict = removal.carry_out(here, steps, planned) if steps else planned
             verdicts.append(verdict)
@@ -63,17 +66,18 @@ def tidy(context: Context, dry_run: bool, with_branches: bool) -> None:
                 elif verdict.doubtful:
                     output.result(f"  would move {output.listed(verdict.doubtful)} aside")
                 output.flush()
-        stack.close()  # landings need not wait for the remote's answer
-        # Only now, since a remote-tracking ref may be the proof that its branch is merged.
+        # Release the lock, so that `land` need not wait while pruning talks to the remote.
+        stack.close()
+        # Prune only now, since a remote-tracking ref may have been the proof that its branch is merged.
         removed = {verdict.branch.name for verdict in verdicts if not verdict.kept}
         notes += pruning.prune(here, network, pushed_copies, removed)
     if context.json:
         documents = [_document(verdict, dry_run=dry_run) for verdict in verdicts]
-        output.structure({"main": found.into, "branches": documents, "notes": notes})
+        output.structure({"main": candidates.into, "branches": documents, "notes": notes})
         return
     if not verdicts:
-        whose = "branch" if with_branches else "worktree"
-        output.result(f"nothing to tidy: no {whose}'s work is merged into {repo_paths.show(found.into)}")
+        noun = "branch" if with_branches else "worktree"
+        output.result(f"nothing to tidy: no {noun}'s work is merged into {repo_paths.show(candidates.into)}")
     for note in notes:
         output.message(f"note: {note}")
 
@@ -85,27 +89,30 @@ def _say_waiting(common_dir: str) -> None:
 
 
 def _fetch(here: Checkout, network: Network, *, with_branches: bool, dry_run: bool) -> list[str]:
-    """Returns a note for each fetch that fails: what was merged at the last one still is."""
+    """Fetch main and the other base branches, and return a note for each fetch that fails.
+
+    A failure is not an error, because whatever was merged at the previous fetch is still merged.
+    """
     notes = []
-    for remote, members in tidying.remote_bases(here, with_branches=with_branches).items():
+    for remote, branches in tidying.remote_bases(here, with_branches=with_branches).items():
         shown = repo_paths.show(remote.short)
         output.message(f"fetching {shown}")
-        done = network.fetch(here.root, remote)
+        fetched = network.fetch(here.root, remote)
         renamed = None
-        if not done.ok and remote == mainlines.read(here.common_dir).remote_main:
+        if not fetched.ok and remote == mainlines.read(here.common_dir).remote_main:
             find = default_branch.successor if dry_run else default_branch.follow_rename
             renamed = find(network, here.root, remote)
         if renamed:
             notes.append(f"{shown} is gone, and the remote's default branch is now {repo_paths.show(renamed.short)}")
         if renamed and dry_run:
             notes.append(f"this dry run goes by the last fetch of {shown}. A real one follows, and may remove more")
-        elif not done.ok and not renamed:
-            why = "".join(done.errors[:1]).removeprefix("fatal: ")
+        elif not fetched.ok and not renamed:
+            why = "".join(fetched.errors[:1]).removeprefix("fatal: ")
             notes.append(f"Git could not fetch {shown}, so the last fetch is used: {why}")
         elif partial_clones.is_partial(here.common_dir):
             tip = git.commit_id(here.root, (renamed or remote).ref)
             network.fetch_file(here.root, tip, guard_settings.FILE)
-            for branch in members:
+            for branch in branches:
                 missing_objects.fetch(network, here, remote.remote, branch.commit, tip)
     return notes
 
