@@ -1,7 +1,7 @@
 #!/bin/sh
-# Installs synapse-git for the user who runs it, from the checkout this script lies in, without root.
-# What it makes: a private Python environment under ~/.local/share/synapse-git, two links in ~/.local/bin,
-# and beside them what shells and `man` look for.
+# Installs synapse-git from this checkout for the current user, without root. It creates a private Python environment
+# under ~/.local/share/synapse-git, two links in ~/.local/bin, a manual page and shell completion.
+# The "hub" is synapse-git's background server, and the "guard" is its Git hooks in a repository.
 set -eu
 
 usage() {
@@ -32,13 +32,13 @@ quietly() {
     "$@" >"$log" 2>&1 </dev/null || give_up $? "$@"
 }
 
-# The same for pip and pipx, which take a while. A pipeline loses their exit status, so descriptor 4 carries it.
+# Like `quietly`, but shows the progress of pip and pipx. A pipeline loses their exit status, so descriptor 4 carries it.
 with_progress() {
     { status=$({ { "$@" </dev/null 2>&1 3>&- 4>&- || echo $? >&4; } | tee "$log" | show_progress >&3; } 4>&1); } 3>&1
     [ -z "$status" ] || give_up "$status" "$@"
 }
 
-# Prints a short line for each step that is read. On a terminal each one replaces the one before.
+# Reads pip's output, and prints a short line for each step. On a terminal, each line replaces the previous one.
 show_progress() {
     while IFS= read -r line; do
         case $line in
@@ -83,7 +83,7 @@ advise() {
 tidy() {
     status=$?
     rm -f "$log"
-    # Half an environment would look like a whole one to the next run.
+    # Remove a half-built environment, which the next run would mistake for a complete one.
     if [ -n "$unfinished" ]; then rm -rf "$unfinished"; fi
     exit "$status"
 }
@@ -93,13 +93,13 @@ tidy() {
 # use_python PROGRAM: sets $python if that is a Python that is new enough.
 use_python() {
     [ -n "$1" ] || return 1
-    # The base of an activated environment, or behind a version manager's shim, outlives both.
+    # Use the real interpreter behind an activated environment or a version manager's shim, since those may go away.
     python=$("$1" -I -c 'import sys
 if sys.version_info >= (3, 11): print(getattr(sys, "_base_executable", "") or sys.executable)' 2>/dev/null) &&
         [ -n "$python" ]
 }
 
-# From /, so that the project and the .python-version around the current directory do not count.
+# Runs uv in /, so that it ignores any project or .python-version around the current directory.
 use_python_of_uv() { use_python "$(cd / && uv python find --system '>=3.11' 2>/dev/null </dev/null)"; }
 
 find_python() {
@@ -129,14 +129,15 @@ has() { command -v "$1" >/dev/null 2>&1; }
 
 # ---- environments ----
 
-# Each environment of ours holds a file that tells how far it has come: "begun", or what it was completed for.
+# Each environment that this script makes has a marker file. It says "begun" until the installation is complete, and
+# then holds the FINGERPRINT that `install_into` was given.
 mark() { printf '%s\n' "$2" >"$1/.synapse-git"; }
 marked() { cat "$1/.synapse-git" 2>/dev/null || true; }
 
-# Can the interpreter's own pip install into other environments? Giving one its own pip takes five seconds.
+# Succeeds if the interpreter's pip can install into other environments. That saves five seconds for installing pip there.
 has_pip() { "$python" -I -c 'import pip; assert int(pip.__version__.split(".")[0]) >= 23' 2>/dev/null; }
 
-# make_environment DIR: a working virtual environment is in DIR afterwards; a whole one stays as it is.
+# make_environment DIR: creates a virtual environment in DIR, unless a complete and working one is already there.
 make_environment() {
     if [ -d "$1" ] && [ -z "$(marked "$1")" ]; then
         fail "$1 exists and was not made by this script. Move it away and run this again"
@@ -178,7 +179,8 @@ install_into() {
 
 pipx_environment() { printf '%s/synapse-git' "$(pipx environment --value PIPX_LOCAL_VENVS 2>/dev/null)"; }
 
-# Which environment is, or will be, the user's. One that exists keeps its place, since hooks name its interpreter.
+# Sets $environment to the directory to install into, and $by to the tool. An existing environment is reused, since
+# installed hooks contain the path of its interpreter.
 choose_environment() {
     environment=$own
     by=venv
@@ -194,7 +196,7 @@ is_ours() {
     return 1
 }
 
-# Writes the manual page and the completion scripts as `setup` does, which keeps a user's own.
+# Writes the manual page and the completion scripts. Like `synapse-git setup`, it keeps files that the user has written.
 write_help() {
     step "writing the manual page, and completion for bash, zsh and fish"
     quietly "$environment/bin/python" -I -X utf8 -c 'import os
@@ -251,13 +253,13 @@ install_program() {
     case ${SHELL:-} in
     */zsh) say "      zsh finds it with this line in ~/.zshrc, before compinit:  fpath+=('${home%/*}/zsh/site-functions')" ;;
     esac
-    # Coding agents start this file. Where an older version left it, it would look for what may have moved.
+    # Update the script that coding agents start. An older release's script may refer to files that have moved.
     if [ -e "$home/agent-hook" ]; then
         quietly "$environment/bin/python" -I -c 'import os
 from synapse_hooks.agents.configuration import install_launcher
 install_launcher(os.environ)'
     fi
-    # A hub that runs the old code would import new modules into it.
+    # Stop a hub that still runs the old code. Otherwise it would import modules of the new release.
     if [ $doing = upgrading ]; then "$bin/synapse-git" hub stop >/dev/null 2>&1 </dev/null || true; fi
     hint=
     case :$PATH: in
@@ -277,7 +279,7 @@ from synapse_hooks.agents.install import is_present
 sys.exit(not any(is_present(name, os.environ) for name in PROGRAMS))'
 }
 
-# `setup` says what it will change, and asks.
+# Offers to run `synapse-git setup`, which lists its changes and asks before it makes them.
 offer_setup() {
     [ ! -e "$state/setup/on.json" ] || return 0
     say
@@ -285,7 +287,7 @@ offer_setup() {
     say "To protect every repository in which your coding agents work: synapse-git setup"
 }
 
-# Said last, where it is read.
+# Called last, so that the user sees the hint.
 hint_at_path() {
     [ -n "$hint" ] || return 0
     say
@@ -295,7 +297,7 @@ hint_at_path() {
 
 # ---- uninstalling ----
 
-# What could not be found, in a repository that was moved for example, passes everything once the program is gone.
+# Removes our hooks everywhere. Hooks that cannot be found, as in a moved repository, allow everything afterwards.
 take_guards_off() {
     if [ ! -e "$state/journal.db" ]; then by_hand; fi
     step "running synapse-git uninstall --all"
@@ -306,7 +308,7 @@ take_guards_off() {
     step "if you need one of those commands, run ./install.sh again: claims and teams are kept"
 }
 
-# What knows where the guards are is gone already.
+# Explains how to remove the hooks by hand, for when the program or its record of repositories is already gone.
 by_hand() {
     step "repositories with the guard could not be looked up. One that still has it checks nothing, and says so."
     say "      To take it out: delete the hooks that say 'synapse-git hook' in their second line, move those that are kept in"
@@ -314,7 +316,7 @@ by_hand() {
     say "      Or install again, run 'synapse-git uninstall' in each, then './install.sh --uninstall'."
 }
 
-# A service manager would keep trying to start a program that is gone.
+# Removes the hub's service. The service manager would otherwise keep trying to start a program that is gone.
 remove_service() {
     case ${XDG_CONFIG_HOME:-} in /*) config=$XDG_CONFIG_HOME ;; *) config=$HOME/.config ;; esac
     for file in "$config/systemd/user/synapse-git.service" "$HOME/Library/LaunchAgents/synapse-git.hub.plist"; do
@@ -327,7 +329,7 @@ remove_service() {
 uninstall_program() {
     choose_environment
     program=$environment/bin/synapse-git
-    # Hooks look for it beside the directory that the program was in.
+    # This file tells leftover hooks to allow everything. They look for it beside the program's former directory.
     note=$home.uninstalled
     if [ "$by" = pipx ]; then note=$environment.uninstalled; fi
     if [ -x "$program" ]; then
@@ -379,7 +381,8 @@ uninstall_program() {
 
 # ---- testing ----
 
-# Once, in two halves, instead of in each process of the run. What is wrong with them the run will say.
+# Caches the tests' bytecode once, in two parallel halves, so that not every test process has to compile them. Errors
+# are ignored here, since the test run reports them.
 compile_tests() (
     "$environment/bin/python" -I -m pytest --collect-only tests/[a-h]*/ &
     "$environment/bin/python" -I -m pytest --collect-only tests/[i-z]*/ || true
@@ -409,9 +412,9 @@ run_tests() {
     trap - EXIT INT TERM HUP
     cd "$checkout"
     [ -d tests/__pycache__ ] || compile_tests
-    # Without bytecode every process of the run would prepare all of the tests anew.
+    # Without cached bytecode, every test process would compile all of the tests again.
     unset PYTHONDONTWRITEBYTECODE
-    # Each worker collects all tests. That pays only for the slow ones, which often wait.
+    # Each worker collects all tests, which takes time. More workers pay off only for the slow tests, which often wait.
     case " $* " in
     *" --all "* | *" --slow "*) workers=4 ;;
     *) workers=2 ;;
@@ -420,7 +423,7 @@ run_tests() {
     exec "$environment/bin/python" -m pytest -n "$workers" --dist loadfile --no-loadscope-reorder "$@"
 }
 
-# ---- the way through ----
+# ---- main ----
 
 checkout=$(CDPATH='' cd -- "$(dirname -- "$0")" && pwd -P)
 if [ -z "${HOME:-}" ]; then
@@ -437,9 +440,9 @@ esac
 own=$home/environment
 fetched_python=3.13
 bin=$HOME/.local/bin
-# Each of these sends an installation elsewhere, or another interpreter's modules into this one.
+# These variables would redirect the installation, or bring in the modules of another interpreter.
 unset PYTHONHOME PYTHONPATH PYTHONUSERBASE PIP_USER PIP_TARGET PIP_PREFIX PIP_ROOT PIP_REQUIRE_VIRTUALENV
-# uv looks past the system's certificates unless told, and with them past a company's proxy.
+# By default uv ignores the system's certificates, which a company's proxy may require.
 export UV_SYSTEM_CERTS="${UV_SYSTEM_CERTS:-1}" UV_NATIVE_TLS="${UV_NATIVE_TLS:-1}"
 unset GIT_DIR GIT_WORK_TREE GIT_INDEX_FILE GIT_COMMON_DIR GIT_PREFIX
 
@@ -454,7 +457,7 @@ case ${1-} in
 '' | --team)
     if [ -n "${1-}" ]; then extra='[team]'; fi
     install_program
-    # It is about the program, not about the repository around. What it finds to mend does not undo the installation.
+    # Run `doctor` in /, so that it checks the program and not this repository. Its findings do not fail the installation.
     (cd / && "$bin/synapse-git" doctor) || step "synapse-git is installed; the above wants mending all the same"
     offer_setup
     hint_at_path

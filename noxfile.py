@@ -1,4 +1,4 @@
-"""The checks, each in an environment of its own: ``nox -s lint tests docs wheel``."""
+"""Define the project's checks, each of which runs in its own environment: ``nox -s lint tests docs wheel``."""
 
 from __future__ import annotations
 
@@ -125,7 +125,7 @@ def wheel(session: nox.Session) -> None:
 
 
 def _try_installation(session: nox.Session, source: str, home: str) -> None:
-    """`doctor` makes a real commit that must be refused."""
+    """Install ``source`` into a new environment, and try it out. `doctor` makes a real commit that must be refused."""
     programs = f"{home}/environment/bin"
     session.run("python", "-m", "venv", f"{home}/environment")
     wheels_only = ["--only-binary", ":all:", "--no-binary", "synapse-git"]
@@ -150,7 +150,7 @@ def _try_installation(session: nox.Session, source: str, home: str) -> None:
 
 
 def _fetch_page(link: str) -> None:
-    """Raises: HTTPError, if the installation lacks one of the page's files."""
+    """Fetch each of the web page's files. Raises: HTTPError, if the installation lacks one."""
     browser = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPCookieProcessor())
     browser.open(link).close()
     for file in PAGE_FILES.iterdir():
@@ -189,10 +189,13 @@ def git_versions(session: nox.Session) -> None:
     for suite in ("", *GITS):
         path = os.environ["PATH"]
         if suite:
-            # Not in nox's cache, which is in this checkout: the hub runs no program from one.
-            place = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "synapse-git-tests/git" / suite
-            found = session.run("python", "-m", "tests.support.gits", suite, str(place), silent=True)
-            path = f"{str(found).splitlines()[-1]}{os.pathsep}{path}"
+            # Do not use nox's cache. It is inside this checkout, and our server refuses to run programs from a
+            # checkout.
+            directory = (
+                Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "synapse-git-tests/git" / suite
+            )
+            printed = session.run("python", "-m", "tests.support.gits", suite, str(directory), silent=True)
+            path = f"{str(printed).splitlines()[-1]}{os.pathsep}{path}"
         session.run("python", "-m", "pytest", "-n", "2", *guard, env={"PATH": f"{session.bin}{os.pathsep}{path}"})
 
 
@@ -202,10 +205,10 @@ def agents(session: nox.Session) -> None:
     _prepare(session)
     programs = Path(session.cache_dir).resolve() / "agents"
     session.run("python", "-m", "tests.real_agents", str(programs), "--install", *session.posargs)
-    # No other network than loopback, and nothing that outlives the run.
-    apart = ["unshare", "--map-root-user", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"]
-    look = ["python", "-m", "tests.real_agents", str(programs), *session.posargs]
-    session.run(*apart, "sh", "-c", 'ip link set lo up && "$@"', "sh", *look, external=True)
+    # Run in new namespaces, so that there is no network except loopback, and no process outlives the run.
+    isolated = ["unshare", "--map-root-user", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"]
+    check_agents = ["python", "-m", "tests.real_agents", str(programs), *session.posargs]
+    session.run(*isolated, "sh", "-c", 'ip link set lo up && "$@"', "sh", *check_agents, external=True)
     if not session.posargs or "claude" in session.posargs:
         session.run("python", "-m", "tests.real_agents.claude_events")
 

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Plays a coding agent for the examples in the manual. Load it into bash or zsh:  . ~/synapse-git/docs/examples.sh
+# Simulates a coding agent for the examples in the manual. Load it into bash or zsh:  . ~/synapse-git/docs/examples.sh
 #
 #   new_shop                 make a protected scratch repository in a temporary directory, and go there
 #   prompt AGENT TEXT        begin a turn
@@ -10,8 +10,8 @@
 #   new_machine NAME         simulate another machine, with its own hub and a clone of this repository
 #   on NAME COMMAND…         run a command in that machine's clone
 #
-# Like Claude Code, the agent calls the hook, acts unless the hook objects, and calls it again. The answers are printed.
-# No real session gets a name with a leading zero, such as claude-01.
+# Like Claude Code, the simulated agent calls the hook, acts unless the hook objects, and calls the hook again. The hook's
+# answers are printed. The examples use names such as claude-01, since no real session's name has a leading zero.
 
 new_shop() {
     cd "$(mktemp -d)" && git init -q -b main shop && cd shop &&
@@ -25,7 +25,7 @@ new_machine() {
         printf '[user]\nname = %s\nemail = %s@example.com\n' "$1" "$1" >"../$1/.gitconfig"
 }
 
-# A machine is a home directory of its own, so a team made there leaves your real hub alone.
+# Each simulated machine has its own home directory, so a team that is made there does not affect your real hub.
 on() (
     cd "../$1/shop" || exit
     shift

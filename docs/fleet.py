@@ -14,7 +14,7 @@ TASKS = {
     "guide": (["docs"], "Write a guide for new users."),
 }
 
-# `claude -p` answers Ctrl-C with exit status 0, so only the signal tells that its work is unfinished.
+# `claude -p` exits with status 0 on Ctrl-C, so only the signal shows that its work is unfinished.
 interrupted = threading.Event()
 
 
@@ -32,7 +32,7 @@ def stop_if_interrupted() -> None:
 
 
 def work(name: str, paths: list[str], prompt: str) -> None:
-    """Do one task and commit it. Any exception frees the paths for the next."""
+    """Do one task and commit it. After an exception, the paths are released for the next task."""
     # Colleagues can read the note, so it does not quote the prompt.
     with synapse_git.claim(*paths, task=name, note="fleet.py") as task:
         stop_if_interrupted()

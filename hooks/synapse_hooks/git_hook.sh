@@ -1,20 +1,22 @@
 #!/bin/sh
 # synapse-git hook 2
-# Tells the hub what Git is about to do, and stops Git where the hub says no. Then it runs the hook that was here before.
+# Asks the hub, synapse-git's background server, about what Git is going to do, and stops Git if the hub refuses. Then it
+# runs the hook that was here before. Under the name `agent-hook`, this script serves coding agents instead of Git.
 # Written by `synapse-git install`, removed by `synapse-git uninstall`.
 
-kept=''   # the file beside this one that was the hook before
-here=''   # this directory, if core.hooksPath leads here: then the directory that it displaced is looked up
+kept=''   # the hook that was here before, relative to this directory
+here=''   # this directory, if our core.hooksPath leads here. Then the project's own hooks directory is looked up
 hub=''    # the directory where the hub listens for hooks
-python='' # asks in the place of this script where the hub does not answer, and starts one where there is none
-ask=''
-git=''    # the program that a hub uses which is started from here, whatever PATH says by then
+python='' # the Python that runs $ask
+ask=''    # the script that takes over if the hub does not answer, and starts a hub if there is none
+git=''    # the Git program for a hub that is started from here, whatever PATH says by then
 release='' # the version of synapse-git that wrote this file
 # shellcheck disable=SC2034 # only other tools read it
-wraps=''  # the mark of the tool whose hook runs next, if that tool is to take this file for its own
+wraps=''  # the marker of the tool whose hook runs next, if that tool should treat this file as its own
 
-# A checkout that is mounted into a container has an installation on each side. Take this one, unless the one so far
-# fits better. The installer adds a call for each; see installations.py.
+# also HUB PYTHON ASK GIT RELEASE: switch to this installation, unless the one chosen so far fits this machine better.
+# A checkout that is mounted into a container has one installation on the host and one in the container. The installer
+# adds a call for each further installation; see installations.py.
 # shellcheck disable=SC2317,SC2329,SC3067
 also() {
 	fit=0
@@ -27,7 +29,7 @@ also() {
 # ALSO
 
 name=${0##*/} answer='' lines='' next='' aside='' place='' upload=''
-# Other tools move a hook aside under such a name, and run it.
+# Other tools rename an existing hook by adding .old or .legacy, and may then run it under that name.
 case $name in
 *.old | *.legacy) name=${name%.*} aside=yes ;;
 agent-hook*) name=agent-hook ;;
@@ -35,18 +37,21 @@ esac
 newline='
 '
 
-# The format is in hook_protocol.py. The installer puts the variables that the hub reads in place of VARIABLES.
+# Print the request for the hub. The format is in hook_protocol.py. The installer replaces the word VARIABLES by the
+# environment variables that the hub reads.
 question() {
 	printf '%s\0' 'synapse 3' "$name" "$PPID" "$PWD" $# "$@" "$release" $$ VARIABLES '' &&
 		printf '%s' "$lines"
 }
 
-# An agent's input may have megabytes, which a shell variable handles too slowly.
+# Copy standard input with `cat`. An agent may send megabytes, which a shell variable handles too slowly.
 copy_input() {
-	LC_ALL=C PATH=/usr/bin:/bin:$PATH cat # C: programs of other locales read forty files first
+	LC_ALL=C PATH=/usr/bin:/bin:$PATH cat # in other locales, a program reads forty files before it starts
 }
 
-# Creating `question` exclusively locks the slot. The hub unlinks it.
+# Send the request, and set `answer`. It stays empty if no hub answers within a second.
+# The hub has numbered directories, or slots. Lock one by creating its file `question`, which the hub later deletes.
+# Then write the slot's number to the pipe `ring`, and read the slot's pipe `answer` up to a line with a single dot.
 ask_hub() {
 	# shellcheck disable=SC3067 # dash, bash, ksh, zsh and busybox know -O
 	[ -z "${SYNAPSE_HUB-}" ] && [ -O "$hub/ring" ] && read -r pid <"$hub/pid" && kill -0 "$pid" || return
@@ -58,20 +63,21 @@ ask_hub() {
 	set +C
 	[ -d "$hub/$slot" ] || return
 	place=$hub/$slot
-	if ! question "$@" >>"$place/question"; then # ext4 writes a truncated file to the disk at once
+	if ! question "$@" >>"$place/question"; then # append, since ext4 flushes a truncated file to the disk at once
 		place=''
 		return
 	fi
 	if [ "$name" = agent-hook ]; then
-		exec 3<"$place/question" # to ask again after the hub has unlinked it
+		exec 3<"$place/question" # keep the request open, to send it again after the hub has deleted the file
 		copy_input >>"$place/question"
 	fi
-	# Descriptor 4 only keeps the other two from blocking as they are opened. Reusing it would make bash keep a copy.
+	# Opening one end of a pipe blocks until the other end is open. Descriptor 4 opens both, only to prevent that. Its
+	# number is not reused, because bash would then keep a copy of it.
 	# shellcheck disable=SC2094 # it is a pipe
 	{
 		exec 4>&-
 		echo "$slot" 1<>"$hub/ring"
-		# A pipe ends when nobody is left who could write to it: this ends the wait for a hub that hangs.
+		# This is the timeout. When `sleep` exits, the pipe has no writer left, so the read ends even if the hub hangs.
 		LC_ALL=C PATH=/usr/bin:/bin:$PATH sleep 1 >&5 &
 		trap 'kill -9 $!; exit 130' INT TERM HUP
 		exec 5>&-
@@ -85,8 +91,9 @@ ask_hub() {
 	[ "$line" = . ] || answer=''
 }
 
-# Sets `answer` to what arrives in the pipe $1 before a line with a dot; see waiting_hooks.py. The read blocks, and ends
-# once a minute, when `sleep` closes the pipe: the agent may have been killed while no hub ran.
+# Wait for the user to send the agent a comment. Set `answer` to what arrives in the pipe $1 before a line with a dot;
+# see waiting_hooks.py. Once a minute, `sleep` closes the pipe and so ends the read. The loop then checks that the agent
+# is still alive, since it may have been killed while no hub was running.
 await_comment() {
 	answer='' last=''
 	[ -p "$1" ] || return
@@ -108,7 +115,8 @@ await_comment() {
 	done
 }
 
-# A coding agent reads the answer, and goes on where there is none. The shell need not parse the rest then.
+# Serve a coding agent. It reads the answer from standard output, and continues if there is none. This comes early in
+# the file, so that the shell need not parse the rest.
 if [ "$name" = agent-hook ]; then
 	exec 2>/dev/null
 	ask_hub "$@"
@@ -130,7 +138,7 @@ if [ "$name" = agent-hook ]; then
 	wake"$newline"*) answer=${answer#*"$newline"} ;;
 	*) exit 0 ;;
 	esac
-	# Status 2 makes Claude Code go on, with this text.
+	# Exit status 2 wakes Claude Code, and gives it this text.
 	[ -n "$answer" ] || exit 0
 	printf '%s\n' "$answer"
 	exit 2
@@ -140,11 +148,13 @@ warns_without_hub() {
 	case $(git config synapse.guard.hubDown) in [Ww][Aa][Rr][Nn]) ;; *) return 1 ;; esac
 }
 
-# Without the program nothing can be judged. Whoever took it away on purpose means to refuse nothing.
+# Set `answer` when synapse-git itself cannot run, so that nothing can be checked. If it was uninstalled on purpose, a
+# file ending in .uninstalled says so, and everything is allowed.
 without_program() {
 	answer=ok
 	[ ! -f "${python%/bin/*}.uninstalled" ] && [ ! -f "${python%/*/bin/*}.uninstalled" ] || return
-	# Git runs the hooks from its configuration and then the one in its directory, which would say the same again.
+	# Git runs the hooks from its configuration first, and then the one in its hooks directory. If that one is ours too,
+	# leave the message to it.
 	last=$(git rev-parse --git-path hooks)/$name
 	# shellcheck disable=SC3013 # dash, bash, ksh, zsh and busybox know -ef
 	if [ -x "$last" ] && [ ! "$last" -ef "$0" ] && ours "$last"; then
@@ -165,7 +175,7 @@ To have such changes go in all the same: git config synapse.guard.hubDown warn"
 	fi
 }
 
-# One line for each Git operation: when, which hook, after which commit, for whom, why.
+# Record an unchecked Git operation, once. The line has the time, the hook, HEAD, the agent and SYNAPSE_OVERRIDE.
 write_down() {
 	record=${GIT_DIR:-.git}/synapse/unchecked
 	why=$(git rev-parse -q --verify HEAD)'	'${SYNAPSE_AGENT-}'	'$(printf '%.1000s' "$SYNAPSE_OVERRIDE" | tr '\n\t' '  ')
@@ -173,6 +183,7 @@ write_down() {
 		{ mkdir -p "${record%/*}" && printf '%s\t%s\t%s\n' "$(date -u +%Y-%m-%dT%H:%M:%SZ)" "$name" "$why" >>"$record"; }
 }
 
+# Get a decision, print its message, and exit with status 1 if the Git operation is refused.
 judge() {
 	ask_hub "$@" 2>/dev/null
 	[ -n "$answer" ] || [ ! -x "$python" ] || answer=$(question "$@" | "$python" -I "$ask" "$git" ${place:+late})
@@ -181,7 +192,8 @@ judge() {
 	case $answer in ok*) ;; *) exit 1 ;; esac
 }
 
-# The last directory that core.hooksPath names beside this one, else the one that Git would use without it.
+# Set `displaced` to the hooks directory that Git would use without us. That is the last value of core.hooksPath other
+# than this directory, or else Git's default.
 find_displaced() {
 	displaced=''
 	set -f
@@ -194,12 +206,13 @@ find_displaced() {
 	[ -n "$displaced" ] || displaced=$(git rev-parse --git-common-dir)/hooks
 }
 
-# Another hook of ours would ask a second time.
+# Succeed if the file $1 is one of our hooks. Running it next would ask the hub a second time.
 ours() {
 	{ read -r _ && read -r _ product _; } <"$1" 2>/dev/null && [ "$product" = synapse-git ]
 }
 
-# It was here before us, has moved us aside since, and runs us: it must not run once more.
+# Succeed if the tool pre-commit has written the hook $1. Say its hook was here before us, and it has since been installed
+# again. Its new hook has renamed ours and runs it, so we must not also run its old hook.
 of_pre_commit() {
 	while IFS= read -r line; do
 		case $line in *'generated by pre-commit'*) return 0 ;; esac
@@ -207,14 +220,15 @@ of_pre_commit() {
 	return 1
 }
 
-# Git would bring the files up to date by itself, if there were no such hook.
+# Do what Git does when there is no push-to-checkout hook: update the checked-out files.
 push_to_checkout() {
 	git update-index -q --ignore-submodules --refresh && git diff-files --quiet --ignore-submodules -- &&
 		git diff-index --quiet --cached --ignore-submodules HEAD -- && exec git read-tree -u -m "$1"
 	exit 1
 }
 
-# Git LFS installs no pre-push where there is one already. Without it, a push sends pointers and no content.
+# Succeed if we have to run the upload of Git LFS ourselves. LFS installs no pre-push hook where there already is one.
+# Without the upload, a push sends pointers and no content.
 lacks_lfs_upload() {
 	[ -n "$(git config filter.lfs.clean)" ] || return
 	storage=$(git config --type=path lfs.storage)
@@ -223,10 +237,12 @@ lacks_lfs_upload() {
 	[ -d "$1" ] && ! PATH=/usr/bin:/bin:$PATH grep -qs '^[^#]*lfs pre-push' "${next:-/dev/null}"
 }
 
+# Succeed if somebody has appended lines to this file.
 has_additions() {
 	case $(LC_ALL=C PATH=/usr/bin:/bin:$PATH tail -n 1 "$0") in '# End of synapse-git'*) return 1 ;; esac
 }
 
+# Put the lines that this script has read back on standard input, for the next reader.
 rewind_input() {
 	[ -z "$lines" ] || exec <<-END
 		$lines
@@ -237,7 +253,7 @@ if [ -n "$here" ]; then
 	find_displaced
 	next=$displaced/$name
 fi
-# Without the guard both would be one file, so the one that was written last counts.
+# Choose the hook to run next. Without us, the displaced hook and the kept hook would be one file, so the newer one wins.
 # shellcheck disable=SC3013 # dash, bash, ksh, zsh and busybox know -nt
 if [ -n "$kept" ] && [ -e "${0%/*}/$kept" ] && { [ ! -e "$next" ] || [ ! "$next" -nt "${0%/*}/$kept" ]; }; then
 	next=${0%/*}/$kept
@@ -251,9 +267,9 @@ pre-push:* | reference-transaction:prepared) lines=$(PATH=/usr/bin:/bin:$PATH &&
 esac
 case $name:${1-} in
 prepare-commit-msg:* | pre-applypatch:* | pre-push:* | update:*) judge "$@" ;;
-# While the message was written, somebody may have claimed what is in the commit.
+# Check again if an editor was open, since somebody may have claimed the committed files in that time.
 commit-msg:*) [ "${GIT_EDITOR-}" = : ] || judge "$@" ;;
-# Does one of the references belong to a checkout? The hub knows exactly; most updates are not worth a question.
+# Most ref updates cannot affect a checkout, so ask only about HEAD and branches. The hub makes the exact check.
 reference-transaction:prepared) case $lines in *HEAD* | *refs/heads/*) judge "$@" ;; esac ;;
 esac
 
@@ -261,7 +277,7 @@ esac
 
 if [ -n "$next" ]; then
 	rewind_input
-	# With exec its parent is Git, whose command line some hooks read.
+	# Use exec if nothing runs afterwards. The next hook's parent is then Git, whose command line some hooks read.
 	[ -n "$upload" ] || has_additions || exec "$next" "$@"
 	"$next" "$@" || exit
 elif [ -n "$here" ] && [ "$name" = push-to-checkout ]; then

@@ -1,6 +1,7 @@
 // Hook of synapse-git, version 2
-// Asks before a tool edits what another agent may hold. Written by `synapse-git agents install`, and removed by
-// `synapse-git agents uninstall`. Whatever goes wrong here stops no tool.
+// An OpenCode plugin. Before a tool runs, it asks synapse-git's background server (the hub) whether another agent holds
+// the files. A failure in this plugin never stops a tool. `synapse-git agents install` has written this file, and
+// `synapse-git agents uninstall` removes it.
 import { spawn } from "node:child_process"
 
 const HOOK = '"${XDG_DATA_HOME:-$HOME/.local/share}/synapse-git/agent-hook"'
@@ -11,24 +12,25 @@ const HARMLESS = [
   ...["task", "subagent", "batch", "execute", "todowrite", "todoread", "plan_enter", "plan_exit"],
 ]
 
-// As the hub knows tools: those of MCP servers by the prefix that other agents give them.
-function describe(tool, given) {
-  return { tool_name: TOOLS.includes(tool) ? tool : `mcp__${tool.replace("_", "__")}`, tool_input: given }
+// Describe a tool call for the hub. A tool from an MCP server gets the prefix `mcp__`, which other agents use.
+function describe(tool, args) {
+  return { tool_name: TOOLS.includes(tool) ? tool : `mcp__${tool.replace("_", "__")}`, tool_input: args }
 }
 
+// Run our hook script, and resolve to its JSON answer, or to {} on any failure.
 function ask(event, payload) {
   return new Promise((resolve) => {
     const child = spawn("sh", ["-c", `[ ! -x ${HOOK} ] || exec ${HOOK} opencode ${event}`], {
       stdio: ["pipe", "pipe", "ignore"],
       timeout: 10000,
     })
-    let said = ""
-    child.stdout.on("data", (part) => (said += part))
+    let printed = ""
+    child.stdout.on("data", (part) => (printed += part))
     child.stdin.on("error", () => {})
     child.on("error", () => resolve({}))
     child.on("close", () => {
       try {
-        resolve(JSON.parse(said))
+        resolve(JSON.parse(printed))
       } catch {
         resolve({})
       }
@@ -37,17 +39,19 @@ function ask(event, payload) {
   })
 }
 
-// What both versions of OpenCode have in common. `parentOf`: the session that a subagent's session works for.
+// Return the functions that report to the hub, for both versions of OpenCode's plugin interface.
+// `parentOf` resolves a subagent's session id to the id of the session that started it.
 function reporter(directory, parentOf) {
-  const tops = new Map()
-  const news = new Map()
+  const topSessions = new Map()
+  const startAnswers = new Map()
 
+  // Return the id of the top-level session that the session `id` belongs to.
   async function top(id) {
-    if (!tops.has(id)) {
+    if (!topSessions.has(id)) {
       const parent = await parentOf(id).catch(() => undefined)
-      tops.set(id, parent ? await top(parent) : id)
+      topSessions.set(id, parent ? await top(parent) : id)
     }
-    return tops.get(id)
+    return topSessions.get(id)
   }
 
   async function tell(event, id, more = {}) {
@@ -55,10 +59,10 @@ function reporter(directory, parentOf) {
     return ask(event, { session_id: session, cwd: directory, ...(session === id ? {} : { agent_id: id }), ...more })
   }
 
-  // What a session should know from its start on. It is asked for once, and stays the same.
+  // Return the text that the hub gives a session at its start. The hub is asked only once for each session.
   async function atStart(id) {
-    if (!news.has(id)) news.set(id, tell("session.created", id))
-    return (await news.get(id)).context
+    if (!startAnswers.has(id)) startAnswers.set(id, tell("session.created", id))
+    return (await startAnswers.get(id)).context
   }
 
   return {
@@ -70,30 +74,30 @@ function reporter(directory, parentOf) {
       await atStart(id)
       await tell("chat.message", id, { prompt: typed.map((part) => part.text).join(" ") })
     },
-    before: async (id, tool, given) => {
+    before: async (id, tool, args) => {
       if (HARMLESS.includes(tool)) return
-      const { reason } = await tell("tool.execute.before", id, describe(tool, given))
+      const { reason } = await tell("tool.execute.before", id, describe(tool, args))
       if (reason) throw new Error(reason)
     },
-    after: async (id, tool, given, more = {}) => {
+    after: async (id, tool, args, more = {}) => {
       if (HARMLESS.includes(tool)) return ""
-      const { context } = await tell("tool.execute.after", id, { ...describe(tool, given), ...more })
+      const { context } = await tell("tool.execute.after", id, { ...describe(tool, args), ...more })
       return context ? `\n${context}` : ""
     },
   }
 }
 
-// Version 1.
+// The entry point for version 1 of OpenCode.
 async function server({ client, directory }) {
   const report = reporter(directory, async (id) => (await client.session.get({ path: { id } })).data?.parentID)
   return {
     "tool.execute.before": (input, output) => report.before(input.sessionID, input.tool, output.args),
     "tool.execute.after": async (input, output) => {
-      const told = await report.after(input.sessionID, input.tool, input.args)
-      if (!told) return
+      const notice = await report.after(input.sessionID, input.tool, input.args)
+      if (!notice) return
       // The result of an MCP tool has parts instead of a text.
-      if (Array.isArray(output.content)) output.content.push({ type: "text", text: told })
-      else output.output += told
+      if (Array.isArray(output.content)) output.content.push({ type: "text", text: notice })
+      else output.output += notice
     },
     "chat.message": (input, output) => report.prompted(input.sessionID, output.parts ?? []),
     "experimental.chat.system.transform": async (input, output) => {
@@ -111,31 +115,32 @@ async function server({ client, directory }) {
   }
 }
 
-// Version 2.
+// The entry point for version 2 of OpenCode.
 async function setup(context) {
   const report = reporter(context.location.directory, async (id) => (await context.session.get({ sessionID: id })).parentID)
-  const commands = new Map() // which session runs a command: its shell is not told
+  // OpenCode does not tell the shell hook which session runs a command, so remember that here.
+  const commands = new Map()
   await context.tool.hook("execute.before", async (call) => {
     await report.before(call.sessionID, call.tool, call.input)
     if (call.tool === "shell") commands.set(call.input.command, await report.top(call.sessionID))
   })
   await context.tool.hook("execute.after", async (call) => {
     if (call.tool === "shell") commands.delete(call.input.command)
-    // A failed call has no result to add to, so the hub keeps its notices for the next one.
+    // A failed call has no result to append text to, so the hub keeps its notices for the next call.
     const failed = call.status !== "completed"
-    const told = await report.after(call.sessionID, call.tool, call.input, { drops_answer: failed })
-    if (!told || failed) return
+    const notice = await report.after(call.sessionID, call.tool, call.input, { drops_answer: failed })
+    if (!notice || failed) return
     const { content = "" } = call.result
     const parts = typeof content === "string" ? [{ type: "text", text: content }] : content
-    call.result = { ...call.result, content: [...parts, { type: "text", text: told }] }
+    call.result = { ...call.result, content: [...parts, { type: "text", text: notice }] }
   })
   await context.shell.hook("create.before", (shell) => {
     const session = commands.get(shell.command)
     if (session) shell.env.OPENCODE_SESSION_ID = session
   })
   await context.session.hook("context", async (request) => {
-    const told = await report.atStart(request.sessionID)
-    if (told) request.system.push({ type: "text", text: told })
+    const notice = await report.atStart(request.sessionID)
+    if (notice) request.system.push({ type: "text", text: notice })
   })
   await context.session
     .hook("prompt", (event) => report.prompted(event.sessionID, [{ type: "text", text: event.prompt?.text ?? "" }]))

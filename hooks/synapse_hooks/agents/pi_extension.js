@@ -1,15 +1,16 @@
 // Hook of synapse-git, version 1
-// Asks before a tool edits what another agent may hold. Written by `synapse-git agents install`, and removed by
-// `synapse-git agents uninstall`. Whatever goes wrong here stops no tool.
+// A Pi extension. Before a tool runs, it asks synapse-git's background server (the hub) whether another agent holds the
+// files. A failure in this extension never stops a tool. `synapse-git agents install` has written this file, and
+// `synapse-git agents uninstall` removes it.
 import { spawn } from "node:child_process"
 
 const HOOK = '"${XDG_DATA_HOME:-$HOME/.local/share}/synapse-git/agent-hook"'
 const TOOLS = ["edit", "write", "bash"]
 // Any tool in neither list comes from an MCP server or an extension, and may write anything.
-// Pi reports each call that a codemode script makes by itself.
+// `codemode` is harmless because Pi separately reports each tool call that a codemode script makes.
 const HARMLESS = ["read", "grep", "find", "ls", "tool_search", "codemode"]
 
-// As the hub knows tools: those of extensions by the prefix of MCP tools.
+// Describe a tool call for the hub. An extension's tool is named like an MCP tool, with the prefix `mcp__`.
 function describe({ toolName, toolCallId, input }) {
   const isKnown = TOOLS.includes(toolName) || toolName.startsWith("mcp__")
   return { tool_name: isKnown ? toolName : `mcp__extension__${toolName}`, tool_input: input, tool_use_id: toolCallId }
@@ -21,6 +22,7 @@ function textOf(content) {
   return texts.join(" ")
 }
 
+// Run our hook script, and resolve to its JSON answer, or to {} on any failure.
 function ask(event, ctx, more = {}) {
   return new Promise((resolve) => {
     const payload = JSON.stringify({ session_id: ctx.sessionManager.getSessionId(), cwd: ctx.cwd, ...more })
@@ -28,11 +30,11 @@ function ask(event, ctx, more = {}) {
       stdio: ["pipe", "pipe", "ignore"],
       timeout: 10000,
     })
-    let said = ""
-    child.stdout.setEncoding("utf8").on("data", (part) => (said += part))
+    let printed = ""
+    child.stdout.setEncoding("utf8").on("data", (part) => (printed += part))
     child.stdin.on("error", () => {})
     child.on("error", () => resolve("{}"))
-    child.on("close", () => resolve(said))
+    child.on("close", () => resolve(printed))
     child.stdin.end(payload)
   })
     .then(JSON.parse)
@@ -45,11 +47,12 @@ const firstCopies = (globalThis[Symbol.for("synapse-git.firstCopies")] ??= new W
 
 export default function (pi) {
   const thisCopy = Symbol()
-  // What the hub has said at the session's start or at a prompt, until the model's next request can take it.
+  // Texts from the hub, such as at the session's start or at a prompt, which wait for the next request to the model.
   const unread = []
   let lastAnswer = {}
-  // Has `input` reported the next message of the user? And which of the queued ones come from extensions?
+  // True if the `input` handler has already reported the user's next message.
   let isReported = false
+  // The queued prompts that extensions have sent, and that the user has not typed.
   const fromExtensions = new Set()
 
   function on(name, handler) {
@@ -96,7 +99,7 @@ export default function (pi) {
   })
   on("tool_result", async (event, ctx) => {
     if (HARMLESS.includes(event.toolName)) return
-    // The result of a nested call goes to a script, so the hub keeps its notices for the next one.
+    // The result of a nested call goes to a script and not to the model, so the hub keeps its notices for the next call.
     const isNested = Boolean(event.parentToolCallId)
     const more = { ...describe(event), failed: event.isError, drops_answer: isNested }
     if (isNested) return void (await ask("tool_result", ctx, more))

@@ -1,4 +1,4 @@
-// Undo, Redo and Seen: send the action, put the hub's question, and say what happened.
+// The actions Undo, Redo and Seen. Send the action to the server (the hub), let the user confirm it if the hub asks, and show the result.
 
 import { drawCommand } from "./commands.js";
 import { ask } from "./dialog.js";
@@ -13,7 +13,7 @@ export const undo = (target) => act("undo", target);
 export const redo = (id) => act("redo", { id });
 export const markSeen = (items) => act("seen", { marks: Object.assign({}, ...items.map((item) => item.marks)) });
 
-/** The second half of a double click is ignored: by then another button may be under the pointer. */
+/** Make a button that ignores the second click of a double click. By then, another button may be under the pointer. */
 export function actionButton(label, attributes, action) {
 	return button({ class: "button", "data-action": true, ...attributes }, (event) => event.detail > 1 || action(), label);
 }
@@ -22,12 +22,12 @@ export function closeResult() {
 	find("result").replaceChildren();
 }
 
-/** A new turn outdates the result and its Redo. The page may hear late of a turn that began before it. */
+/** Close the result and its Redo button if `turn`, an agent's work on one prompt, began after it. An older turn may be reported late. */
 export function closeResultBefore(turn) {
 	if (turn.at >= Math.floor(resultAt)) closeResult();
 }
 
-/** One action at a time, until its result is on the screen. */
+/** Run an action. Other actions are ignored until its result is on the screen. */
 async function act(action, body) {
 	const state = document.body.classList;
 	if (state.contains("busy") || state.contains("offline")) return;
@@ -37,7 +37,7 @@ async function act(action, body) {
 		const yes = reply.result === "question" && await ask(reply);
 		if (yes) reply = await post(action, { ...body, yes });
 		if (reply.result === "refused") await ask(reply);
-		await loadedDiff.reload({ colours: "no" }); // they take longer than the diff, and follow
+		await loadedDiff.reload({ colours: "no" }); // syntax colours are slow to compute, so a later request fetches them
 		if (reply.result === "done" || reply.result === "stale") showResult(reply);
 	} finally {
 		state.remove("busy");

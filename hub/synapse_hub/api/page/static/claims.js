@@ -1,4 +1,4 @@
-// Who holds which paths.
+// Draw the list of claims: which agent holds which paths. A "place" is a worktree.
 
 import { fill, find, make } from "./dom.js";
 import { hue } from "./hues.js";
@@ -37,7 +37,7 @@ function rowsIn(places, view) {
 	return [...named, ...others];
 }
 
-/** The claims of the repository in which `web` was typed come first. */
+/** Draw all claims, starting with those of the repository in which the user ran `synapse-git web`. */
 export function drawClaims(view) {
 	const own = ownPlaces(view), elsewhere = view.worktrees.filter((place) => !own.includes(place));
 	const rows = [...rowsIn(own, view), ...rowsIn(elsewhere, view)];

@@ -1,14 +1,14 @@
-// Lines of code, with their syntax colours and changed words.
+// Draw the lines of a diff, with syntax colours and with the changed words highlighted.
 
 import { make } from "./dom.js";
 import { visible } from "./words.js";
 
 const KINDS = { "+": "added", "-": "removed", " ": "same", "@": "gap" };
 const MAX_KNOWN_LINES = 50000;
-// By file and text. A diff that comes without colours keeps those that its lines had.
+// Syntax colours by file name and line text. If a diff is reloaded without colours, its lines keep their earlier colours.
 const knownColours = new Map();
 
-/** The `letters` from `start` to `end`, in their syntax colours. */
+/** Return the nodes for `letters` from `start` to `end`, in their syntax colours. */
 function coloured(letters, start, end, colours) {
 	const text = (from, to) => visible(letters.slice(from, to).join(""));
 	const pieces = [];
@@ -22,7 +22,7 @@ function coloured(letters, start, end, colours) {
 	return [...pieces, text(done, end)];
 }
 
-/** A line with its changed words marked. The hub counts code points, not UTF-16 units. */
+/** Return the nodes for a line, with its changed words marked. The server's offsets count code points, not UTF-16 units. */
 function marked(text, words = [], colours = []) {
 	const letters = [...text.replace(/\r$/, "")], piece = (start, end) => coloured(letters, start, end, colours);
 	const pieces = [];
@@ -34,7 +34,7 @@ function marked(text, words = [], colours = []) {
 	return [...pieces, ...piece(done, letters.length)];
 }
 
-/** The lines of one of the files of `diff`, as `drawLine` takes them. */
+/** Return the lines of `file`, one of the files of `diff`, in the form that `drawLine` takes. */
 export function linesOf(file, diff) {
 	if (knownColours.size > MAX_KNOWN_LINES) knownColours.clear();
 	return file.lines.map(([sign, number, text, row]) => {

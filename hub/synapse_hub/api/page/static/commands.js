@@ -1,10 +1,13 @@
-// The commands to copy.
+// Build the shell commands that the page offers for copying.
 
 import { make } from "./dom.js";
 import { isUncertain } from "./selection.js";
 import { shell } from "./words.js";
 
-/** Each as `[label, command]`. */
+/**
+ * Return `[label, command]` pairs for the selection: a worktree (`place`), an agent in it, a `part` of that agent's changes, and perhaps a file.
+ * A part is named "uncommitted", "new" or "branch", or by the number of a turn, which is the agent's work on one prompt.
+ */
 export function commandsFor(place, agent, part, file) {
 	const plain = (word) => typeof word === "string" && !/\p{C}/u.test(word), name = shell(agent.name);
 	const root = place.place.startsWith("~/") && place.root.endsWith?.(place.place.slice(1)) ? `~/${shell(place.place.slice(2))}` : plain(place.root) && shell(place.root);

@@ -1,4 +1,4 @@
-// The dialog for a question of the hub, or a refusal.
+// The dialog that asks the user to confirm an undo, or shows why the server has refused an action.
 
 import { drawLine, linesOf } from "./code.js";
 import { drawCommand } from "./commands.js";
@@ -18,7 +18,7 @@ function drawPreview(diff, subject, open) {
 	return make("details", { open }, make("summary", {}, heading), files);
 }
 
-/** Resolves to the `yes` of the chosen answer. Enter and Escape give "". */
+/** Show the server's reply. Resolve to the approval token (`yes`) of the answer that the user chooses, or to "" for Enter or Escape. */
 export function ask({ text, details, question, stakes = [], commands = [], preview, yes, others = [], needs_reading: needsReading }) {
 	const label = others.length ? "Yes, undo all of it" : "Yes, undo";
 	const answers = question ? [{ label, preview, yes }, ...others] : [];

@@ -1,4 +1,4 @@
-// The files of a diff: their hunks, their buttons, and which of them are folded.
+// Draw the files of a diff with their hunks and their Undo and Redo buttons, and remember which files are folded.
 
 import { actionButton, redo, undo } from "./actions.js";
 import { drawLine, linesOf } from "./code.js";
@@ -7,14 +7,14 @@ import { chosen, redraw } from "./selection.js";
 
 const MAX_OPEN_LINES = 600;
 const LOCK_FILE = /(\.lock|\.lockfile|[-.]lock\.(json|yaml|hcl)|(^|\/)(go\.sum|npm-shrinkwrap\.json|pylock\.toml|Package\.resolved))$/;
-// The person's own choices, by `foldKey`.
+// Whether the user has folded or unfolded a file, by `foldKey`.
 const folds = new Map();
 let shownFiles = [];
 
 const foldKey = (file) => JSON.stringify([chosen.worktree, chosen.name, chosen.part, file.root, file.name]);
 const isNoise = (file) => file.lines.length > MAX_OPEN_LINES || LOCK_FILE.test(file.name);
 const isFolded = (file) => folds.get(foldKey(file)) ?? (shownFiles.length > 1 && isNoise(file));
-// A path that is not UTF-8 is an object.
+// A path that is not valid UTF-8 arrives as an object with its Base64 in `b64`.
 const hasPath = (file, path) => file.paths.some((own) => (own.b64 ?? own) === (path.b64 ?? path));
 
 function setFolded(files, folded) {
@@ -64,13 +64,13 @@ function drawFile(file) {
 	return make("section", { class: file.isUndone ? "file undone" : "file" }, heading, drawLines(file));
 }
 
-/** All that `drawFile` needs, so that `fill` can tell whether it has changed. */
+/** Collect everything that `drawFile` needs in one object, so that `fill` can tell whether the file must be redrawn. */
 function describe(file, diff, target, isTurnUndone) {
-	const undos = diff.undos.filter((standing) => standing.paths.some((path) => hasPath(file, path)));
-	// A redo is all or nothing, so the file offers only one that changes no other.
+	const undos = diff.undos.filter((pastUndo) => pastUndo.paths.some((path) => hasPath(file, path)));
+	// An undo can only be redone as a whole, so offer Redo on a file only if the undo changed no other file.
 	const isOwn = undos[0]?.paths.every((path) => hasPath(file, path));
-	const isStillRenamed = file.paths.length > 1 && !undos.some((standing) => hasPath(standing, file.paths[1]));
-	// What a later turn has written at the same place does not bring an undone one back.
+	const isStillRenamed = file.paths.length > 1 && !undos.some((pastUndo) => hasPath(pastUndo, file.paths[1]));
+	// The hunks of an undone turn (one prompt's changes) stay undone, even if a later turn has written at the same place.
 	const hunks = isTurnUndone && undos.length ? file.hunks.map((hunk) => ({ ...hunk, state: "gone" })) : file.hunks;
 	return {
 		...file,
@@ -84,7 +84,7 @@ function describe(file, diff, target, isTurnUndone) {
 	};
 }
 
-/** `target`: names the diff in an action, or null if there are none. */
+/** Draw the files. `target` identifies the diff in an undo request, and is null if the page offers no actions for it. */
 export function drawFiles(files, diff, target, isTurnUndone) {
 	shownFiles = files;
 	fill(find("diff"), files.map((file) => [foldKey(file), describe(file, diff, target, isTurnUndone)]), drawFile);

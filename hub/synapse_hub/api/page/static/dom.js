@@ -1,8 +1,8 @@
-// Build and update elements. Text never becomes markup.
+// Build and update DOM elements. Text is never interpreted as HTML.
 
 export const find = (id) => document.getElementById(id);
 
-/** An element. Attributes that begin with -- are properties of its style; all text goes in as text. */
+/** Create an element. An attribute that begins with -- sets a CSS custom property. Strings among the children become text nodes. */
 export function make(tag, attributes, ...children) {
 	const made = document.createElement(tag);
 	for (const [name, value] of Object.entries(attributes || {})) {
@@ -20,12 +20,15 @@ export function button(attributes, onClick, ...children) {
 	return made;
 }
 
-/** `tone`: "good", "mixed" or none. */
+/** Create a badge. `tone` is "good", "mixed" or "". */
 export const badge = (text, tone = "") => make("span", { class: `badge ${tone}` }, text);
 
 export const counts = (one) => make("span", { class: "counts" }, one.added || one.removed ? [make("ins", {}, `+${one.added}`), " ", make("del", {}, `−${one.removed}`)] : "");
 
-/** Put `items` into `place`; what is as it was stays there, with its focus and whatever is selected in it. */
+/**
+ * Make the children of the element `place` match `items`, a list of `[key, item]` pairs. `draw(item, oldElement)` returns an item's element.
+ * The element of an unchanged item is kept, with its focus and its selected text.
+ */
 export function fill(place, items, draw) {
 	const focused = document.activeElement, before = new Map([...place.children].map((one) => [one.dataset.key, one]));
 	const after = items.map(([key, item]) => {
@@ -41,7 +44,7 @@ export function fill(place, items, draw) {
 	});
 	for (const one of [...place.children]) if (!after.includes(one)) one.remove();
 	after.forEach((one, at) => one === place.children[at] || place.insertBefore(one, place.children[at] || null));
-	if (focused !== document.activeElement && place.contains(focused)) focused.focus({ preventScroll: true }); // a move takes it away
+	if (focused !== document.activeElement && place.contains(focused)) focused.focus({ preventScroll: true }); // moving an element blurs it
 }
 
 /** Set the `options` of a select, each as `[value, label]`. */

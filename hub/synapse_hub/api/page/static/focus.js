@@ -1,4 +1,4 @@
-// The stops of the keyboard in the review: the heading of the turn, that of each file, and each hunk.
+// Manage keyboard focus in the review pane. A "stop" is an element that the arrow keys visit: the pane's heading, a file's heading, or a hunk.
 
 import { find } from "./dom.js";
 
@@ -9,7 +9,7 @@ export function focusStop(stop, options) {
 	(stop.querySelector(".fold") || stop).focus(options);
 }
 
-/** Run `draw`. If that replaces the stop with the focus, its successor gets it. */
+/** Run `draw`. If that removes the focused stop, focus its replacement, or else the stop now at its position. */
 export function keepingFocus(draw) {
 	const before = focusedStop();
 	const position = stops().indexOf(before);

@@ -1,11 +1,11 @@
-// Requests to the hub.
+// Send requests to the hub, the server behind this page.
 
 import { secret } from "./link.js";
 import { redraw } from "./selection.js";
 
 const HIDDEN_POLL_MS = 30000;
 
-/** The hub's last answer about the selection. */
+/** A cache of the hub's last answer about the current selection, such as its diff. */
 class Resource {
 	#name;
 	#subject = "";
@@ -18,11 +18,11 @@ class Resource {
 		this.#name = name;
 	}
 
-	/** The answer about `subject`, if it has come. It is asked for again, with `options`, whenever `stamp` has changed. */
+	/** Return the answer about `subject`, or undefined until it arrives. Request it again, with `options`, whenever `stamp` changes. */
 	get(subject, stamp, options = {}) {
 		const isOther = JSON.stringify(subject) !== this.#subject;
 		if (isOther) this.#answer = undefined;
-		// During an action the hub has better things to do, and all is asked for again after it.
+		// Do not slow the hub down during an action. Everything is requested again afterwards.
 		const mayAsk = !this.#request && !document.body.classList.contains("busy");
 		if (isOther || (stamp !== this.#stamp && mayAsk)) {
 			this.#subject = JSON.stringify(subject);
@@ -40,7 +40,7 @@ class Resource {
 	async reload(options = {}) {
 		const request = this.#request = read(`${this.#name}?${this.#query}&${new URLSearchParams(options)}`);
 		const answer = await request;
-		if (request !== this.#request) return; // a later one has replaced it
+		if (request !== this.#request) return; // a later request has replaced this one
 		this.#request = null;
 		this.#answer = answer || { ...this.#answer, problem: "The changes cannot be loaded. To reconnect: synapse-git web" };
 		redraw();
@@ -50,12 +50,12 @@ class Resource {
 export const loadedTurns = new Resource("turns");
 export const loadedDiff = new Resource("diff");
 
-/** The document at `path`, or null if there is no answer. */
+/** Fetch the JSON at `path`. Resolve to null on failure. */
 export const read = (path) => fetch(path).then((response) => response.json()).catch(() => null);
 
 /**
- * Pass each view of the hub to `onView`. A browser opens six connections to a port, for all of its tabs together.
- * So only a visible tab keeps one. A hidden tab polls, which keeps the count in its title current.
+ * Call `onView` with each update from the hub. A browser opens at most six connections to a port, for all of its tabs together.
+ * So only a visible tab keeps a connection open. A hidden tab polls, which keeps the count in its title current.
  */
 export function follow(onView, onError) {
 	let events = null, poll = 0;
@@ -78,7 +78,7 @@ export function follow(onView, onError) {
 	connect();
 }
 
-/** Have the hub act. Any failure comes back as a refusal. */
+/** Ask the hub to carry out an action, and resolve to its reply. Any failure becomes a reply with the result "refused". */
 export async function post(action, body) {
 	const headers = { "Content-Type": "application/json", "Synapse-Secret": secret };
 	try {

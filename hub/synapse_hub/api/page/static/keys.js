@@ -1,4 +1,4 @@
-// The keyboard. Each key does what a click would.
+// Keyboard shortcuts. Each key does what a click would. A "stop" is a heading or a hunk that can have the focus.
 
 import { closeResult } from "./actions.js";
 import { foldAll } from "./diff.js";
@@ -14,7 +14,7 @@ function activePane() {
 	return focused || (beginsInTurns ? "parts" : "places");
 }
 
-/** Go `step` entries down in a pane. With 0, go to its current one. */
+/** Move `step` entries down in a pane, or focus its current entry if `step` is 0. Return true if there is such an entry. */
 function move(pane, step) {
 	if (pane === "review") {
 		const all = stops();
@@ -48,7 +48,7 @@ const MOVES = {
 	ArrowLeft: () => changePane(-1),
 };
 const COMMANDS = {
-	// On a hunk that is undone already, this must not reach for its file or its turn.
+	// Look only in the focused stop. If that hunk is already undone, `u` must not go on to undo its whole file or more.
 	u: () => press("undo", focusedStop() || find("summary")),
 	r: () => press("redo", focusedStop(), find("summary"), find("result")),
 	v: () => press("seen", find("summary")),

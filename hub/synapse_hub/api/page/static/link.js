@@ -1,19 +1,19 @@
-// What the link says: where `web` was typed, and what this page may do.
+// Read the page's URL, which says where the user ran `synapse-git web`, and has the secret that allows actions such as Undo.
 
 const fragment = new URLSearchParams(location.hash.slice(1));
 
-/** The checkout in which `web` was typed, if any. A path that is not UTF-8 cannot be matched. */
+/** The checkout in which the user ran the command, or null. It is also null for a path that is not UTF-8, which cannot be matched. */
 export const typedIn = fragment.get("in")?.includes("\ufffd") ? null : fragment.get("in");
 
-/** The agent in whose terminal `web` was typed, if any. */
+/** The agent in whose terminal the user ran the command, or null. */
 export const typedInSession = fragment.get("session");
 
-/** The tab keeps it for a reload. */
+/** The secret that authorises actions. `hideLink` saves it in the tab's storage, so that it survives a reload. */
 export const secret = fragment.get("secret") || sessionStorage.getItem(location.pathname) || "";
 
 let grantedRepository = "";
 
-/** Take the used link and its secret out of the address bar. */
+/** Remove the query string and the secret from the address bar. */
 export function hideLink() {
 	sessionStorage.setItem(location.pathname, secret);
 	history.replaceState(null, "", location.pathname + location.hash.replace(/&secret=.*/, ""));

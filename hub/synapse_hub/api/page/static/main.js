@@ -1,4 +1,5 @@
-// Start the page, and draw it again whenever the hub's view or the selection changes.
+// Start the page, and redraw it whenever the selection changes or the server (the hub) sends a new "view" of all worktrees and agents.
+// A "place" is a worktree, and a "turn" is an agent's work on one prompt.
 
 import { closeResultBefore } from "./actions.js";
 import { find } from "./dom.js";
@@ -11,19 +12,19 @@ import { drawReview, listenToControls } from "./review.js";
 import { addSession, chosen, keepSelection, keyOf } from "./selection.js";
 import { setClock, updateAges } from "./times.js";
 
-// The hub's last view, and the same with the sessions that it leaves out.
-let told = null, view = null;
-// The newest sessions of the repository in which `web` was typed, each as a worktree with one agent.
+// `hubView` is the last view that the hub has sent. `view` is a copy, plus the sessions that the hub leaves out.
+let hubView = null, view = null;
+// The newest sessions of the repository in which the user ran `synapse-git web`, each as a worktree with one agent.
 let recent = [];
 
 const selectedPlace = () => view?.worktrees.find((place) => keyOf(place) === chosen.worktree);
 
 function draw() {
-	if (!told) return;
+	if (!hubView) return;
 	const selected = selectedPlace();
-	view = { ...told, recent, worktrees: told.worktrees.map((place) => ({ ...place, agents: [...place.agents] })) };
+	view = { ...hubView, recent, worktrees: hubView.worktrees.map((place) => ({ ...place, agents: [...place.agents] })) };
 	for (const place of recent) addSession(view, place, place.agents[0]);
-	// An undo of an agent's last changes must not take it off the page.
+	// Keep the selected agent on the page, even after an undo of its last changes has removed it from the hub's view.
 	if (chosen.name && chosen.part && canAct(selected?.repository)) addSession(view, selected, { name: chosen.name, state: chosen.name === "you" ? "" : "ended" });
 	keepSelection(view);
 	drawOverview(view);
@@ -49,14 +50,14 @@ const turnsIn = (shown) => shown.activity.filter((event) => event.kind === "turn
 
 const lastOwnTurn = (shown) => turnsIn(shown).findLast((turn) => canAct(turn.repository));
 
-/** Changes when `recent` may have: a turn can bring a new session, and one that leaves the view has ended. */
+/** Return a value that changes whenever `recent` may be stale. A turn can bring a new session, and a session that leaves the view has ended. */
 const sessionsStamp = (shown) => JSON.stringify([turnsIn(shown), shown.worktrees.map((place) => place.agents.length)]);
 
 function update(event) {
-	if (told && sessionsStamp(told) !== sessionsStamp(event.view)) loadRights();
+	if (hubView && sessionsStamp(hubView) !== sessionsStamp(event.view)) loadRights();
 	const turn = lastOwnTurn(event.view);
-	if (told && turn && JSON.stringify(turn) !== JSON.stringify(lastOwnTurn(told))) closeResultBefore(turn);
-	told = event.view;
+	if (hubView && turn && JSON.stringify(turn) !== JSON.stringify(lastOwnTurn(hubView))) closeResultBefore(turn);
+	hubView = event.view;
 	setClock(event.now);
 	showConnection(true);
 	draw();

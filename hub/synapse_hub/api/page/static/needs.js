@@ -1,4 +1,4 @@
-// The list of what needs the person.
+// Draw the list of things that need the user's attention, such as an agent's question or changes to review.
 
 import { actionButton, markSeen } from "./actions.js";
 import { fill, find, make } from "./dom.js";
@@ -9,10 +9,11 @@ import { visible } from "./words.js";
 
 const KINDS = { question: "asks you", error: "failed", waiting: "blocked", loss: "lost work", stashed: "in the stash", stalled_landing: "stalled", failed_landing: "not landed", conflict: "conflict", finished: "to review", message: "message" };
 
+// An item's `marks` are what the Seen button sends to the server to dismiss the item.
 const hasMarks = (item) => Object.keys(item.marks).length > 0;
 const canDismiss = (item) => hasMarks(item) && canAct(item.repository);
 
-/** A click on it selects the changes that it is about, if it has a row. */
+/** Draw one item. If it concerns a row in the list of worktrees (`choice`), a click on it selects that row's changes. */
 function drawItem(item) {
 	const isFinished = item.kind === "finished", command = item.advice.indexOf("synapse-git ");
 	const text = item.choice ? option({}, item.choice, false, item.text) : item.text;

@@ -1,4 +1,4 @@
-// All but the review: the title, what needs the person, who works where, and what happened.
+// Draw everything except the review pane: the title, the items that need the user, the worktrees ("places") and the recent events.
 
 import { drawClaims } from "./claims.js";
 import { fill, find, make } from "./dom.js";
@@ -12,7 +12,7 @@ import { count, visible } from "./words.js";
 
 const STATES = ["working", "idle", "blocked", "waiting for you"];
 
-/** What to call each repository: its directory, or its whole path where two have the same. */
+/** Map each repository to a name for display: its directory's name, or its whole path if two directories have the same name. */
 function repositoryNames(view) {
 	const roots = new Map([...view.worktrees, ...view.needs_you, ...view.unfinished].map((one) => [one.repository, one.repository.replace(/\/\.git$/, "")]));
 	const last = (root) => root.slice(root.lastIndexOf("/") + 1), all = [...roots.values()].map(last);
@@ -23,7 +23,7 @@ function repositoryNames(view) {
 function drawNews(one) {
 	const marks = { refused: "✕", conflict: "◆", override: "▲", landing: "✓", push: "↑", failed_landing: "✕" };
 	return make("li", { class: one.kind, ...hue(one.agent) }, make("time", {}, clock(one.at)),
-		make("span", {}, marks[one.kind] ? make("span", { class: "mark", "aria-hidden": "true" }, marks[one.kind]) : "", make("b", {}, one.agent), ` ${one.text.replace(/-(?=\d)/g, "\u2011")}`)); // names stay on one line
+		make("span", {}, marks[one.kind] ? make("span", { class: "mark", "aria-hidden": "true" }, marks[one.kind]) : "", make("b", {}, one.agent), ` ${one.text.replace(/-(?=\d)/g, "\u2011")}`)); // a non-breaking hyphen keeps "claude-1" on one line
 }
 
 function stateOf(agent) {
@@ -32,7 +32,7 @@ function stateOf(agent) {
 	return agent.state || (agent.tasks.length ? "working" : "");
 }
 
-/** Count the agents by state. One that is in several worktrees counts once. */
+/** Return the page's title, which counts the agents by state. An agent that is in several worktrees counts once. */
 function titleOf(view) {
 	const agents = view.worktrees.flatMap((place) => place.agents).filter((agent) => agent.name !== "you" && STATES.includes(stateOf(agent)));
 	const states = [...new Map(agents.map((agent) => [agent.name, stateOf(agent)])).values()];

@@ -1,4 +1,4 @@
-// The worktrees with their agents, and the other machines of a team.
+// Draw the worktrees ("places") with their agents, and the other machines of a team.
 
 import { counts, fill, find, make } from "./dom.js";
 import { hue } from "./hues.js";
@@ -6,7 +6,7 @@ import { chosen, isUncertain, keyOf, option, ownPlaces, rowsOf } from "./selecti
 import { ago } from "./times.js";
 import { count, few, visible } from "./words.js";
 
-/** The first of `number` files. */
+/** Draw `path`, the first of `number` files, followed by a count of the others. */
 function file(path, number) {
 	const cut = path.lastIndexOf("/") + 1;
 	return make("span", { class: "at path", title: path }, cut > 0 && make("span", { class: "in" }, path.slice(0, cut)), make("span", {}, path.slice(cut)),
@@ -64,7 +64,7 @@ function drawRepository(group, old) {
 	return made;
 }
 
-/** The repository in which `web` was typed comes first, then the one with the most urgent worktree. */
+/** Draw the worktrees by repository. The repository in which the user ran `synapse-git web` comes first, then that of the most urgent worktree. */
 export function drawPlaces(view, names) {
 	const own = ownPlaces(view);
 	const groupOf = ({ repository }) => [repository, { name: names.get(repository), isOwn: repository === own[0]?.repository, places: [] }];

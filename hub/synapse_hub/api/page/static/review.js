@@ -1,4 +1,5 @@
-// The review of the selected agent: load its turns and the selected diff, and put them on the page.
+// The review pane: load the selected agent's turns and the selected diff, and draw them.
+// A "turn" is the agent's work on one prompt. A "part" is a turn or another set of changes, such as the uncommitted ones. A "place" is a worktree.
 
 import { actionButton, markSeen, redo, undo } from "./actions.js";
 import { commandsFor, drawCommand } from "./commands.js";
@@ -29,7 +30,7 @@ export function listenToControls() {
 	});
 }
 
-/** Changes whenever the turns or diffs in `place` may have. */
+/** Return a value that changes whenever the turns or diffs in `place` may have changed. */
 function stampOf(view, place) {
 	const happened = view.activity.filter((event) => event.repository === place.repository).map((event) => event.at);
 	const agents = place.agents.map((agent) => [agent.work, agent.state, agent.unseen]);
@@ -38,7 +39,7 @@ function stampOf(view, place) {
 
 const whose = (place, agent) => visible(agent.name ? `Changes by ${agent.name} in ${place.name}` : `Changes in ${place.name}`);
 
-/** In a narrow window the list of worktrees is far below, and this stands in for it. */
+/** Draw a drop-down list of the agents. It is for narrow windows, in which the list of worktrees is far below. */
 function drawAgentChoice(view) {
 	const options = view.worktrees.flatMap((place) => rowsOf(place).map((agent) => [JSON.stringify([keyOf(place), agent.name]), whose(place, agent)]));
 	fillSelect(find("agent"), options, JSON.stringify([chosen.worktree, chosen.name]));
@@ -56,7 +57,7 @@ function drawSummary({ part, target, undoId, unseen }) {
 	return summary;
 }
 
-/** The items that Seen beside `part` takes off the list. It must not hide a turn that is not shown. */
+/** Return the items that the Seen button of `part` dismisses. Skip an item that also covers a turn which is not shown. */
 function unseenIn(view, place, part) {
 	const isShown = (number) => part.name === "new" || number === part.number;
 	const isOwn = (item) => item.turns.length > 0 && item.worktree === place.worktree && item.agent === chosen.name;
@@ -111,7 +112,7 @@ export function drawReview(view) {
 	const turns = loadedTurns.get(query, `${stamp} ${turnLimit}`, { limit: turnLimit });
 	const parts = turns ? partsOf(place, agent, turns.turns || []) : [];
 	const part = parts.find((listed) => listed.name === chosen.part) || defaultPart(place, parts);
-	// A new turn must not take the place of the one that the person is about to undo.
+	// Pin the selection, so that a new turn does not replace the turn that the user is about to undo.
 	if (part && canAct(place.repository)) chosen.part = part.name;
 	const diff = part && loadedDiff.get({ ...query, part: part.name }, stamp);
 

@@ -1,9 +1,10 @@
-// Which agent's changes are shown, and which part of them.
+// Track which agent's changes are shown, and which part of them, such as one turn (the work on one prompt).
+// The "view" is the server's report on all worktrees, and a "place" is one worktree in it.
 
 import { button, find } from "./dom.js";
 import { typedIn, typedInSession } from "./link.js";
 
-/** It goes by names. An empty part is the default one, and an empty file is all of them. */
+/** The selection, stored as names. `name` is the agent's. An empty `part` means the default part, and an empty `file` means all files. */
 export const chosen = { worktree: null, name: null, part: "", file: "" };
 
 /** Have the page drawn again. */
@@ -14,7 +15,7 @@ export function choose(choice) {
 	redraw();
 }
 
-/** A button that is one of a list, and selects `choice`. */
+/** Create a button for a list. A click on it selects `choice`. */
 export function option(attributes, choice, current, ...children) {
 	const select = (event) => {
 		choose(choice);
@@ -24,35 +25,36 @@ export function option(attributes, choice, current, ...children) {
 }
 
 export const keyOf = (place) => place.worktree || place.project;
+/** Return true for a row whose changes may be by any of several authors, such as "claude-1 or you". */
 export const isUncertain = (agent) => agent.name.includes(" or ");
 const NOBODY = { name: "", state: "", work: { files: 0 }, tasks: [], waits: [], wanted: [] };
 /** A branch without an agent gets a row too, so that its commits can be selected. */
 export const rowsOf = (place) => place.agents.length || !(place.ahead || place.remote) ? place.agents : [{ ...NOBODY, task: place.subject && `last commit: ${place.subject}` }];
 
-/** The worktrees of the repository in which `web` was typed. The view has none while nothing happens there. */
+/** Return the worktrees of the repository in which the user ran `synapse-git web`. The view has none while that repository is inactive. */
 export function ownPlaces(view) {
 	const own = view.worktrees.find((place) => place.root === typedIn) || view.recent[0];
 	return view.worktrees.filter((place) => place.repository === own?.repository);
 }
 
 /**
- * Select a row if none is: the session in which `web` was typed, or else the newest.
- * If the selected agent has left, the selection stays in its worktree. Only the person selects another repository.
+ * Make sure that a row is selected. The default is the session in which the user ran `synapse-git web`, or else the newest session.
+ * If the selected agent has left, select another row in its worktree. Only the user switches to another repository.
  */
 export function keepSelection(view) {
 	const choices = (places) => places.flatMap((place) => rowsOf(place).map((agent) => ({ worktree: keyOf(place), name: agent.name })));
-	const beside = choices(view.worktrees).filter((row) => row.worktree === chosen.worktree);
-	if (beside.some((row) => row.name === chosen.name)) return;
+	const inSameWorktree = choices(view.worktrees).filter((row) => row.worktree === chosen.worktree);
+	if (inSameWorktree.some((row) => row.name === chosen.name)) return;
 	const defaults = choices([...view.recent, ...typedIn ? ownPlaces(view) : view.worktrees]);
-	const typed = defaults.find((row) => row.name === typedInSession);
-	Object.assign(chosen, { worktree: null, part: "", file: "" }, beside[0] || typed || defaults[0]);
+	const launchingSession = defaults.find((row) => row.name === typedInSession);
+	Object.assign(chosen, { worktree: null, part: "", file: "" }, inSameWorktree[0] || launchingSession || defaults[0]);
 }
 
-/** Give `agent` a row in `place`. The hub's view leaves out an ended agent without uncommitted work, whose turns can still be undone. */
+/** Give `agent` a row in `place`. The view leaves out an agent that has ended without uncommitted changes, but its turns can still be undone. */
 export function addSession(view, place, agent) {
 	let listed = view.worktrees.find((other) => keyOf(other) === keyOf(place));
 	if (!listed) view.worktrees.push(listed = { ...place, agents: [] });
 	if (listed.agents.some((other) => other.name === agent.name)) return;
-	const person = listed.agents.findIndex((other) => other.name === "you");
-	listed.agents.splice(person < 0 ? listed.agents.length : person, 0, { ...NOBODY, ...agent });
+	const userIndex = listed.agents.findIndex((other) => other.name === "you");
+	listed.agents.splice(userIndex < 0 ? listed.agents.length : userIndex, 0, { ...NOBODY, ...agent });
 }

@@ -1,7 +1,8 @@
-// Times by the hub's clock, which may differ from the browser's.
+// Format times. Timestamps come from the server's clock, which may differ from the browser's.
 
 import { make } from "./dom.js";
 
+// How many seconds the server's clock is ahead of the browser's.
 let ahead = 0;
 
 export function setClock(hubTime) {

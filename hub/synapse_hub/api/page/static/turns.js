@@ -1,4 +1,5 @@
-// The list of an agent's turns, below its uncommitted changes and the like. Each entry is a "part".
+// Draw the list from which the user picks the changes to review. Each entry is a "part".
+// Summaries such as "Uncommitted changes" come first, then the agent's turns. A "turn" is its work on one prompt, and a "place" is a worktree.
 
 import { badge, counts, fill, find, make } from "./dom.js";
 import { canAct } from "./link.js";
@@ -8,7 +9,7 @@ import { count, total, visible } from "./words.js";
 export function partsOf(place, agent, turns) {
 	const parts = [];
 	const unseen = turns.filter((turn) => turn.unseen);
-	// A single new turn is better selected as itself, where it can be undone.
+	// If undo is allowed, show no "New to you" entry for a single unseen turn. Only the turn's own entry can be undone.
 	if (agent.unseen > (canAct(place.repository) ? 1 : 0)) {
 		parts.push({ name: "new", title: "New to you", label: count(agent.unseen, "turn"), added: total(unseen, "added"), removed: total(unseen, "removed") });
 	}
@@ -26,7 +27,7 @@ export function partsOf(place, agent, turns) {
 	return parts;
 }
 
-/** A page that acts begins with the newest turn that changed something. */
+/** Return the part to select by default. If the page allows undo, that is the newest turn that changed something. */
 export function defaultPart(place, parts) {
 	const withChanges = parts.filter((part) => part.files !== 0 && !part.isOther);
 	const turn = canAct(place.repository) && withChanges.find((part) => part.number);
@@ -39,7 +40,7 @@ function drawState(part) {
 	return [part.committed && badge("committed"), part.unseen && badge("new", "good")];
 }
 
-/** Its number, size and state. */
+/** Draw the part's label, size and state. */
 export function drawFacts(part, ...more) {
 	const size = part.files ? count(part.files, "file") : "no changes";
 	const facts = [part.label, ...more, "files" in part && size].filter(Boolean);
@@ -48,7 +49,7 @@ export function drawFacts(part, ...more) {
 }
 
 function drawPart(part) {
-	// Tab passes the list in one step. The arrows move inside it.
+	// Only the current entry is a tab stop, so Tab skips the list in one step. The arrow keys move within it.
 	const attributes = { class: "part", title: part.title, tabindex: part.current ? 0 : -1 };
 	const row = option(attributes, { part: part.name, file: "" }, part.current, make("span", { class: "prompt" }, visible(part.title)), drawFacts(part));
 	row.classList.toggle("undone", part.undone === "undone");
