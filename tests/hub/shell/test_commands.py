@@ -100,6 +100,7 @@ def test_only_paths_that_are_spelled_out_count_as_named(top):
     [
         ("GIT_DIR=x git status", {"GIT_DIR": "x"}),
         ("env -u A GIT_DIR=x git status", {"GIT_DIR": "x", "A": ""}),
+        ("env -u A -uB --unset C --unset=D git status", {"A": "", "B": "", "C": "", "D": ""}),
         ("A=1; export GIT_DIR=$B; bash -c 'git status'", {"GIT_DIR": None}),
         ("GIT_DIR=x true; (export GIT_DIR=x); git status", {}),
     ],

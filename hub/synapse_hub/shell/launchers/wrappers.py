@@ -19,7 +19,7 @@ from typing import NamedTuple
 from synapse_hub.shell.launchers.new_worktrees import IntoWorktree
 from synapse_hub.shell.model.command import Word, program_of
 from synapse_hub.shell.model.limits import MAX_PATH_CHARACTERS, Limit
-from synapse_hub.shell.model.options import Arguments, all_values, arguments
+from synapse_hub.shell.model.options import Arguments, arguments
 
 SHELLS = ("sh", "bash", "dash", "zsh", "ksh", "ash")
 ASSIGNMENT = re.compile(r"[A-Za-z_]\w*=")
@@ -146,7 +146,7 @@ def unwrapped(words: list[Word]) -> Unwrapped:
         moves += [parsed.values[option] for option in wrapper.chdir if option in parsed.values]
         words = _wrapped_command(name, parsed, parsed.operands[wrapper.own :])
         if name == "env":
-            unset = [parsed.value("u"), *all_values(rest[: len(rest) - len(parsed.operands)], "unset")]
+            unset = [value for option, value in parsed.every_value if option in ("u", "unset")]
             env |= dict.fromkeys(filter(None, unset), "")
         assignments = [*takewhile(ASSIGNMENT.match, (word or "" for word in words))]
         words = words[len(assignments) :]

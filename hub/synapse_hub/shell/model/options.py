@@ -13,14 +13,16 @@ class Arguments(NamedTuple):
 
     Attributes:
         options: the letters and long names of the options, without dashes.
-        values: the value of each option that takes one.
+        values: the value of each option that takes one. If the option is repeated, this is its last value.
         after: the arguments include ``--``.
+        every_value: each option that has a value, with that value, in the order given.
     """
 
     options: set[str]
     values: dict[str, Word]
     operands: list[Word]
     after: bool
+    every_value: list[tuple[str, Word]]
 
     def has(self, *names: str) -> bool:
         """Return true if any of these options is given. A long option may be abbreviated to two letters or more."""
@@ -41,7 +43,7 @@ def arguments(words: Sequence[Word], valued: str, *, leading: bool = False) -> A
         leading: stop parsing options at the first operand, as ``sudo`` does.
     """
     valued_names = valued.split()
-    parsed = Arguments(set(), {}, [], after=False)
+    parsed = Arguments(set(), {}, [], after=False, every_value=[])
     rest = iter(words)
     for word in rest:
         if word == "--":
@@ -57,11 +59,13 @@ def arguments(words: Sequence[Word], valued: str, *, leading: bool = False) -> A
                 parsed.values[name] = next(rest, "")
             else:
                 parsed.values[name] = value
+            parsed.every_value.append((name, parsed.values[name]))
         else:
             for value_start, letter in enumerate(word[1:], 2):
                 parsed.options.add(letter)
                 if letter in valued_names or f"{letter}=" in valued_names:
                     parsed.values[letter] = word[value_start:] or (next(rest, "") if letter in valued_names else "")
+                    parsed.every_value.append((letter, parsed.values[letter]))
                     break
     return parsed
 
