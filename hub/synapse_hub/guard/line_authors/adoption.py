@@ -37,8 +37,7 @@ def adopt(
     Args:
         check: called with the writers by file, if an agent may take none of the lines without approval. It raises an
             exception to refuse. If it returns, the user has approved, and the lines are reassigned as if the user had
-            run
-            the command.
+            run the command.
 
     Raises:
         CheckoutError, and whatever ``check`` raises.

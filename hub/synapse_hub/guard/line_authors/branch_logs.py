@@ -35,8 +35,9 @@ def reflog(root: str, branch: str) -> list[BranchLogEntry]:
 
 
 def committed_since(root: str, branch: str, at: float) -> list[str]:
-    """Return the commits made on ``branch`` since the Unix time ``at``, newest first, including any that it has
-    dropped.
+    """Return the commits made on ``branch`` since the Unix time ``at``, newest first.
+
+    This includes commits that the branch has since dropped.
     """
     made = (commit for commit, action in reflog(root, branch) if action.verb == "commit")
     return [commit.id for commit in made if commit.committed_at >= int(at)]

@@ -54,7 +54,7 @@ def follow_agent(hook: HookCall, directory: str, *, also_unguarded: bool = False
         return
     try:
         config_places.remember_agents(os.environ, root, places)
-    except (CheckoutError, OSError) as error:  # a full disk must not keep the call from being checked
+    except (CheckoutError, OSError) as error:
         # Only log the error. A full disk must not prevent the check of the agent's tool call.
         log.warning("the place of Git's configuration for %s was not stored: %s", root, error)
 
@@ -91,8 +91,8 @@ def _read(here: Checkout, places: Places) -> dict[str, str]:
     moved = [scope for scope, variable in _MOVED_BY.items() if variable in places]
     if not moved:
         return dict(config.settings)
-    # Some invalid settings make every commit fail. Skip those in files that a variable has moved. Hubs before 0.6.0 did
-    # not read such files, so commits that they allowed would now be refused.
+    # Some invalid settings make every commit fail. Skip such settings in files that a variable has moved. Hubs before
+    # 0.6.0 did not read those files, so an upgrade would otherwise refuse commits that used to pass.
     entries = []
     for entry in config.entries:
         if entry.scope not in moved or not settings.refuses_commits(entry.key, entry.value):

@@ -175,7 +175,7 @@ class Succession:
             try:
                 _relabel(history.store, history.discover(), change)
                 handover.rename_author(history.store, ("commit", "stash", "rebase"), finished, session)
-            except CheckoutError as error:  # one broken repository must not keep the work in the others
+            except CheckoutError as error:
                 # One broken repository must not prevent the transfer in the others.
                 log.warning("subagents' work in %s was not handed over: %s", history.common_dir, error)
 

@@ -87,9 +87,7 @@ class TurnRecords:
         trim(self._before_tick, _MAX_SESSIONS)
 
     def follow_writes(self, agent: str, *, with_commits: bool = False) -> None:
-        """Record the agent's latest turn in each repository in which it has written, if the turn is not recorded there
-        yet.
-        """
+        """Record the agent's latest turn in each repository that the agent has written in and that lacks the turn."""
         task = self._task(agent)
         start = task.turn_start
         if not start:
@@ -141,7 +139,7 @@ class TurnRecords:
                 turn_ends.finish(
                     store, agent, at, answer=answer if turn.prompt else "", error=error, interrupted=interrupted
                 )
-            else:  # it has only the turn into which the person typed the last prompt
+            else:
                 # The user sent the last prompt while an earlier turn was still running, and this history has only that
                 # earlier turn.
                 turn_ends.finish(store, agent, at)

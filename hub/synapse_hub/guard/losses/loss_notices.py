@@ -53,7 +53,10 @@ class LossNotices:
 
 
 def _part_of(loss: Loss, agent: str) -> Loss:
-    """Return ``loss`` without the files in which only writers other than ``agent`` lost work."""
+    """Return ``loss`` without the files in which only writers other than ``agent`` lost work.
+
+    A file stays if lost lines had been handed over to any agent.
+    """
     entries = []
     for stored in loss.entries:
         if any(victim.may_be(agent) or victim.passed_to for victim in stored.entry.victims):
