@@ -27,8 +27,7 @@ def check_removal(
     Args:
         on_unrepaired: called with the agent's checkout if the agent repeats the call without the repair.
 
-    Raises:
-        Denied, CheckoutError.
+    Raises: Denied, CheckoutError.
     """
     removals = (Removes, RemovesWorktree, EndsPullRequest)
     removing = [step for step in steps if any(isinstance(effect, removals) for effect in step.effects)]

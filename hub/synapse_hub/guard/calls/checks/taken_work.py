@@ -37,10 +37,7 @@ FindTaken = Callable[[], set[str]]
 def watch(checkouts: Checkouts, fact: Fact) -> FindTaken:
     """Note the state of whatever ``fact`` says the call endangers. Return a function that lists what is gone.
 
-    Call this before the tool call runs.
-
-    Raises:
-        CheckoutError.
+    Call this before the tool call runs. Raises: CheckoutError.
     """
     match fact:
         case Rewind() | DroppedCommits():

@@ -39,9 +39,9 @@ def findings(ctx: CheckContext, commands: Sequence[ShellCommand]) -> Iterator[Fi
 
 
 def _removals(commands: Sequence[ShellCommand]) -> Iterator[tuple[str, str, str]]:
-    """Yield the name, the directory and the path's outline for each forced removal of an unknown worktree.
+    """Yield a tuple for each forced removal of an unknown worktree, unless the same command line has added it.
 
-    Skip the removal of a worktree that the same command line has added.
+    The tuple has the command's name, the directory in which it runs, and the outline of the worktree's path.
     """
     added = set[str]()
     listings = []
