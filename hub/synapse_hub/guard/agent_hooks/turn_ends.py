@@ -283,9 +283,7 @@ class TurnEnds:
         return [task for tasks in self._background.get(session, {}).values() for task in tasks]
 
     def _in_foreground(self, session: str) -> list[str]:
-        """Return the subagents that an interrupt of ``session`` ends: all that show no sign of running in the
-        background.
-        """
+        """Return the subagents that show no sign of running in the background, and so end with an interrupt."""
         tasks, subagents = self._background_tasks(session), self._sessions.subagents_of(session)
         return [name for name in subagents if not self._logs_no_interrupt(name) and not self._may_be_among(name, tasks)]
 

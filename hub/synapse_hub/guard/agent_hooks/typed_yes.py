@@ -42,7 +42,7 @@ _NOTHING_ALLOWED = (
 )
 # We store this marker for a session once a hook has reported a prompt that a user typed.
 _HAS_TYPIST = "typed a prompt"
-# A prompt that arrives sooner than this after the question was typed before the user could read the question.
+# If a prompt arrives within this time after the question was shown, the user typed it before reading the question.
 _MIN_READING_S = 3.0
 _MAX_SHOWN = 3
 # `_MAX_SHOWN` calls of this size fit into one notice.

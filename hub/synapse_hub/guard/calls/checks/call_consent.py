@@ -89,7 +89,7 @@ class CallConsent:
         Only then may an approval be reused for a retry. After a commit, a reset or a dropped stash entry, the same
         command would mean something else.
         """
-        # The call began before the hub was restarted, so we cannot tell.
+        # If the call began before the hub was restarted, we have nothing to compare with.
         if not self._refs_before:
             return False
         return all(_refs(here) == before for here, before in self._refs_before.items())
