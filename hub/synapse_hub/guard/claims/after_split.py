@@ -19,8 +19,7 @@ class AfterSplit:
 
         ``began`` is the Unix time just before the split.
 
-        Raises:
-            CheckoutError.
+        Raises: CheckoutError.
         """
         # Treat the split like an undo by the writer itself. That ends the claims without sending an undo notice.
         self._after_undo.follow(here, UndoRequest(request.writer, request.writer), outcome, began)

@@ -88,8 +88,9 @@ class CallCredit(NamedTuple):
     def _own_worktrees(self) -> list[str]:
         """Return the roots of the new worktrees that the call has made.
 
-        A worktree counts if the command line names it. A call that runs a script, or adds a worktree without naming it,
-        also gets each new worktree that does not belong to another agent.
+        Only a call that adds a worktree or runs a script gets any. It gets the new worktrees that its command line
+        names. If it runs a script, or names none of them, it also gets each new worktree that does not belong to
+        another agent.
         """
         new = self.snapshot.new_worktrees()
         adds = any(map(_adds_worktree, self.intent.commands))

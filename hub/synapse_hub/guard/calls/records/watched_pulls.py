@@ -29,8 +29,7 @@ class WatchedPull(NamedTuple):
 def watch(ctx: CheckContext, findings: Iterable[Finding]) -> list[WatchedPull]:
     """Note the state before each pull or merge that is allowed while other agents work in the checkout.
 
-    Raises:
-        CheckoutError.
+    Raises: CheckoutError.
     """
     watched = []
     for finding in findings:
