@@ -1,12 +1,11 @@
-"""Report each loss of uncommitted changes once: to the agent that caused it, to the owners of the changes, and in the
-log.
+"""Report each loss of uncommitted changes once: to the agent that caused it, to their owners, and in the log.
 
 Say Ben runs ``git checkout -- a.py`` and wipes out Ana's edits. The edit history records an entry for each changed
 file, and a `Loss` groups such entries. Ben is the loss's ``writer``, and Ana is one of its ``victims``. The victims
 that are still running, and so can get a notice, are the ``listeners``.
 
-Start at `LossReports.report`. In names, "person" means the user. Marking an entry as `Status.OPEN` says that its
-changes are still missing, but that nobody needs to be notified.
+Start at `LossReports.report`. In names, "person" means the user. Marking an entry as `Status.OPEN` keeps it on record
+as a removal, but says that nobody needs to be notified.
 """
 
 from __future__ import annotations
@@ -165,10 +164,10 @@ class LossReports:
         *,
         has_listeners: bool,
     ) -> None:
-        """Notify the victims and the agent that caused the loss, restore the changes if the policy says so, and log the
-        loss.
+        """Notify both sides, restore the changes if the policy says so, and log the loss.
 
-        ``has_listeners`` is true if a victim is still running.
+        The two sides are the victims and the agent that caused the loss. ``has_listeners`` is true if a victim is still
+        running.
         """
         views: list[LossView] = ["taken"]
         had_approval = any(call.has_persons_yes for call in self._approved_calls(loss.writer.agents, loss.at))

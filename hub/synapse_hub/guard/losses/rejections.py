@@ -2,7 +2,7 @@
 
 Users reject a change with ``git restore``. Telling the agent to bring the change back would then work against the user.
 The typical accident is a save from a stale editor buffer, and such a buffer almost never equals HEAD. This is still a
-guess, so ``synapse-git recover`` lists the file in either case.
+guess, so ``synapse-git recover`` lists a rejected file too.
 """
 
 from __future__ import annotations

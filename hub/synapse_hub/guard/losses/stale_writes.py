@@ -29,8 +29,9 @@ def find_ways_back(store: Store) -> None:
 
 
 def notify(store: Store, notices: Notices, agent: str, home: str) -> None:
-    """Tell ``agent`` once about each revert that it made, and each that the user may have made in the checkout
-    ``home``.
+    """Tell ``agent`` once about each revert that it has made.
+
+    Also tell it once about each revert that the user may have made in the checkout ``home``.
 
     Raises: CheckoutError.
     """

@@ -124,7 +124,8 @@ class ChangedFiles:
         A loss of the agent's lines and an undo are left out, because they have separate notices.
         """
         writer = entry.writer
-        # While `writer.seen` is set, the tool call is still open and the writer may yet be corrected. Wait until then.
+        # While `writer.seen` is set, the tool call is still open and the recorded writer may yet be corrected. So the
+        # change is not reported until that call has ended.
         if writer.seen or writer.how == "git" or writer.may_be(self._agent) or entry.ignored or entry.undone:
             return False
         return self._includes_agent(entry.owners) and not self._includes_agent(entry.victims | entry.displaced)

@@ -175,8 +175,9 @@ class ConflictNotices:
     def _text(
         self, agent: str, here: Checkout, directory: str, conflicts: Sequence[Conflict], reminders: Sequence[Conflict]
     ) -> str:
-        """Return the notice's text: first the new ``conflicts`` that the agent can act on, then the others, then the
-        ``reminders``.
+        """Return the notice's text.
+
+        The new ``conflicts`` that the agent can act on come first, then the other new ones, then the ``reminders``.
         """
         quotes = ConflictQuotes(here, excerpts.MAX_LINES)
         conflicts = sorted(conflicts, key=lambda conflict: not (conflict.breaks or _to_act_on(conflict)))

@@ -50,7 +50,7 @@ def advise(notices: Notices, work: WorkOwners, run: HookRun) -> None:
 
 
 def _output_pattern(tree: WorkingTree, built: Collection[str]) -> str:
-    """Return a pattern for the ignored directory that has most of the ``built`` files, or '' if there is none.
+    """Return a pattern for the ignored directory with the most ``built`` files, or '' if there is none.
 
     Directories with the same name count as one, such as each package's ``dist`` in a monorepo. The pattern is then the
     bare name. Otherwise it is the path with a leading slash.
