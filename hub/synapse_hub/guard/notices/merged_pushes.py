@@ -27,7 +27,7 @@ _MAX_REFS = 20
 def check(checkouts: Checkouts, sessions: Sessions, call: HookCall) -> list[str]:
     """Handle Git's ``pre-push`` hook: queue a notice for each pushed branch that may be merged already.
 
-    The result is always empty. Git would print it, and agents often filter Git's output.
+    The returned remarks are always empty. A remark would appear in Git's output, which agents often filter.
     """
     here = checkouts.of_git_hook(call)
     author = authors.of_git_hook(call, here, sessions.env)

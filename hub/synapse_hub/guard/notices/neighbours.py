@@ -40,7 +40,7 @@ class NeighbourNews(NamedTuple):
 
     Attributes:
         introduced: the agents whose changed files have been reported to it, in ``lines`` or earlier.
-        has_company: it knows of at least one other agent, and so has read "You may edit the same files".
+        has_company: it knows of at least one other agent, and so has been told that it may edit the same files.
     """
 
     lines: list[str]

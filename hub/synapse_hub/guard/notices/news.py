@@ -141,7 +141,8 @@ class News:
             failed_edits.explain_edit(notices, guard.work, run)
         if run.home and event.moment is not Moment.START:
             neighbours = self._neighbours.news(run.agent, run.home, after_commit="synapse-git commit" in event.command)
-            # The agent has read "You may edit the same files". That is not true of claimed files, so list new claims.
+            # The agent has been told that it may edit the same files as the others. That is not true of claimed files,
+            # so list new claims.
             if neighbours.has_company:
                 self._briefing.new_claims(run.agent, run.home)
             lines += neighbours.lines

@@ -179,8 +179,8 @@ def _committed(work: WorkOwners, here: Checkout, notice: kinds.Committed) -> str
     if not _is_on_branch(here, notice.commit):
         return ""
     paths = list(notice.paths)
-    # The claim was an automatic one, so it only says that the owner had edited the files. The owner's lines may have
-    # been in the stash at the time, and so may not be in the commit.
+    # The owner is notified only because it had edited the files, and not because of an explicit claim. Its lines may
+    # have been in the stash at the time, and so may not be in the commit.
     if notice.by_edits:
         paths = [path for path in paths if _commit_has_lines(work, here, notice, path)]
     if not paths:

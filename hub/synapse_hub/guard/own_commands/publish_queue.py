@@ -148,7 +148,8 @@ class PublishQueue:
         """Return true if a call that is still running no longer needs its place."""
         if waiter := place.waiter:
             return not processes.is_running(*waiter)
-        # The call is waiting to commit. It may be waiting for the commit of a call behind it, so let that call proceed.
+        # If the call has a pending request to commit, it may need the commit of a call behind it. Let that call
+        # proceed.
         for request in self._services.waiters.commits.all():
             if request.agent == place.caller.agent and request.terms.at >= place.began:
                 return True
