@@ -1,4 +1,4 @@
-""" "Land" branches: wait in a queue, combine each branch with main, test the result, and move main to it.
+"""Merge ("land") branches: wait in a queue, combine each branch with main, test the result, and move main to it.
 
 The branch is combined in its own worktree, because ``git merge-tree`` neither signs commits nor runs the user's hooks.
 The branch also stays checked out during the tests. With a detached HEAD, an agent would commit to no branch if the
