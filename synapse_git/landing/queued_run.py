@@ -1,7 +1,8 @@
 """Wait in the landing queue, and then land (merge or push) branches one after the other.
 
-The queue lets only one `land` command at a time run in a repository. `land_all` lands local branches. `land_upstream`
-works in the other direction, like ``git pull``.
+The queue lets one `land` command at a time go ahead in a repository. `land_all` lands local branches. `land_upstream`
+works in the other direction, like ``git pull``. It skips the queue for a dry run, and for a rebase that Git can do in
+the caller's own worktree.
 """
 
 from __future__ import annotations

@@ -57,8 +57,8 @@ def pull(here: Checkout, known: dict[str, Branch], name: str) -> Pull | None:
     lines = mainlines.read(here.common_dir)
     if not git.commit_id(here.root, ref) or find(known, name, here.root):
         return None
-    # A pull runs no tests, so it must not be used to bring a feature into main. A long-lived branch may pull only its
-    # own copy on a remote.
+    # A pull runs no tests, so it must not be used to bring a feature into main. Apart from its upstream, a long-lived
+    # branch may pull only its own copy on a remote.
     long_lived = lines.of_ref(current.ref)
     return Pull(current, ref) if long_lived in (None, lines.of_ref(ref)) else None
 

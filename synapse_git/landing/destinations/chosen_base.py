@@ -31,7 +31,9 @@ def _key(branch: str) -> str:
 
 
 def _base_of_last_landing(here: Checkout, branch: Branch) -> str:
-    """Return the base that was explicitly chosen for the branch's last ``land --pr``, or ''.
+    """Return the base that was explicitly chosen for the branch's last ``land --pr``, or '' if that was main.
+
+    The result is also '' if no base was chosen, or if the branch's reflog does not have the commit that was landed.
 
     This is the fallback if the configuration has no base. That happens for a detached worktree, in a sandbox that
     protects the configuration, and after a push by release 0.5.0.
