@@ -81,9 +81,10 @@ from synapse_hub.shell.model.effects import (
 
 
 def findings(ctx: CheckContext, step: Step) -> list[Finding]:
-    """Return the facts for all effects of ``step``, and record in ``ctx`` that it precedes the next step.
+    """Return the facts for all effects of ``step``.
 
-    ``step`` must come from `resolve.definite_steps`. Raises: CheckoutError.
+    Unless Git will refuse ``step``, also add it to ``ctx.earlier``, so that the checks of later steps take it into
+    account. ``step`` must come from `resolve.definite_steps`. Raises: CheckoutError.
     """
     correction = git_refusals.correction(ctx, step)
     git_will_refuse = correction is not None

@@ -87,9 +87,9 @@ def overwritten(ctx: CheckContext, here: Checkout, remote: str, branch: str, old
 
 
 def _makers(ctx: CheckContext, here: Checkout, commits: Sequence[str], holders: Sequence[str]) -> dict[str, Owner]:
-    """Return the owner of each commit whose rights are strongest.
+    """Return, for each commit, the owner with the strongest rights.
 
-    The candidates are whoever made the commit, and whoever made an original of which it is the last copy.
+    The candidates are whoever made the commit, and whoever made an original of which the commit is the last copy.
     """
     originals = {commit: ctx.authorship.originals(here, [commit]) for commit in commits}
     makers = {}

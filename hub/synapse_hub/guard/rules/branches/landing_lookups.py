@@ -1,8 +1,8 @@
 """Decide whether an agent needs the user's approval to bring a branch into main.
 
 To "land" a branch is to do that with ``synapse-git land``, which `landed` checks. `merged_by_hand` checks plain Git
-commands that do the same. Each `Landing` that they yield is a question for the user. No question is asked about a
-landing that is certain to fail.
+commands that do the same. Each `Landing` that they yield is a question for the user. `landed` asks nothing if it
+predicts that `land` will fail anyway.
 """
 
 from __future__ import annotations
