@@ -34,8 +34,9 @@ class SparseCheckouts:
     def apply(self, directory: str, effect: Sparsifies, *, may_be_tidier: bool) -> Iterator[Cleans]:
         """Update the tracked cone, and yield a ``git clean`` of the directories that Git would remove.
 
-        Git keeps a directory that has modified or untracked files. ``may_be_tidier`` means that earlier commands may
-        have committed or removed those files, so they are not counted on. Raises: CheckoutError.
+        Git keeps a directory that has modified files or, except with ``sparse-checkout clean``, untracked files.
+        ``may_be_tidier`` means that earlier commands may have committed or removed those files, so that Git may remove
+        the directory after all. Raises: CheckoutError.
         """
         if not os.path.isdir(directory) or not layout.is_below_guard(directory):
             return

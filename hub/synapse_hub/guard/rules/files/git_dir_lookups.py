@@ -122,9 +122,10 @@ def pruned(ctx: CheckContext, here: Checkout, effect: PrunesWorktrees) -> Iterat
 
 
 def _may_be_on_other_side(ctx: CheckContext, here: Checkout, worktree: Unseen) -> bool:
-    """Return true if a missing worktree may exist on the other side of a host and container that share the repository.
+    """Return true if a missing worktree may only be out of sight, because a host and a container share the repository.
 
-    If this side's edit history has recorded the worktree, it was once visible here, and so has really been deleted.
+    Neither side can see the other's worktrees. But if this side's edit history has recorded the worktree, it was once
+    visible here, and so has really been deleted.
     """
     if not unseen_worktrees.has_other_side(here.outer.common_dir):
         return False

@@ -97,7 +97,11 @@ def _are_all_in(folder: str, paths: Sequence[str]) -> bool:
 
 
 def _git_dirs(folders: Sequence[str]) -> list[str]:
-    """Search ``folders`` for Git directories, skipping guarded checkouts and dependency folders."""
+    """Search ``folders`` for Git directories, until one of the limits is reached.
+
+    Any of ``folders`` that lies in a guarded checkout is skipped, and the search does not descend into dependency
+    folders.
+    """
     deadline = time.monotonic() + _MAX_SEARCH_S * deadlines.FACTOR
     waiting = deque(folder for folder in folders[:_MAX_DIRECTORIES] if not layout.is_below_guard(folder))
     git_dirs: list[str] = []
