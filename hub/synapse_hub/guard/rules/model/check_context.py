@@ -208,11 +208,11 @@ class CheckContext:
         return paths
 
     def maker(self, here: Checkout, kind: Kind, key: str) -> Owner:
-        """Return the owner of a commit, a stash entry or an operation: whoever made it, or has taken over from its
-        maker.
+        """Return the owner of a commit, a stash entry or an operation: its maker, or the maker's successor.
 
-        A commit is left over if an ended session made it before this agent's session began. The same holds for a rebase
-        or a stash entry that such a session has left in this checkout.
+        A successor is an agent that has taken over another's work. A commit is left over if an ended session made it
+        before this agent's session began. The same holds for a rebase or a stash entry that such a session has left in
+        this checkout.
         """
         origin = self.authorship.author(here, kind, key)
         holder = origin.successor or origin.agent

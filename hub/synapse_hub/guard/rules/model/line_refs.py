@@ -101,7 +101,8 @@ class LineRefs:
         while parents := _FIRST_PARENTS.match(suffix):
             steps_back += int(parents["count"] or 1)
             suffix = suffix[parents.end() :]
-        # First walk back through the commits that the command line makes. Git can only resolve the remaining distance.
+        # First walk back through the commits that the command line makes, which Git does not know yet. Git resolves the
+        # rest.
         while steps_back and tip.parent:
             tip = tip.parent
             steps_back -= 1
