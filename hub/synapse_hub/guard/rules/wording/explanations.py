@@ -52,7 +52,7 @@ def _of_ruling(ruling: Ruling, reader: RefusedAgent) -> Explanation:
     part = reasons.of(objection, reader)
     is_about_lines = isinstance(objection.fact, Loss | ChangedLines | GitChange)
     if is_about_lines and ruling.verdict >= Permission.CONFIRM and not part.code:
-        # Use the same code as a refusal that is caused by the claim on those lines.
+        # Use the same error code as for a refusal that is caused by the claim on those lines.
         part = part._replace(code=SCOPE_CONFLICT)
     if isinstance(objection.fact, NamedWork) and ruling.verdict is Permission.FINAL:
         part = part._replace(code="NOT_OWNER")

@@ -135,8 +135,8 @@ def _ways(change: GitChange, holders: Holders, held: Collection[str]) -> list[st
     context, work = change.context, change.work
     unclaimed = [path for path in holders if path not in held]
     mixed_files = [file for file in work.files if file.path in holders and file.shared]
-    # Naming a file explicitly only lets it into the commit if the changes may be the user's, and the author has no
-    # lines of its own in any of these files.
+    # Suggest naming the files explicitly only if the changes in them may be the user's, and the author has no lines of
+    # its own in any of them. Naming the files then lets those changes into the commit.
     may_name = not mixed_files and all(max(owners).relation in rights.MAY_BE_PERSONS for owners in holders.values())
     if context.operation.way_out and unclaimed:
         return [
