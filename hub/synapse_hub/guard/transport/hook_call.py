@@ -1,7 +1,7 @@
 """Parse the request that a hook script sends to the hub. Start at `parse`.
 
-`hook_protocol` describes the format. Scripts that were installed before release 0.3.0 send the older protocol ``synapse
-2``. It has the output of ``export -p`` in place of the release, the hook's PID and the variables.
+`hook_protocol` describes the format. Scripts from before release 0.3.0 send the older protocol ``synapse 2``. It has
+the output of ``export -p`` in place of the release, the hook's PID and the variables.
 """
 
 from __future__ import annotations

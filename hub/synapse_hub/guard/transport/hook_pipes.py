@@ -124,8 +124,8 @@ class HookPipes:
         while number := os.read(ring, _RING_BYTES):
             place = f"{self._directory}/{number.decode('ascii', 'replace').strip()}"
             self._busy.append(place)
-            # This check may hang, as on an unresponsive disk. Make sure that another thread is free to take the next
-            # request.
+            # Answering this request may hang, as on an unresponsive disk. Make sure that another thread is free to take
+            # the next request.
             if len(self._busy) >= len(self._listeners):
                 self._add_listener(ring)
             receipt = Receipt()
