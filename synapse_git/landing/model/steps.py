@@ -47,7 +47,8 @@ class Steps:
 
     Args:
         env: the user's environment, which Git needs for the user's identity, for signing and for hooks.
-        lock: the file descriptor of the landing lock.
+        lock: the file descriptor of the landing lock. For a rebase in the caller's own worktree, it is that of the
+            worktree's lock.
     """
 
     def __init__(self, env: Mapping[str, str], lock: int) -> None:

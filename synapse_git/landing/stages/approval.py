@@ -1,7 +1,8 @@
 """Check that the user has approved an agent's landing, in the cases where `permission` requires an approval.
 
-`land` runs inside an agent's tool call, and cannot ask the user itself. So it refuses, and stores a question. When the
-agent repeats the call, the user is asked that question.
+`land` runs inside an agent's tool call, and cannot ask the user itself. So it refuses, and stores a question. If the
+agent's program can show a permission prompt, the user is asked that question when the agent repeats the call. Otherwise
+the refusal says how the user can approve.
 
 An approval consists of ids that name what the question showed, such as the last commit of each branch.
 `landing_question.ids` builds them.
