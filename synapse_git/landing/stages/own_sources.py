@@ -25,7 +25,10 @@ _WORKING_DIRECTORY = re.compile(r"\$PWD\b|\$\{PWD\}|\$\(pwd\)")
 
 
 def check(invocation: LandContext, root: str) -> None:
-    """Raise NotLanded if the worktree lies inside the main checkout, and would load its code through dependencies."""
+    """Raise NotLanded if the worktree would borrow dependencies that lead to the main checkout's code.
+
+    Only a worktree that lies inside the main checkout is checked.
+    """
     main_root, root = _main_root(invocation), os.path.realpath(root)
     if root == main_root or not repo_paths.covers(main_root, root):
         return
