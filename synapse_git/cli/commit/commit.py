@@ -252,8 +252,9 @@ def _only_agent(names: Sequence[str]) -> str:
 def _is_joined(context: Context, work: Work, other: str, writers: Sequence[str], pathspecs: Sequence[str]) -> bool:
     """Return true if the calling agent may commit the changes of ``other`` together with its own.
 
-    It may if, in every file that ``other`` has changed, their changes cannot be separated, as when one has rewritten
-    the other's lines. Our hooks allow such a commit only while ``other`` is idle.
+    It may if the two agents' changes cannot be separated, as when one has rewritten the other's lines. That must hold
+    in every file in ``pathspecs`` that ``other`` has changed. Our hooks allow such a commit only while ``other`` is
+    idle.
     """
     agent = work_access.acting_agent(context)
     if agent not in writers or other in (agent, YOU):

@@ -32,10 +32,10 @@ from synapse_git.client.commit_requests import JointResult
 from synapse_git.repo import refs
 
 _LOCK_PATIENCE_S = 15.0
-# How often to try if a file or HEAD changes while the commit is being prepared.
+# How many times to try if a file or HEAD changes while the commit is being prepared.
 _ATTEMPTS = 3
-# How often to try after waiting for other agents. A further try is needed only if another agent has changed something
-# at the very moment of the previous try.
+# How many times to try after waiting for other agents. A further try is needed only if another agent has changed
+# something at the very moment of the previous try.
 _MAX_TRIES_AFTER_WAIT = 10
 
 
