@@ -31,7 +31,7 @@ Caveat = Literal["", "unfetched", "unclear_base"]
 """Why a predicted conflict may not be real.
 
 unfetched: our changes are pushed, and the other side is on a newer base, which may already contain them.
-unclear_base: the other side is only one of several branches that may be our base.
+unclear_base: a side's base could be any of several branches, so the two sides may never be merged together.
 """
 
 Lines = tuple[tuple[int, int], ...]

@@ -1,4 +1,4 @@
-"""The hub's replies when the dashboard's web page asks for a writer's turns and diffs.
+"""The hub's replies when the web page (`synapse-git web`) asks for a writer's turns and diffs.
 
 A "writer" is an agent or the user. A "turn" is an agent's work on one prompt. In each reply, ``problem`` says why the
 data could not be read.
@@ -97,7 +97,7 @@ class ListedUndo(Struct, frozen=True):
 
 
 class Diff(Struct, frozen=True):
-    """The changes that the dashboard shows, on the web page or in the terminal.
+    """The changes that the web page or the live view (``status --watch``) shows.
 
     Only the web page uses the fields from ``colours`` on.
 

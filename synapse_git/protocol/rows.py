@@ -1,4 +1,4 @@
-"""The fields that `status` and the dashboard both show for a worktree and its writers.
+"""The fields that `status` and the hub's ``GET /v2/overview`` both report for a worktree and its writers.
 
 A "writer" is an agent or the user. Each view adds its own fields in subclasses.
 """
