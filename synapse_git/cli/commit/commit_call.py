@@ -129,8 +129,9 @@ def _read_if_piped(path: str) -> bytes | None:
 def read_message(options: Sequence[str]) -> tuple[str, list[str]]:
     """Return the commit message that these options of `git commit` give ('' for none), and equivalent options.
 
-    A pipe can be read only once, so the returned options have ``--message=TEXT`` in place of ``--file``. Raises:
-    UsageError.
+    A pipe can be read only once, so the returned options have ``--message=TEXT`` in place of ``--file``.
+
+    Raises: UsageError.
     """
     paragraphs, others = [], []
     for option in options:

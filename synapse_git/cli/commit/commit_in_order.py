@@ -4,7 +4,8 @@ If Ana's code calls a function that Ben has not committed yet, her commit waits 
 on the other (a "circle"), neither can go first. Once all agents of the circle have run `commit`, one of them makes a
 joint commit for all. The others are that agent's "partners".
 
-Start at `CommitInOrder.await_turn`. `commit_wait` decides whom to wait for.
+Start at `CommitInOrder.await_turn`. `commit_wait` decides whom to wait for. Each waiting agent stores a "request" for
+its commit at the hub (the background server), where the other agents can see it.
 """
 
 from __future__ import annotations
@@ -147,8 +148,9 @@ class CommitInOrder:
             output.message(commit_wait_advice.after_failure(self._context, self._wait.request, names))
 
     def close(self) -> None:
-        """Withdraw the request from the hub, unless it was left there for the wait command that a refusal has
-        suggested.
+        """Withdraw the request from the hub.
+
+        A request that was left there on purpose stays, for the wait command that a refusal has suggested.
         """
         if self._wait.request.process:
             self._wait.end()

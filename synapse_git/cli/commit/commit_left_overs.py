@@ -1,7 +1,7 @@
 """Handle the uncommitted changes of ended sessions during an agent's `commit`.
 
 If the agent's changes depend on such left-over lines, the agent adopts them, so that they count as its own. The hub
-decides whether it may. Other left-over changes stay uncommitted, and are only mentioned.
+(the background server) decides whether it may. Other left-over changes stay uncommitted, and are only mentioned.
 """
 
 from __future__ import annotations

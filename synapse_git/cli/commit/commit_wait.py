@@ -2,7 +2,8 @@
 
 If Ana's changes depend on Ben's uncommitted changes (`Plan.ties`), she waits until he has committed. If each depends on
 the other (a "circle"), one agent makes a joint commit once all have asked for it. The others are that agent's
-"partners". The agents learn of each other through the `CommitRequest` that each stores at the hub.
+"partners". The agents learn of each other through the `CommitRequest` that each stores at the hub (the background
+server).
 
 Start at `CommitWait.poll`. Both `commit` and the wait command that its refusal suggests call it repeatedly. Neither
 holds a lock meanwhile.
@@ -138,9 +139,7 @@ class CommitWait:
         return False
 
     def is_tested_for(self, request: CommitRequest, head: str, plan: Plan) -> bool:
-        """Return true if a commit of ``plan`` satisfies the request's ``--if-tested``, or the request lacks that
-        option.
-        """
+        """Return true if ``request`` lacks ``--if-tested``, or if a commit of ``plan`` satisfies that option."""
         if commit_tested.OPTION not in request.terms.flags:
             return True
         return commit_tested.has_passed(self._context, self._work, [request.agent], head, plan.parts)

@@ -22,10 +22,11 @@ _POLL_S = 0.2
 
 
 def wait_until_back(context: Context, work: Work, since: float = 0.0) -> None:
-    """Wait until such hooks have ended, and the edit history shows the changes again.
+    """Wait until the hooks that removed the changes have ended, and the edit history shows the changes again.
 
-    ``since`` is the Unix time of an earlier call. Removals before that time need no second check. Raises:
-    CheckoutError, if the hooks take too long.
+    ``since`` is the Unix time of an earlier call. Removals before that time need no second check.
+
+    Raises: CheckoutError, if the hooks take too long.
     """
     deadline = time.monotonic() + _PATIENCE_S
     handled_at = since or time.time() - LONGEST_HOOKS_S
