@@ -235,7 +235,7 @@ TERMS = {
     "worker": "how-to/claims run-a-fleet",
     "yes": "reference/consent",
 }
-"""The topics for words whose best section a search would not find reliably."""
+"""Words that mean one particular topic, which a search would not single out."""
 
 COMMANDS = {
     **dict.fromkeys(("claim", "check", "release", "handoff", "run", "with", "send", "inbox"), "how-to/claims"),
