@@ -138,7 +138,10 @@ class BranchOrigins:
 
 
 def _is_local_ref(ref: str) -> bool:
-    """Return true unless ``ref`` is empty or remote-tracking. Such a reflog does not show where a branch began."""
+    """Return true unless ``ref`` is empty or is a remote-tracking ref.
+
+    The reflog of a remote-tracking ref does not show where the branch began.
+    """
     return bool(ref) and not ref.startswith(FETCHED)
 
 

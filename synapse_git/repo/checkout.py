@@ -185,8 +185,8 @@ class Checkout:
     def namespace(self, *, create: bool = False) -> str:
         """Return the name of the project that claims in this checkout belong to.
 
-        The first of these applies: the configured name, the team project that matches a remote, ``local:<repository
-        id>``, or '' if the repository has no id yet.
+        This is the configured name, or else the team project that matches a remote. Without either, it is
+        ``local:<repository id>``, or '' if the repository has no id yet.
 
         Raises: CheckoutError, if the remotes belong to several projects.
         """
