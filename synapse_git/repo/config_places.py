@@ -8,7 +8,7 @@ Only two environments count as the user's: the shell that runs `install`, and th
 agent has started. Scripts often set ``GIT_CONFIG_GLOBAL=/dev/null`` for a single call. If we stored that value, the
 edit history would copy files that the user's configuration excludes.
 
-``HOME`` is not stored. People change it to give an agent another account, and do not mean to drop the guard's settings.
+``HOME`` is not stored. People change it to give an agent another account, and do not mean to drop our settings.
 """
 
 from __future__ import annotations
@@ -52,14 +52,14 @@ def applied(env: Mapping[str, str], places: Places) -> dict[str, str]:
 def recall(env: Mapping[str, str], directory: str) -> Places:
     """Return the places that are stored for a repository, or the places of ``env`` if none are stored.
 
-    ``directory`` is a git dir, or any directory in a checkout. Raises: NewerFormat.
+    ``directory`` is a git dir, or any directory in a checkout. Raises: NewerFile.
     """
     known = _stored(env)[_CURRENT]
     return known.get(_repository(directory), of(env)) if known else of(env)
 
 
 def users_env(env: Mapping[str, str], directory: str) -> dict[str, str]:
-    """Adapt the hub's ``env`` for a command that the hub runs for the user in ``directory``. Raises: NewerFormat."""
+    """Adapt the hub's ``env`` for a command that the hub runs for the user in ``directory``. Raises: NewerFile."""
     return applied(env, recall(env, directory))
 
 
@@ -76,7 +76,7 @@ def remember_persons(env: Mapping[str, str], root: str) -> None:
 def with_persons(env: Mapping[str, str], root: str, places: Places) -> Places:
     """Return an agent's ``places``, with missing variables filled in from the user's shell.
 
-    An agent that is started from the desktop lacks the variables that the user's shell exports. Raises: NewerFormat.
+    An agent that is started from the desktop lacks the variables that the user's shell exports. Raises: NewerFile.
     """
     completed = dict(places)
     for name, value in _stored(env)[_PERSONS].get(_repository(root), of(env)).items():
@@ -86,7 +86,7 @@ def with_persons(env: Mapping[str, str], root: str, places: Places) -> Places:
 
 
 def is_remembered(env: Mapping[str, str], root: str, places: Places) -> bool:
-    """Return true if the hub already uses ``places`` for the repository at ``root``. Raises: NewerFormat."""
+    """Return true if the hub already uses ``places`` for the repository at ``root``. Raises: NewerFile."""
     return _stored(env)[_CURRENT].get(_repository(root)) == places
 
 
