@@ -72,7 +72,8 @@ class Actor(NamedTuple):
     run_name: str = ""
     # For an unattended session, a digest of its first prompt.
     request: str = ""
-    # The session ids of this session's teammates that run in processes of their own. They count as its subagents.
+    # The session ids of this session's "teammates" (helper agents) that run in processes of their own. They count as
+    # its subagents.
     teammates: Sequence[str] = ()
     # The PID and start time of each further process that has the session open, such as in a second terminal.
     other_processes: Sequence[tuple[int, str]] = ()

@@ -1,4 +1,4 @@
-"""Decide in which repositories the guard is installed automatically, once the user has run `setup`.
+"""Decide in which repositories the "guard" (our Git hooks) is installed automatically, once the user has run `setup`.
 
 Some repositories must be left alone. For example, the hub (our background server) runs Git outside the agents'
 sandboxes, so it must not use a configuration that an agent could have written. Start reading at `why_left_alone`.
@@ -59,7 +59,7 @@ def is_set_up(env: Mapping[str, str]) -> bool:
 
 
 def switch(env: Mapping[str, str], *, on: bool) -> None:
-    """Turn automatic installation on or off. Raises: NewerFormat, OSError."""
+    """Turn automatic installation on or off. Raises: NewerFile, OSError."""
     if on:
         _make_folder(env)
         _FILE.write(_switch_file(env), {})
@@ -68,14 +68,14 @@ def switch(env: Mapping[str, str], *, on: bool) -> None:
 
 
 def covers_agent(env: Mapping[str, str], name: str) -> bool:
-    """Return true if `setup` was run, and the coding agent ``name`` was not left out since. Raises: NewerFormat."""
+    """Return true if `setup` was run, and the coding agent ``name`` was not left out since. Raises: NewerFile."""
     return is_set_up(env) and name not in _agents_left_out(env)
 
 
 def leave_out_agents(env: Mapping[str, str], names: Iterable[str]) -> None:
     """Remember, until the next `setup`, that the user wants no hooks in these coding agents.
 
-    Raises: NewerFormat, OSError.
+    Raises: NewerFile, OSError.
     """
     if is_set_up(env):
         _FILE.write(_switch_file(env), {"agents_left_out": sorted({*_agents_left_out(env), *names})})
