@@ -57,8 +57,9 @@ def parse_for_turns(
 ) -> tuple[Work, list[str], list[LineRange]]:
     """Parse ``operands`` like `parse`, when the turn has yet to be chosen from ``recorded``.
 
-    Return the worktree that the line numbers refer to, followed by the results of `parse`. That worktree is the current
-    one, unless the turns changed those files only in other worktrees. Then it is the one with the latest such change.
+    Return the worktree that the line numbers refer to, followed by the results of `parse`. That is the current
+    worktree, unless the turns changed the named files only in other worktrees. In that case it is the worktree with the
+    latest such change.
     """
     entries = []
     for agent in {turn.agent for turn in recorded}:

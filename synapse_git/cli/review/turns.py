@@ -169,8 +169,8 @@ def _resolve_operands(
 ) -> tuple[str | None, tuple[str, ...]]:
     """Decide which operand is the agent and which are paths. Raises: UsageError.
 
-    The user may leave out ``--`` before an existing file (``turns a.py``), or put it before an agent (``turns --
-    ana``).
+    The user may leave out ``--`` before an existing file, as in ``turns a.py``. The user may also put ``--`` before an
+    agent's name, as in ``turns -- ana``.
     """
     if not agent and len(paths) == 1 and records.of(work.store, paths[0]) and not _exists(context, paths[0]):
         return paths[0], ()
