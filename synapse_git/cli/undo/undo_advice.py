@@ -80,7 +80,10 @@ class UndoAdvice(NamedTuple):
         return lines
 
     def for_turn(self, turn: Turn, *, as_last: bool = False) -> list[str]:
-        """Suggest how to undo another turn, with the caller's options and paths. Return [] if nothing is left."""
+        """Suggest how to undo another turn, with the caller's options and paths.
+
+        Return [] if that turn has nothing to undo.
+        """
         advice = self.where(turn)
         request = self.asked._replace(
             writer=turn.agent, last=as_last, turn=0 if as_last else turn.number, turns=(), since=0

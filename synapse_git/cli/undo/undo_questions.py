@@ -41,8 +41,8 @@ def about_obstacles(call: UndoCall, request: UndoRequest, *, passes_an_answer: b
     """Ask one question about everything that blocks the undo, if anything does. Return the request to run.
 
     Args:
-        passes_an_answer: true if the agent's last turn only answered a question, and ``request`` is for an earlier
-            turn. The user has to confirm that.
+        passes_an_answer: true if the agent only replied in its last turn, and ``request`` is for an earlier turn. The
+            user has to confirm that the earlier turn is meant.
 
     Raises:
         Declined.

@@ -75,7 +75,7 @@ def choose(context: Context, work: Work, request: UndoRequest, paths: Sequence[s
 
 
 def passes_an_answer(work: Work, step: NextTurn) -> bool:
-    """Return true if ``step`` skips the agent's last turn, and that turn only answered a question.
+    """Return true if ``step`` skips the agent's last turn, in which the agent only replied and changed nothing.
 
     The user may then have meant that last turn. If the last turn made a commit, or ran an undo or a redo, it is clear
     that an earlier turn is meant.
