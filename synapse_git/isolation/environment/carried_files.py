@@ -64,7 +64,7 @@ class FileCarrier:
             self._failures.append(f"the database {repo_paths.show(path)} was not copied: {error}")
 
     def check(self, paths: Iterable[str]) -> None:
-        """Search files that were not copied into ``root`` for paths into the original, and note them for `warnings`."""
+        """Search files that ``root`` already had for paths into the original, and note the matches for `warnings`."""
         for path in paths:
             try:
                 content = _content_if_small(f"{self._root}/{path}")

@@ -84,7 +84,7 @@ class HookInputs:
         return [*fitting]
 
     def _untracked(self) -> Iterator[str]:
-        """Yield the untracked files that the commit lacks, except those that certainly only agents have written."""
+        """Yield the untracked files that the commit lacks. Skip a file that is known to be only agents' work."""
         written_by_agents = set()
         for file in self._changed:
             if all(owner.agents and not owner.is_doubtful for owner in file.owners):

@@ -70,8 +70,8 @@ def _run_in(copy: HookCopy, commit: StagedCommit, say: Callable[[str], None], *,
         fixed_parts = {part.file.path for part in commit.parts}.intersection(fix.path for fix in fixes)
         if written or not fixed_parts or not may_repeat:
             return HookResult(status, written, left_out=copy.left_out())
-        # The hook has fixed committed files and failed, but none of the fixes could be written to the checkout. If the
-        # user repeated the commit, it would fail in the same way. So stage the fixes in the copy and run the hook
+        # The hook has fixed files of this commit and failed, but none of the fixes could be written to the checkout. If
+        # the user repeated the commit, it would fail in the same way. So stage the fixes in the copy and run the hook
         # again.
         say("the pre-commit hook runs again, with its fixes staged")
         copy.stage(fixed_parts - copy.unstaged)
