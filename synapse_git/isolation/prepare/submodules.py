@@ -1,6 +1,6 @@
 """Check out ("fill") a worktree's submodules by cloning them from the original checkout.
 
-The network is used only if the original's clone lacks what is needed.
+A commit is fetched from the submodule's remote only if the original's clone lacks it.
 """
 
 from __future__ import annotations
