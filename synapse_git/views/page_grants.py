@@ -39,7 +39,8 @@ def grant(env: Mapping[str, str], token: str, repository: str) -> str:
         Refused: if an agent runs this process.
         OSError: if the grant cannot be stored.
     """
-    # The user may type the command in an agent's window after `!`. That is allowed, as it is for `undo`.
+    # `require_person` alone would also refuse a user who types the command after `!` in an agent's window. That is
+    # allowed, as it is for `undo`, so first check that an agent really runs this.
     if agent_names.by_agent(env):
         pending_calls.require_person(env, "let the page act", "synapse-git web")
     path = _path(env, token)

@@ -31,7 +31,7 @@ from synapse_git.views.branch_states import BranchState
 _COMMITTED_SHOWN_S = 86_400.0
 
 Branches = Callable[[], Mapping[str, BranchState]]
-"""A function that returns `branch_states.read`. That runs Git, so it is called only if an agent has committed."""
+"""Returns the result of `branch_states.read`. That runs Git, so it is called only for a turn with an agent's commit."""
 
 
 class UnseenTurn(NamedTuple):
@@ -78,8 +78,9 @@ def find(env: Mapping[str, str], store: Store, common_dir: str, branches: Branch
 def close_those_of_removed_worktrees(env: Mapping[str, str], store: Store, common_dir: str) -> None:
     """Delete the end records of turns in removed worktrees, unless a turn is unseen, failed or still running.
 
-    No further prompt will close these turns, so `find` would check each of them until it expires. Raises:
-    CheckoutError.
+    No further prompt will close these turns, so `find` would check each of them until it expires.
+
+    Raises: CheckoutError.
     """
     removed = [end for end in turn_ends.read(store) if not os.path.lexists(end.root + b"/.git") and not end.error]
     if not removed:
