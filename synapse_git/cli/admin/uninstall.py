@@ -169,7 +169,7 @@ def _uninstall_here(context: Context) -> tuple[dict[str, Any], str]:
             worktree_setup.tell_hub_of_all(context, here)
         except (HubUnreachable, Refused) as error:
             output.message(f"note: could not notify the hub: {error}")
-    # Claims in a submodule use the IDs of its superproject, so uninstalling from a submodule must not remove any.
+    # Claims in a submodule use the IDs of its superproject, so uninstalling from a submodule must keep the IDs.
     kept, why = _forget_ids(context, here) if here.outer is here else ([], "")
     summary = f"there were no hooks of ours in {here.root}: nothing to do"
     if report["changed"]:

@@ -2,7 +2,8 @@
 
 Say Ben's changes build on uncommitted changes of Ana, who is still working. Ben's `commit` is refused, and prints a
 `check --wait` command, which ends up in `run`. The wait keeps Ben's commit request active in the hub (the background
-server). It ends when a retry can succeed, or when another agent has committed Ben's changes together with its own.
+server). It ends when a retry can succeed, or when another agent has committed Ben's changes together with its own. It
+also ends if the time runs out, or if further waiting is pointless, as when Ana will not commit without a new prompt.
 """
 
 from __future__ import annotations

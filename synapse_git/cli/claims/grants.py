@@ -1,8 +1,9 @@
 """After a claim is granted, repair the Git hooks and warn wherever the claim protects less than expected.
 
 A plain claim counts only in its own worktree. A "shared" claim counts in all worktrees, and its ``worktree`` field is
-''. A claim on a name, such as an issue or a port, has `NAMES_TREE` in that field. The "hub" is the background server
-that grants claims.
+''. A claim on files is shared if it was taken with --shared, or if the project's settings make claims count in the
+whole repository. A claim on a name, such as an issue or a port, has `NAMES_TREE` in that field. The "hub" is the
+background server that grants claims.
 """
 
 from __future__ import annotations
