@@ -175,10 +175,10 @@ class KnownActors:
         return any(call.id == actor.starter_call and not call.background for call in calls)
 
     def starters(self, name: str) -> list[str]:
-        """List the agents that wait for this one: the agent whose tool call started it, that agent's starter, and so
-        on.
+        """List the agents that wait for this one: its starter, that agent's starter, and so on.
 
-        An ended session keeps its starter, because its last edits may be checked only after it has ended.
+        A session's "starter" is the agent whose tool call started it. An ended session keeps its starter, because its
+        last edits may be checked only after it has ended.
         """
         chain: list[str] = []
         while (actor := self.get(name)) and actor.starter and actor.starter not in chain:

@@ -48,8 +48,9 @@ class StartPoint(NamedTuple):
     def was_taken_back(self) -> bool:
         """Return true if the branch has lost the commit ``tip``, or the stash has lost the entry ``stash``.
 
-        Repeating the same ``git reset HEAD~1`` or ``git stash pop`` would then remove another one. Raises:
-        CheckoutError.
+        Repeating the same ``git reset HEAD~1`` or ``git stash pop`` would then remove another commit or entry.
+
+        Raises: CheckoutError.
         """
         if self.stash and self.stash not in refs.stash(self.common_dir):
             return True
