@@ -18,7 +18,10 @@ from synapse_git.base.versioned_files import Format, NewerFile
 FORMAT = Format(version=1, max_bytes=1 << 20)
 SHOWN_SECONDS = 86_400.0
 UNREADABLE = "what the agent sent cannot be read"
-"""The start of the reason if the sender is unknown or has changed. The sender's next calls will be unchecked too."""
+"""How `Unchecked.why` begins if the agent's program is unknown, or has changed the format of what it sends.
+
+That program's next calls will be unchecked too.
+"""
 _MAX_CHECKOUTS = 100
 _MAX_REASON_CHARACTERS = 500
 

@@ -34,7 +34,7 @@ _SETTINGS_AND_MARKUP = ("", ".yml", ".yaml", ".ini", ".cfg", ".conf", ".xml", ".
 
 
 def unparsed_family(path: str) -> str:
-    """Return the name of the group of files that can share names with this file, for which we have no parser.
+    """For a file that we cannot parse, name the group of files that can use each other's names, such as "C".
 
     Return '' if the file is in no such group.
     """

@@ -3,7 +3,7 @@
 Indentation is syntax in Python, so `PlainText` already finds the block that each line belongs to (the line's "anchor").
 For anchors, the syntax tree is needed only inside strings and expressions that span lines.
 
-Tree-sitter is loaded only if `ast` rejects the text; see `python_tree`.
+Tree-sitter is loaded only if `ast` rejects the text, or to locate a compile error; see `python_tree`.
 """
 
 from __future__ import annotations
