@@ -17,7 +17,7 @@ class Imports:
     """Collects the imports in the nodes that are passed to `read`.
 
     Attributes:
-        found: all named imports, including those through ``require``.
+        found: the imports that bind a name, including those through ``require``.
         bound: each name that an import statement binds, with its node.
         wildcards: the modules from which all names are imported, or in JavaScript re-exported.
     """
@@ -78,7 +78,7 @@ class Imports:
             self.wildcards.add(module)
         elif name != "_":
             self._bind(spec, module, "", name)
-        # The convention is not a rule: the package at "api/v1" may also be called `v1`.
+        # The name above has dropped any version suffix. But the package at "api/v1" may really be called `v1`.
         if alias is None:
             self.found.add(Import(module.rpartition("/")[2], module))
 
