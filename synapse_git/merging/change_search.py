@@ -153,8 +153,8 @@ class ChangeSearch:
         """Return true if the lines of main's file are consistent with the change, or if a file cannot be read.
 
         ``entries`` are the file before and after the change, in main's commit, and in that commit's parent. Main's file
-        must have every line that the change introduces. It must also have fewer copies than before of each line that
-        the change removes completely.
+        must have every line that the change introduces. Of each line that the change removes completely, main's file
+        must have fewer copies than either the file before the change or the file in the parent.
         """
         before, after, on_main, in_parent = map(self._lines, entries)
         if before is None or after is None or on_main is None or in_parent is None:

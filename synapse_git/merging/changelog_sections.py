@@ -59,7 +59,7 @@ class LogSection:
 
     @property
     def may_belong_to_entry(self) -> bool:
-        """Return true if the "heading" may only continue the entry above: prose, a code fence, or "To migrate:"."""
+        """Return true if the "heading" may be a part of the entry above: prose, a code fence, or "To migrate:"."""
         return self.level == _PROSE_LEVEL or (self.level == _LABEL_LEVEL and not _USUAL_CATEGORY.search(self.title))
 
     def lines(self) -> Iterator[bytes]:

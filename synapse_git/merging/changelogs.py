@@ -158,7 +158,7 @@ def _merge_order(base: LogSection, ours: LogSection, theirs: LogSection) -> list
 
     A subsection that only their side has goes directly before the one that follows it on their side.
 
-    Raises: _Conflict, if the sides have the same subsections in different orders.
+    Raises: _Conflict, if the subsections that both sides have kept from ``base`` are in different orders.
     """
     kept = base.children.keys() & ours.children.keys() & theirs.children.keys()
     if [key for key in ours.children if key in kept] != [key for key in theirs.children if key in kept]:

@@ -147,7 +147,10 @@ class _Search:
         self.held_by = cache(self._held_by)
 
     def sources(self, other_side: Ref | None) -> dict[str, Ref]:
-        """Map the id of each inherited commit to its source branch. The base's ``other_side`` has priority."""
+        """Map the id of each inherited commit to its source branch.
+
+        ``other_side`` is the base's counterpart. It has priority over other branches that have the commit.
+        """
         still_held: dict[str, Ref] = {}
         abandoned: dict[str, Ref] = {}
         if other_side:

@@ -20,7 +20,8 @@ _DATE = re.compile(
     r"|20[2-9]\d)(?!\d)",  # 2026-review
     re.ASCII,
 )
-# Group 1 is a number after a separator, such as 12 in adr-12-title.md. The other branches skip dates and other digits.
+# Group 1 is a number after a separator, such as 12 in adr-12-title.md. The other alternatives only skip over dates and
+# other digits.
 _DATE_OR_NUMBER = re.compile(rf"{_DATE.pattern}|(?<=[-_ ])(\d+)(?=[-_ ]|\.\D)|\d+", re.ASCII)
 
 # A directory, and a sequence number within it.
