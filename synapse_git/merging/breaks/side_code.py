@@ -201,7 +201,10 @@ class SideCode:
         return by_path
 
     def _change(self, path: str) -> SideFile:
-        """Return the change of a file, following a rename. ``path`` is its old or new name. It may be unchanged."""
+        """Return the change of a file, following a rename.
+
+        ``path`` is the file's old or new name. A file that the side has not changed is accepted too.
+        """
         old_path = new_path = path
         if path in self.side.paths and self.side.letter(path) in "AD" and (file := self.side.file(path)):
             if file.kind == "moved":
