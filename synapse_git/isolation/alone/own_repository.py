@@ -69,7 +69,8 @@ def _configuration(original: WorkingTree) -> str:
     """Return the text of the copy's ``config`` file."""
     entries = git_config.read(original.root, os.environ).entries
     settings = {entry.key: entry.value for entry in entries if re.match(_SETTINGS, entry.key)}
-    # Keep `synapse-git setup` from treating the copy as a repository to protect.
+    # After `synapse-git setup`, the agents' hooks install synapse-git in the repositories that agents work in. Exclude
+    # the copy from that.
     settings[SETUP_EXCLUDE.key] = "*"
     if (object_format := index.object_format(original)) != "sha1":
         settings |= {"core.repositoryformatversion": "1", "extensions.objectformat": object_format}

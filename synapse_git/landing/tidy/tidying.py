@@ -136,8 +136,8 @@ def _merged_into(here: Checkout, known: Bases, candidates: Sequence[Branch], bas
     """Select the ``candidates`` that are merged into the commit ``base``."""
     graph = merged.Graph(here.common_dir, [branch.commit for branch in candidates], base)
     names = merged.find(here.common_dir, candidates, graph)
-    # `merged.find` wants a reflog entry for a commit on the branch. A branch without a worktree needs none: it counts
-    # as merged if the base contains it, unless it is only a bookmark.
+    # If the base contains a branch, `merged.find` accepts it only if the reflog shows that a commit was made on it. A
+    # branch without a worktree needs no such proof, unless it is only a bookmark (see `_is_bookmark`).
     contained = [branch for branch in candidates if not branch.root and branch.commit not in graph.commits]
     known.origins.preload([branch.ref for branch in contained])
     names |= {branch.name for branch in contained if not _is_bookmark(known, branch)}
