@@ -115,7 +115,8 @@ def wait(denial: Event, reader: Reader, *, is_over: bool) -> str:
 def run_ended(release: Event, claim: Claim) -> str:
     """Describe the release of a ``claim`` that `synapse-git run` took for a command.
 
-    If nobody chose a name for the task, show the claim's note instead, which contains the command.
+    If nobody chose a name for the task, show the claim's note instead. By default, that is the name of the program that
+    ran.
     """
     run = texts.task(claim["task_id"]) if texts.is_chosen(claim["task_id"]) else f"`{texts.safe(claim['note'])}`"
     if why := release.get("reason_text"):

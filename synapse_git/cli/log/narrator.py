@@ -1,8 +1,8 @@
 """Turn the journal's events into log lines, leaving out or combining those that would be noise.
 
-A refusal that repeats gets one line with a count. An "unnamed" claim is one that nobody asked for with `claim` or
-`run`, such as the claim that an edit takes automatically. Its task id means nothing to the user, so the log shows the
-claim's files instead. Start at `Narrator.tell`.
+A refusal that repeats gets one line with a count. An "unnamed" claim is one of any kind but `ClaimKind.EXPLICIT`, such
+as the claim that an edit takes automatically, or the lock of a running command. Its task id means nothing to the user,
+so the log shows the claim's files instead. Start at `Narrator.tell`.
 """
 
 from __future__ import annotations
