@@ -21,12 +21,13 @@ from tests.support import browser, kinds, on_a_member, postgres, stretched_deadl
 from tests.support.box import Box
 from tests.support.preloaded_hub import forked_hubs, reap
 
-# How long an example takes says more about the other tests that run meanwhile. Only the long form draws new cases.
+# Hypothesis gets no deadline, because an example's duration depends mostly on the tests that run in parallel. It
+# generates the same examples on every run, except in the long form of the suite (`LONG`).
 settings.register_profile("patient", deadline=None, derandomize=not LONG, suppress_health_check=[HealthCheck.too_slow])
 settings.load_profile("patient")
 
 _MEMORY = "/dev/shm"
-# Four times what a run leaves.
+# The free space that /dev/shm must have: four times the size of the files that a run leaves behind.
 _ROOM_BYTES = 2 << 30
 # A worker takes a whole file at a time. Long files start first, so that the run ends with short ones on all cores.
 _LONG_FIRST = (
@@ -47,7 +48,10 @@ def pytest_addoption(pluginmanager: pytest.PytestPluginManager) -> None:
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_configure(config: pytest.Config) -> None:
-    """The tests' files lie in memory where there is room and hooks can run. ``--basetemp DIR`` keeps them on a disk."""
+    """Keep the tests' temporary files in memory, if /dev/shm has enough room and allows hooks to be executed.
+
+    Pass ``--basetemp DIR`` to keep them on a disk.
+    """
     if config.option.basetemp or LONG or sys.platform != "linux" or not os.access(_MEMORY, os.W_OK):
         return
     if shutil.disk_usage(_MEMORY).free > _ROOM_BYTES and not os.statvfs(_MEMORY).f_flag & os.ST_NOEXEC:
@@ -57,7 +61,7 @@ def pytest_configure(config: pytest.Config) -> None:
 
 
 def pytest_collectstart() -> None:
-    """Importing and collecting leave little garbage."""
+    """Turn off garbage collection while tests are imported and collected, which produces little garbage."""
     gc.disable()
 
 
@@ -76,7 +80,7 @@ def pytest_collection_finish() -> None:
 
 @pytest.fixture(scope="session", autouse=True)
 def _quick_hubs() -> Iterator[set[int]]:
-    """Starting a hub is what most tests would spend their time on."""
+    """Fork hubs from a preloaded process. Otherwise most tests would spend their time starting a hub."""
     with forked_hubs(stretched_deadlines.FACTOR) as hubs:
         yield hubs
 
@@ -100,14 +104,18 @@ def _no_zombies(_quick_hubs: set[int]) -> None:
 
 @pytest.fixture(scope="session", autouse=True)
 def _apart(tmp_path_factory: pytest.TempPathFactory) -> None:
-    """What a test asks in its own process is never answered by the state of whoever runs it."""
+    """Keep code that runs in the test process away from the real state and data of the user who runs the tests."""
     for name in ("XDG_STATE_HOME", "XDG_DATA_HOME"):
         os.environ[name] = str(tmp_path_factory.getbasetemp() / "nobody")
 
 
 @pytest.fixture(scope="session", autouse=True)
 def _interruptible() -> None:
-    """A shell has what it starts in the background ignore Ctrl-C, and so would the programs that tests interrupt."""
+    """Restore the default handling of Ctrl-C.
+
+    A shell starts background jobs with SIGINT ignored. If pytest is such a job, the programs that tests interrupt would
+    inherit that setting.
+    """
     signal.signal(signal.SIGINT, signal.default_int_handler)
 
 
@@ -118,19 +126,20 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
 
 @pytest.fixture
 def is_member() -> bool:
-    """Is ``box`` a team's member? See `on_a_member`."""
+    """Whether ``box`` is a member of a team. `on_a_member` lists the tests that run both ways."""
     return False
 
 
 @pytest.fixture(scope="module")
 def owner_of_teams(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Box]:
+    """The account whose hub owns the team that ``box`` joins if ``is_member`` is true."""
     with Box(tmp_path_factory.mktemp("owner")) as made:
         yield made
 
 
 @pytest.fixture
 def box(tmp_path: Path, is_member: bool, request: pytest.FixtureRequest) -> Iterator[Box]:
-    """A user's account of its own; its hub is stopped at the end, whatever happened."""
+    """An isolated user account. Its hub is stopped after the test, even if the test fails."""
     with Box(tmp_path) as made:
         if is_member:
             on_a_member.join(made, request.getfixturevalue("owner_of_teams"))
@@ -171,13 +180,13 @@ def chromium(tmp_path_factory: pytest.TempPathFactory) -> Iterator[browser.Brows
 
 @pytest.fixture
 def before_the_sweep(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Commands meet leases that have run out before the writer has got to them by itself."""
+    """Stop the hub from expiring leases in the background, so that a command is the first to find an expired lease."""
     monkeypatch.setattr("synapse_hub.waiting_claims.DueLeases.add_leases", lambda *_: None)
 
 
 @pytest.fixture(autouse=True)
 def no_agent_outlives_its_test() -> Iterator[None]:
-    """Some are processes of their own."""
+    """Close all simulated agents after each test, since some of them are separate processes."""
     yield
     routes.close_all()
 

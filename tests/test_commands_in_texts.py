@@ -1,4 +1,4 @@
-"""Whatever a text of the product says to type can be typed: the command exists, and has the options that are named."""
+"""Every command line that a message, document or comment mentions uses an existing command and existing options."""
 
 from __future__ import annotations
 
@@ -16,7 +16,8 @@ from synapse_git.cli.common.command import EVERYWHERE
 ROOT = Path(__file__).resolve().parent.parent
 SOURCES = ("synapse_git", "hub", "hooks", "docs", "README.md", "CONTRIBUTING.md", "install.sh")
 
-# A command line begins a line, or stands after a colon or between backquotes. It ends with the sentence or the command.
+# A command line starts at the beginning of a line, or after a colon, a backquote, "$" or "Type". `END` finds where the
+# sentence or the command ends.
 MENTIONED = re.compile(
     r"""(?:^|[`:]|\$|Type)[ \t]*(?:git synapse|synapse-git) (?=[a-z-])(?!is )([^`\n;|()<>"]*)""", re.MULTILINE
 )
@@ -24,7 +25,7 @@ END = re.compile(r" -- |[.,:]? {2,}|[.,:](?:\s|$)|[.,:]? (?:and|or|then|if|on|th
 
 
 def _texts() -> Iterator[tuple[str, str]]:
-    """Each text with the file that it is in."""
+    """Yield the file name and the text of each Python string, Markdown page and script in `SOURCES`."""
     for name in SOURCES:
         for path in (ROOT / name).rglob("*") if (ROOT / name).is_dir() else [ROOT / name]:
             if path.suffix == ".py" and re.search("synapse-git|git synapse", path.read_text()):
@@ -35,7 +36,7 @@ def _texts() -> Iterator[tuple[str, str]]:
 
 
 def _strings(node: ast.AST) -> Iterator[str]:
-    """The texts in a module, with X for what is filled in."""
+    """Yield the string literals below ``node``. Each placeholder of an f-string becomes X."""
     if isinstance(node, ast.JoinedStr):
         yield "".join(str(part.value) if isinstance(part, ast.Constant) else "X" for part in node.values)
     elif isinstance(node, ast.Constant) and isinstance(node.value, str):
@@ -45,8 +46,8 @@ def _strings(node: ast.AST) -> Iterator[str]:
             yield from _strings(inner)
 
 
-def _wrong(line: str) -> str:
-    """What is wrong with a command line, '' if nothing is."""
+def _usage_error(line: str) -> str:
+    """Return the unknown command or options of a command line as a message, or '' if the line is valid."""
     words = END.split(line)[0].split()
     options = [word.partition("=")[0] for word in words if re.fullmatch(r"--?[a-zA-Z][a-z-]*(=.*)?", word)]
     while words and words[0].startswith("-"):
@@ -63,11 +64,11 @@ def _wrong(line: str) -> str:
     return ", ".join(f"no option {option}" for option in options if option not in known)
 
 
-def test_what_texts_say_to_type_exists() -> None:
+def test_mentioned_commands_and_options_exist() -> None:
     """In messages, documents and comments alike."""
     mentioned = [(file, match[1]) for file, text in _texts() for match in MENTIONED.finditer(text)]
     assert len(mentioned) > 300
-    assert [(file, line, wrong) for file, line in mentioned if (wrong := _wrong(line))] == []
+    assert [(file, line, wrong) for file, line in mentioned if (wrong := _usage_error(line))] == []
 
 
 def test_help_lists_every_command_that_a_message_names(capsys, tmp_path) -> None:

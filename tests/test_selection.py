@@ -1,4 +1,7 @@
-"""The quick run leaves out what can start a hub, and CI's three runs together have every test once."""
+"""Which tests each of CI's three runs selects.
+
+The quick run leaves out tests that can start a hub. Together, the three runs include every test once.
+"""
 
 import os
 import re
@@ -49,13 +52,13 @@ def outcomes(output):
     return {name: outcome for outcome, name in re.findall(r"^(PASSED|FAILED) \S+::test_(\w+)", output, re.MULTILINE)}
 
 
-def test_the_quick_run_fails_an_unmarked_hub_and_says_what_it_left_out(tmp_path):
+def test_quick_run_fails_unmarked_hub_tests_and_counts_omitted_tests(tmp_path):
     output = run(tmp_path, "-n", "1")
     assert outcomes(output) == {"pure": "PASSED", "sample": "PASSED", "unmarked": "FAILED"}
     assert "add @pytest.mark.hub" in output
     assert "Left out: 3 tests" in output
 
 
-def test_the_other_two_runs_have_the_rest(tmp_path):
+def test_slow_and_serial_runs_select_the_remaining_tests(tmp_path):
     assert outcomes(run(tmp_path, "--slow")) == {"by_fixture": "PASSED", "marked": "PASSED"}
     assert outcomes(run(tmp_path, "--serial")) == {"racing": "PASSED"}

@@ -1,4 +1,7 @@
-"""Names of coding agents' sessions: short, one for each, and the same for whoever asks first."""
+"""How sessions of coding agents get their names, such as claude-1.
+
+A name is short and unique, and does not depend on which process asks for it first.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +27,7 @@ def env(tmp_path: Path) -> dict[str, str]:
 
 
 def test_a_session_gets_the_lowest_free_number(env: dict[str, str]) -> None:
-    """Of its agent's own, and keeps it; a number that was given back is taken again."""
+    """Each agent program has its own numbers. A session keeps its number, and a freed number is reused."""
     names = [agent_names.name_of("claude", session, env) for session in ("a", "b", "c", "b")]
     assert names == ["claude-1", "claude-2", "claude-3", "claude-2"]
     assert agent_names.name_of("codex", "a", env) == "codex-1"
@@ -32,8 +35,8 @@ def test_a_session_gets_the_lowest_free_number(env: dict[str, str]) -> None:
     assert agent_names.name_of("claude", "d", env) == "claude-2"
 
 
-def test_whoever_comes_first_names_it_for_all(env: dict[str, str]) -> None:
-    """Processes that ask at once agree, and no two sessions share a name."""
+def test_concurrent_processes_agree_on_session_names(env: dict[str, str]) -> None:
+    """Each session gets one name, and no two sessions share a name."""
     ask = (
         "import sys; from synapse_git.agents.agent_names import name_of; "
         "print(name_of('claude', sys.argv[1], {'XDG_STATE_HOME': sys.argv[2]}))"
@@ -48,16 +51,16 @@ def test_whoever_comes_first_names_it_for_all(env: dict[str, str]) -> None:
     assert sorted(called for _, called in found) == [f"claude-{number}" for number in range(1, 5)]
 
 
-def test_where_nothing_can_be_written_nobody_is_merged(tmp_path: Path) -> None:
-    """The names are longer then."""
+def test_sessions_get_distinct_names_without_a_writable_state_directory(tmp_path: Path) -> None:
+    """The fallback names are longer than numbered ones."""
     (tmp_path / "file").touch()
     env = {"XDG_STATE_HOME": str(tmp_path / "file")}
     one, two = (agent_names.of_agent("claude", session, env) for session in ("a", "b"))
     assert one != two and one.startswith("claude-") and agent_names.is_session(one)
 
 
-def test_a_shell_is_known_by_the_process_that_started_it(env: dict[str, str]) -> None:
-    """The latest of several sessions in one process counts, and none whose process is another by now."""
+def test_a_shells_session_is_found_through_its_ancestor_process(env: dict[str, str]) -> None:
+    """If a process has several sessions, the latest wins. A session that ended or whose PID was reused is skipped."""
     process = agent_names.process_of(os.getpid())
     assert process[0] > 0
     for session in ("a", "b"):
@@ -71,8 +74,8 @@ def test_a_shell_is_known_by_the_process_that_started_it(env: dict[str, str]) ->
     assert agent_names.session_around(env, os.getpid()) == ""
 
 
-def test_an_agent_that_another_one_runs_is_itself(env: dict[str, str]) -> None:
-    """It inherits the variables of whoever started it."""
+def test_a_nested_agent_gets_its_own_name(env: dict[str, str]) -> None:
+    """The inner agent inherits the session variable of the agent that started it, which must not decide its name."""
     process = agent_names.process_of(os.getpid())
     inherited = {**env, "CLAUDE_CODE_SESSION_ID": "outer"}
     assert agent_names.who(None, inherited, pid=os.getpid()) == "claude-1"
@@ -90,7 +93,7 @@ def test_only_generated_names_are_sessions(env):
     assert KnownActors(env).not_ended(generated + chosen) == chosen
 
 
-def test_the_terminal_of_an_ide_is_the_person(env):
+def test_an_ide_terminal_is_not_mistaken_for_an_agent(env):
     terminal = {**env, "CLAUDECODE": "1"}
     assert not agent_names.by_agent(terminal)
     assert agent_names.by_agent({**terminal, "CLAUDE_CODE_CHILD_SESSION": "1"})
@@ -108,8 +111,8 @@ def test_claims_stay_yours_when_the_host_name_changes(box, monkeypatch):
     assert box.synapse("status", "--json").json()["claims"] == []
 
 
-def test_session_files_of_other_releases(env, tmp_path):
-    """Those without a marker are read, unknown fields are ignored, and a newer format is refused and left alone."""
+def test_older_session_files_are_read_and_newer_formats_refused(env, tmp_path):
+    """Files without a format marker are read, and unknown fields are ignored. A newer format is left unchanged."""
     folder = tmp_path / "synapse-git/sessions"
     folder.mkdir(parents=True)
     (folder / "claude-1").write_text('{"id": "a", "pid": 0, "start": "", "places": ["/r"], "made": [], "mood": 1}')

@@ -1,4 +1,4 @@
-"""Files about agents that a newer release has written are refused by name, and stay as they are."""
+"""State files about agents that a newer release wrote are left unchanged, and the error names the file."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ NEWER = '{"format": 2, "shape": "unknown"}'
 
 
 def from_a_newer_release(folder, pattern="*"):
-    """Replaces the only such file, and makes it old enough to expire."""
+    """Overwrite the only matching file with a newer format, make it old enough to expire, and return its path."""
     (path,) = Path(folder).glob(pattern)
     path.write_text(NEWER)
     os.utime(path, (1, 1))
@@ -41,7 +41,7 @@ def test_a_newer_task_is_neither_replaced_nor_deleted(box):
     assert f"{path} has format 2" in agent_tasks.refusals(box.env)[0]
 
 
-def test_a_newer_pending_call_gets_no_yes_and_blocks_no_other(box):
+def test_a_newer_pending_call_cannot_be_approved_but_others_can(box):
     call, other = (PendingCall("claude-1", "one", "/", command) for command in ("rm a", "rm b"))
     pending_calls.put(box.env, call)
     path = from_a_newer_release(f"{hub_process.state_dir(box.env)}/pending-calls")
@@ -56,7 +56,7 @@ def test_a_newer_pending_call_gets_no_yes_and_blocks_no_other(box):
     assert path.read_text() == NEWER
 
 
-def test_a_session_with_newer_running_calls_discards_nothing_and_status_says_why(box, repo, claude):
+def test_newer_running_calls_block_reset_and_commit_and_status_warns(box, repo, claude):
     session, state = claude("one"), hub_process.state_dir(box.env)
     running_calls.put(box.env, "claude-1", [RunningCall("claude-1", "", "", "", "true", 0.0)])
     unchecked_calls.record(box.env, str(repo), "a reason")
@@ -71,7 +71,8 @@ def test_a_session_with_newer_running_calls_discards_nothing_and_status_says_why
         assert path.read_text() == NEWER
 
 
-def test_a_record_of_settings_opens_without_a_marker_and_is_refused_with_a_newer_one(box, capfd):
+def test_settings_record_is_refused_only_if_its_format_is_newer(box, capfd):
+    """A record without a format marker is still read."""
     settings = box.write(".claude/settings.json", "{ }", cwd=box.home)
     configuration = Configuration("claude", str(settings), box.env)
     configuration.install()

@@ -1,4 +1,8 @@
-"""The hook permits what `printed_waits.parse` accepts. A real shell and the command's own parser say what that does."""
+"""`printed_waits.parse` accepts only commands that do nothing but wait.
+
+The hook permits any command that `parse` accepts. So these tests run each accepted command in a real shell, and pass
+its arguments to the real option parser, to see what it would do.
+"""
 
 import os
 import subprocess
@@ -56,7 +60,7 @@ def test_every_printed_wait_is_recognised(root, paths, agent):
 
 @settings(max_examples=600)
 @given(st.just(("a.py",)) | files, st.sampled_from(["", AGENT, "ana"]), st.data())
-def test_a_changed_command_is_recognised_only_if_it_still_does_nothing_but_wait(root, paths, agent, data):
+def test_a_mutated_command_is_recognised_only_if_it_still_only_waits(root, paths, agent, data):
     command = PrintedWait(root, paths, agent).command
     for added in data.draw(st.lists(st.sampled_from(["", *SYNTAX, *WORDS]), min_size=1, max_size=2)):
         likely = st.sampled_from([command.rfind(" -C "), 0, len(command)])

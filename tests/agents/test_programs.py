@@ -1,4 +1,4 @@
-"""A coding agent is two files: its `AgentProgram` and its dialect."""
+"""Supporting another coding agent takes only two files: its `AgentProgram` and its dialect."""
 
 import ast
 import json
@@ -58,7 +58,8 @@ def install_with_quill(root):
     return root / "bin/python", "-m", "synapse_git"
 
 
-def test_a_new_agent_is_set_up_refused_and_uninstalled(box, tmp_path):
+def test_two_files_are_enough_to_support_a_new_agent(box, tmp_path):
+    """The made-up agent Quill is set up, is refused a claimed file, and is uninstalled again."""
     synapse = install_with_quill(tmp_path / "installation")
     original = '{"ink": "blue"}\n'
     settings = box.write(".quill/config.json", original, cwd=box.home)
@@ -102,7 +103,7 @@ def test_each_program_is_found_by_each_of_its_variables():
             assert PROGRAMS.in_environment({variable: "1"}) == [program]
 
 
-def test_a_command_imports_only_the_program_that_runs_it(box):
+def test_a_command_imports_only_the_calling_agents_program_module(box):
     script = (
         "import os, sys, synapse_git.cli.app, synapse_git.cli.claims.take\n"
         "from synapse_git.agents import agent_names\n"

@@ -1,4 +1,4 @@
-"""One factor stretches the deadlines in tests, and nowhere else."""
+"""Tests multiply the deadlines by a factor. Without a valid factor, the real deadlines apply."""
 
 import sys
 
@@ -14,7 +14,7 @@ def _hook_deadline_s(box):
     return float(box.done(sys.executable, "-c", code))
 
 
-def test_a_test_has_three_times_as_long(box):
+def test_deadlines_are_tripled_in_tests(box):
     assert _hook_deadline_s(box) == 24
     assert hub_client.CLIENT_DEADLINE_SECONDS == 30
 

@@ -21,6 +21,6 @@ def test_a_lock_file_covers_its_tools_manifests_in_its_directory_and_below(manif
     assert package_managers.is_manifest_of(manifest, lock_file) == belongs
 
 
-def test_a_list_of_requirements_is_installed_from_but_is_no_lock_file():
+def test_requirements_txt_belongs_to_pip_but_is_not_a_lock_file():
     assert package_managers.installing_from("api/requirements.txt") == package_managers.of_program("pip")
     assert not package_managers.is_lock_file("api/requirements.txt")

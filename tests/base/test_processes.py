@@ -22,7 +22,7 @@ def without_proc(monkeypatch):
 
 
 @pytest.mark.parametrize("has_proc", [False, *([True] if sys.platform == "linux" else [])])
-def test_a_process_is_known_until_it_exits(has_proc, monkeypatch):
+def test_a_process_can_be_looked_up_until_it_exits(has_proc, monkeypatch):
     monkeypatch.setattr(processes, "_has_proc", lambda: has_proc)
     with subprocess.Popen(["cat", "-", "two words"], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as child:
         child.stdin.write(b"x")
@@ -38,7 +38,7 @@ def test_a_process_is_known_until_it_exits(has_proc, monkeypatch):
     assert processes.command_line(child.pid) == [""]
 
 
-def test_the_start_is_the_same_in_another_zone_and_after_a_clock_step(without_proc):
+def test_start_time_is_independent_of_time_zone_and_clock_changes(without_proc):
     ask = f"""
 import psutil
 from synapse_git.base import processes
@@ -55,12 +55,12 @@ print(processes.look_up({os.getpid()}).start)
 @pytest.mark.parametrize(
     ("offset_s", "same"), [(0, True), (-5 * 3600, True), (20700, True), (100, False), (86400, False)]
 )
-def test_a_start_that_ps_printed_is_recognised_in_any_zone(without_proc, offset_s, same):
+def test_a_start_time_from_ps_is_recognised_in_any_time_zone(without_proc, offset_s, same):
     printed = " ".join(time.asctime(time.gmtime(psutil.Process().create_time() + offset_s)).split())
     assert processes.is_running(os.getpid(), printed) == same
 
 
-def test_a_process_that_a_sandbox_hides_is_not_taken_for_gone(without_proc, monkeypatch):
+def test_a_process_hidden_by_a_sandbox_counts_as_running(without_proc, monkeypatch):
     def denied(_):
         raise psutil.AccessDenied
 

@@ -24,7 +24,7 @@ def test_a_size_has_the_largest_unit_that_fits(size_bytes, shown):
         (f"{COMMAND}1", 60, "until its command ends"),
     ],
 )
-def test_a_refusal_shows_the_time_left_on_the_clock_of_the_hub(task, left_s, shown):
+def test_a_refusal_shows_the_remaining_time_by_the_hubs_clock(task, left_s, shown):
     claim = {"owner": "ana", "task_id": task, "paths": ["a.py"], "lease_expires_at": 1000 + left_s}
     lines = texts.refusal({"now": 1000, "conflicts": [claim]})
     assert lines[1] == f"  a.py is held by ana {shown}"
@@ -33,7 +33,7 @@ def test_a_refusal_shows_the_time_left_on_the_clock_of_the_hub(task, left_s, sho
 @pytest.mark.parametrize(
     ("elapsed_s", "shown"), [(0, "12:00:59"), (0.2, "12:00:59"), (3, "12:00:59"), (600, "12:10:59"), (-600, "11:50:59")]
 )
-def test_a_time_of_the_hub_moves_with_a_reset_clock_but_not_with_a_slow_reply(monkeypatch, elapsed_s, shown):
+def test_hub_times_are_adjusted_for_clock_changes_not_slow_replies(monkeypatch, elapsed_s, shown):
     sent_at = time.mktime((2020, 6, 1, 12, 0, 59, 0, 0, -1)) + 0.9
     replied_at, localtime = sent_at + 30, time.localtime
     with monkeypatch.context() as patch:
@@ -42,7 +42,7 @@ def test_a_time_of_the_hub_moves_with_a_reset_clock_but_not_with_a_slow_reply(mo
         assert texts.hub_moment(sent_at, replied_at) == shown
 
 
-def test_a_reason_code_splits_no_name_and_follows_no_command():
+def test_a_reason_code_is_never_placed_inside_a_name_or_after_a_command():
     assert texts.with_code("a.py is not claimed", "NOT_HELD") == "a.py is not claimed (NOT_HELD)"
     text = "docs/1. Intro.md is not claimed. Run: synapse-git claim docs"
     assert texts.with_code(text, "NOT_HELD") == f"(NOT_HELD) {text}"

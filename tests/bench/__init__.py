@@ -1,1 +1,4 @@
-"""Measures, each beside the floor it is held to. ``python -m tests.bench [NAME…]``."""
+"""Benchmarks. Each compares a measurement with a baseline, which the code calls its *floor*.
+
+Run them with ``python -m tests.bench [NAME…]``.
+"""

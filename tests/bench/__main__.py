@@ -1,4 +1,4 @@
-"""Run the measures named as arguments, or all, and print one table."""
+"""Run the benchmarks that are named as arguments, or all of them, and print one table."""
 
 from __future__ import annotations
 
@@ -54,7 +54,7 @@ MEASURES = (
 
 
 def main(chosen: list[str]) -> int:
-    """0, whatever the figures are: a busy machine is not a mistake."""
+    """Return the exit status. A missed goal still gives 0, because the machine may just be busy."""
     if unknown := set(chosen) - set(MEASURES):
         print(f"no such measure: {', '.join(sorted(unknown))}. There are: {', '.join(MEASURES)}", file=sys.stderr)
         return 2

@@ -1,4 +1,4 @@
-"""What a coding agent waits for before each edit: its hook, beside an interpreter that does nothing."""
+"""Measure the hook that a coding agent waits for before each edit. The baseline is starting Python."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ GOAL = 0.8
 
 
 def rows(box: Box) -> list[Row]:
-    """An edit of a file that is claimed already, of one that another holds, and of one outside of any repository."""
+    """Time the hook for a file that the agent has claimed, one that another holds, and one outside any repository."""
     root = box.init()
     box.done("synapse-git", "install", cwd=root)
     box.done("synapse-git", "agents", "install", "claude", cwd=root)

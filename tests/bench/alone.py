@@ -1,6 +1,7 @@
-"""``synapse-git alone -- true`` in 60,000 files, without and with a real ``node_modules``, which npm fetches.
+"""Measure ``synapse-git alone -- true`` in 60,000 files, without and with a real ``node_modules`` from npm.
 
-Git uses several threads and the hub works for the command, so each has a row of processor time too, the hub's included.
+Git uses several threads, and the hub does part of the command's work. So each case also has a row for processor time,
+which includes the hub's.
 """
 
 from __future__ import annotations
@@ -60,7 +61,7 @@ def _measure(box: Box, root: Path, writer: str, where: str) -> list[Row]:
 
 
 def _timed(box: Box, action: Action) -> dict[str, float]:
-    """Milliseconds by each clock."""
+    """Run ``action``, and return its wall time and processor time in milliseconds."""
     processor_s, began = _processor_s(box), time.perf_counter()
     action()
     wall_s = time.perf_counter() - began

@@ -1,10 +1,10 @@
-"""How often a branch's base is found: ``python -m tests.bench.bases REPOSITORY…``.
+"""Measure how often a branch's base is identified correctly: ``python -m tests.bench.bases REPOSITORY…``.
 
 Each pull request that was merged by a merge commit since 2018 is a case. The right answer is the long-lived branch that
-has the merge among its first parents. The product sees only the pull request's last commit, as it does for a fetched
-branch, so no reflog helps. An unclear base counts as not right. The repositories are only read.
+has the merge in its first-parent history. The product sees only the pull request's last commit, as it does for a
+fetched branch, so no reflog helps. An unclear base counts as wrong. The repositories are only read.
 
-Goals: 99.5 % are right, and all that went into main.
+The goals are 99.5 % right overall, and 100 % for the pull requests that went into main.
 """
 
 import os
@@ -32,7 +32,7 @@ def measure(box, repository):
     cases = []
     for row in listed.splitlines():
         merge, _, head, *_ = row.split()
-        # One long-lived branch that is merged into another is no pull request of a feature.
+        # Skip merges of one long-lived branch into another, since they are not pull requests for a feature.
         if merge in merged_on and head not in merged_on:
             cases.append((head, merged_on[merge]))
     known.preload([("", head) for head, _ in cases])

@@ -1,4 +1,7 @@
-"""Commands as whole processes: `claim` beside an interpreter that does nothing, and others beside `--version`."""
+"""Measure commands as whole processes, including their start.
+
+The baseline for `claim` is starting Python. For most other commands it is `--version`.
+"""
 
 from __future__ import annotations
 
@@ -32,7 +35,7 @@ def _command(box: Box, *words: str) -> Action:
 
 
 def _beside_version(box: Box, actions: dict[str, Action], goal: float) -> list[Row]:
-    """Processor time, with that of Git but without the hub's."""
+    """Compare each action's processor time with that of `--version`. Git's time is included, the hub's is not."""
     spent_s = medians({**actions, "version": _command(box, "--version")}, ROUNDS, clock=_children_s)
     floor_ms = spent_s.pop("version") * 1e3
     found = []
@@ -52,7 +55,7 @@ def _listing(box: Box) -> list[Row]:
 
 
 def _status(box: Box) -> list[Row]:
-    """In a guarded clone with three files, before and after it has an edit history."""
+    """Measure `status` in a guarded clone with three files, before and after the clone has an edit history."""
     outside = box.cwd
     box.done("git", "clone", "-q", box.init("origin"), "tiny")
     box.cwd = outside / "tiny"
@@ -70,7 +73,7 @@ def _status(box: Box) -> list[Row]:
 
 
 def _claim(box: Box) -> list[Row]:
-    """A new claim on a free path, the hub running; and how much of that passes before any line of ours runs."""
+    """Measure a claim of a free path while the hub runs, and the part of it that only loads Python and libraries."""
     box.cwd = box.init("command")
     env = box.env | {"SYNAPSE_AGENT": "ana"}
     box.done("synapse-git", "claim", "-t", "warm", "warm", agent="ana")
@@ -81,12 +84,12 @@ def _claim(box: Box) -> list[Row]:
         current[0] = number = next(numbers)
         process([PROGRAMS / "synapse-git", "claim", "-t", f"t{number}", f"src/{number}"], env, box.cwd)()
 
-    def settle() -> None:
+    def release_previous() -> None:
         if current[0]:
             box.synapse("release", "-t", f"t{current[0]}", agent="ana")
 
     floor, libraries = (process([sys.executable, "-c", code], env, box.cwd) for code in ("pass", LIBRARIES))
-    found = medians({"claim": claim, "floor": floor, "libraries": libraries}, ROUNDS, {"claim": settle})
+    found = medians({"claim": claim, "floor": floor, "libraries": libraries}, ROUNDS, {"claim": release_previous})
     floor_ms = found["floor"] * 1e3
     return [
         Row("`synapse-git claim`, whole process", found["claim"] * 1e3, floor_ms),
@@ -95,7 +98,7 @@ def _claim(box: Box) -> list[Row]:
 
 
 def _run(box: Box) -> list[Row]:
-    """`run` and its Python form, beside the two commands that they replace."""
+    """Compare `run` and ``with synapse_git.claim(…)`` with the `claim` and `release` commands that they replace."""
     box.cwd = box.init("run")
     claim, release = _command(box, "claim", "-t", "job", "src"), _command(box, "release", "-t", "job")
 
@@ -117,7 +120,7 @@ def _run(box: Box) -> list[Row]:
 
 
 def _waiting_run_mb(box: Box) -> float:
-    """Its resident memory, and what its forked supervisor does not share with it."""
+    """Return the resident memory of a waiting `run`, plus the unshared memory of its forked supervisor."""
     box.done("synapse-git", "claim", "src", agent="ana")
     line = [PROGRAMS / "synapse-git", "run", "src", "--", "true"]
     with psutil.Popen(line, cwd=box.cwd, env=box.env, stderr=subprocess.DEVNULL) as run:

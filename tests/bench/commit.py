@@ -1,4 +1,7 @@
-"""What all hooks add to ``git commit``, a rebase and a fetch, while another agent has claimed something there."""
+"""Measure how much time our Git hooks add to a commit, a rebase and a fetch.
+
+During the commit and the rebase, another agent holds a claim in the repository.
+"""
 
 from __future__ import annotations
 
@@ -22,8 +25,10 @@ _COMMIT = ("git", "commit", "-qm", "change")
 
 
 def rows(box: Box) -> list[Row]:
-    """The floor of a commit is a pre-commit hook that starts Python and does nothing, plus Git's own diff for many
-    files; that of the other operations is to have no hooks.
+    """Measure commits of three sizes, then the rebase and the fetch.
+
+    The baseline for a commit is a pre-commit hook that only starts Python. For many files, the time of Git's own diff
+    is added to it. The baseline for the other operations is a repository without hooks.
     """
     found = []
     for count in (1, 1_000, 20_000):
@@ -45,7 +50,7 @@ def _commits(box: Box, count: int) -> list[Row]:
     actions["diff"], before["diff"] = process(diff, env, roots["plain"]), before["plain"]
     taken = turns(actions, ROUNDS[count], before)
 
-    # Differences within a round: what the machine did meanwhile drops out.
+    # Subtract times from the same round, so that changes in the machine's load cancel out.
     added, floor = (_median_difference(taken[kind], taken["plain"]) for kind in ("guard", "floor"))
     if count > 1:
         floor += statistics.median(taken["diff"])
@@ -59,7 +64,7 @@ def _commits(box: Box, count: int) -> list[Row]:
 
 
 def _processor_s(box: Box, action: Action, before: Action) -> float:
-    """What one commit costs all processors, the hub's work and that of the programs that it starts included."""
+    """Return the mean processor time of one commit, including the hub and the programs that it starts."""
     hub, spent = Path(f"/proc/{box.hub_pid()}/stat"), 0.0
 
     def used() -> float:
@@ -77,9 +82,10 @@ def _processor_s(box: Box, action: Action, before: Action) -> float:
 
 
 def _operations(box: Box) -> list[Row]:
-    """A rebase, which makes many commits, and a fetch, which is nobody's edit.
+    """Measure a rebase, which makes many commits, and a fetch, which edits nothing.
 
-    Nothing is claimed where the fetch is timed: a watcher would look at each new reference, and hooks do not.
+    The repository for the fetch has no claim. A claim would start a watcher that inspects each new reference, which is
+    not a cost of the hooks.
     """
     many = box.init("many")
     head = box.done("git", "rev-parse", "HEAD", cwd=many)
@@ -94,7 +100,7 @@ def _operations(box: Box) -> list[Row]:
 
 
 def _beside_no_hooks(box: Box, what: str, done: str, undone: str, *, goal: float, claimed: bool = False) -> Row:
-    """``done`` is timed; ``undone`` makes it possible again. Lines of a shell."""
+    """Time the shell line ``done`` with and without hooks. The shell line ``undone`` resets the repository first."""
     actions, before = dict[str, Action](), dict[str, Action]()
     for kind in ("floor", "guard"):
         root = box.cwd / f"{kind}-{done.split()[1]}"
@@ -108,7 +114,10 @@ def _beside_no_hooks(box: Box, what: str, done: str, undone: str, *, goal: float
 
 
 def _guard(box: Box, root: Path, *, claimed: bool = True) -> None:
-    """Guard it, and give the claim's watcher time to look at every file once: that is no cost of hooks."""
+    """Install the guard. If ``claimed``, add a claim and wait until its watcher has scanned every file.
+
+    That first scan is not a cost of the hooks, so it must not be measured.
+    """
     box.done("synapse-git", "install", cwd=root)
     if not claimed:
         return
@@ -122,7 +131,7 @@ def _guard(box: Box, root: Path, *, claimed: bool = True) -> None:
 
 
 def _stage_change(box: Box, root: Path) -> Action:
-    """Prepare the next commit of one file, and leave the hub time to record the change."""
+    """Return an action that stages a change of one file, and gives the hub time to record it."""
 
     def stage() -> None:
         box.write("src/0/0.txt", f"{time.time_ns()}\n", cwd=root)
@@ -133,7 +142,10 @@ def _stage_change(box: Box, root: Path) -> Action:
 
 
 def _back_to_base(root: Path) -> Action:
-    """Undo the commit, which is quicker than changing many files. The next commit pays for the stale-index check."""
+    """Return an action that undoes the commit, which is quicker than changing many files again.
+
+    The time of the next commit then includes the check for a stale index.
+    """
     branch = root / ".git/refs/heads/main"
     base = (root / ".git/refs/tags/base").read_text()
 
@@ -149,7 +161,7 @@ def _median_difference(longer: list[float], shorter: list[float]) -> float:
 
 
 def _repository(box: Box, name: str, count: int) -> Path:
-    """A repository with ``count`` files committed under the tag ``base``, changed and staged."""
+    """Create a repository with ``count`` files, committed with the tag ``base`` and then changed and staged."""
     root = box.cwd / name
     box.done("git", "init", "-q", root)
     for text in ("before", "after"):
@@ -163,7 +175,7 @@ def _repository(box: Box, name: str, count: int) -> Path:
 
 
 def _branches(box: Box, root: Path) -> None:
-    """A repository whose branches ``work`` and ``rest`` are many commits ahead of ``base``; ``over`` is one."""
+    """Create a repository in which ``work`` and ``rest`` are `COMMITS` commits ahead of ``base``, and ``over`` one."""
     box.init(root.name)
     box.done("git", "remote", "add", "many", box.cwd / "many", cwd=root)
     box.done("git", "branch", "base", cwd=root)

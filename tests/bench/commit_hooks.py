@@ -1,7 +1,7 @@
-"""An agent's ``synapse-git commit`` in a project with 10,000 installed files, in turns with the last release.
+"""Compare an agent's ``synapse-git commit`` with the last release's, in a project with 10,000 installed files.
 
-Each program has a hub and a repository of its own. The first round, which makes the private copy, does not count.
-The row for lint-staged needs it and prettier on PATH.
+The two programs run alternately, each with its own hub and repository. The first round makes the private copy, and does
+not count. The row for lint-staged needs lint-staged and prettier on PATH.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ _PRE_COMMIT = f"exec {shlex.quote(sys.executable)} -m pre_commit run"
 
 
 class _Project:
-    """A checkout in which a neighbour has an uncommitted line in shared.js."""
+    """A checkout in which another agent has an uncommitted line in shared.js."""
 
     def __init__(self, box: Box, stopwatch: Stopwatch) -> None:
         self._stopwatch = stopwatch
@@ -56,7 +56,7 @@ class _Project:
             script(file, hook)
 
     def edit_and_commit(self) -> None:
-        """Only the command is timed. prettier has to fix the new line."""
+        """Add a line that prettier has to reformat, and commit it. Only the commit command is timed."""
         self._agent.edit(self._path, "step(2);\n", f"step(2);\nmine( {next(self._numbers)} );\n")
         command = "synapse-git commit -qm mine"
 

@@ -1,4 +1,4 @@
-"""What the benchmarks share that put several programs side by side."""
+"""Helpers for benchmarks that compare several programs in one table."""
 
 import subprocess
 import sys
@@ -10,7 +10,7 @@ CHECKOUT = "this checkout"
 
 
 def programs(root, commit):
-    """The installations to measure, by name: that of ``commit`` if one is given, and None for this checkout."""
+    """Return the installations to measure by name: that of ``commit`` if one is given, and None for this checkout."""
     if not commit:
         return {CHECKOUT: None}
     if subprocess.run(["git", "cat-file", "-e", f"{commit}^{{commit}}"], capture_output=True).returncode:

@@ -1,7 +1,7 @@
-"""Conflicts seen before the merge: how quick that is, and with a repository's past merges, how true.
+"""Measure the speed of conflict prediction, and its accuracy on a repository's past merges.
 
-``python -m tests.bench.conflicts REPOSITORY [MERGES]`` merges again what was merged there, with Git, in a clone: each
-branch, and the one after it. Nothing of the repository is changed.
+For accuracy, run ``python -m tests.bench.conflicts REPOSITORY [MERGES]``. It repeats past merges with Git in a clone:
+each merged branch, and then the branch that was merged next. The repository itself is not changed.
 """
 
 from __future__ import annotations
@@ -26,11 +26,11 @@ FILES = 1000
 ROUNDS = 7
 
 
-# ---- how quick ----
+# ---- speed ----
 
 
 def rows(box: Box) -> list[Row]:
-    """All worktrees, and the look after one more edit, beside ``git status`` in each."""
+    """Time a search of all worktrees, and a repeated search after one edit, against ``git status`` in each."""
     os.environ.update(box.env)
     box.cwd = box.init("conflicts")
     for number in range(FILES):
@@ -73,7 +73,7 @@ def rows(box: Box) -> list[Row]:
 
 
 def _crowded(box: Box, name: str, where: str, line_of: Callable[[int], int]) -> Row:
-    """The whole command, where all branches change one file."""
+    """Time the `conflicts` command with 200 and with 20 branches that all change the same file."""
     commands = {}
     for count in (20, 200):
         root = box.init(f"{name}-{count}")
@@ -90,11 +90,11 @@ def _crowded(box: Box, name: str, where: str, line_of: Callable[[int], int]) -> 
     return Row(what, found["200"] * 1e3, found["20"] * 1e3, 15)
 
 
-# ---- how true ----
+# ---- accuracy ----
 
 
 class Score:
-    """What was foretold against what Git did: in how many merges, and in how many files."""
+    """Compares predicted conflicts with those that Git found, counted by merges and by files."""
 
     def __init__(self) -> None:
         self._counts = {"merges": [0, 0, 0], "files": [0, 0, 0]}
@@ -116,7 +116,7 @@ class Score:
 
 
 def replay(box: Box, repository: str, most: int) -> None:
-    """Merge each branch into what was main then, and the next one into the result."""
+    """Merge each branch into the main of its time, then the next branch into the result, and print the scores."""
     root = box.cwd / "replay"
     box.done("git", "clone", "-q", "--shared", "--no-checkout", repository, root)
     box.cwd = root
@@ -134,7 +134,8 @@ def replay(box: Box, repository: str, most: int) -> None:
         happened = _merge(box, main, branch)
         with_main.add(foretold.get("amain", set()), happened)
         if happened:
-            continue  # a person would go on from here
+            # Somebody would have to resolve these conflicts before the next branch could be merged.
+            continue
         box.done("git", "commit", "-q", "--allow-empty", "-m", "merged")
         with_each_other.add(foretold.get("ab", set()), _merge(box, "HEAD", later) - alone)
     print(f"{2 * len(chosen)} merges into main: {with_main}")
@@ -142,7 +143,7 @@ def replay(box: Box, repository: str, most: int) -> None:
 
 
 def _merge(box: Box, main: str, branch: str) -> set[str]:
-    """The files in which Git finds conflicts. The result is checked out."""
+    """Merge ``branch`` into ``main``, leave the result checked out, and return the conflicted files."""
     box.done("git", "checkout", "-q", "--force", "--detach", main)
     if box.git("merge", "-q", "--no-ff", "--no-commit", branch).code == 0:
         return set()

@@ -1,4 +1,4 @@
-"""A claim in the hub's own process, with few and with many claims live beside it."""
+"""Measure a claim inside the hub's process, with few and with many other live claims (the *crowd*)."""
 
 from __future__ import annotations
 
@@ -21,12 +21,12 @@ ROUNDS = 200
 GOAL = 1.3
 AGEING = 3_000
 TTL_S = 86_400.0
-# The quota is per principal, so a crowd is made of many.
+# Each principal has a quota of claims, so a crowd's claims are spread over many principals.
 CLAIMS_PER_PRINCIPAL = 100
 
 
 def rows(box: Box) -> list[Row]:
-    """A row for each crowd but the smallest, which is the floor."""
+    """Return a row for each crowd size except the smallest, which is the baseline."""
     with ExitStack() as stack:
         actions, before = {}, {}
         for crowd in CROWDS:
@@ -63,7 +63,7 @@ def _submit(hub: Hub, commands: Iterable[Command]) -> None:
 
 
 def _age(hub: Hub) -> None:
-    """A new journal's file grows at every sync, which costs more than writing over what is there."""
+    """Warm up the journal. A new journal's file grows at every sync, which is slower than overwriting."""
     for number in range(AGEING):
         _submit(hub, [_new(number), ReleaseClaim(agent="ana", namespace="", task_id=f"new-{number}")])
 
@@ -82,7 +82,7 @@ def _new(number: int) -> TakeClaim:
 
 
 def _pair(hub: Hub) -> tuple[Callable[[], None], Callable[[], None]]:
-    """A claim of a free path amid the crowd's, and its release."""
+    """Return two actions: one claims a free path among the crowd's paths, and the other releases it."""
     numbers = itertools.count()
     held: list[str] = []
 

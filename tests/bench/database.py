@@ -1,4 +1,4 @@
-"""A claim whose journal is in PostgreSQL, with and without a standby that each commit waits for."""
+"""Measure a claim when the hub's journal is in PostgreSQL, with and without a synchronous standby."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ GOAL = 2.5
 
 
 def rows(box: Box) -> list[Row]:
-    """Nothing where PostgreSQL is missing."""
+    """Return no rows if PostgreSQL is not installed."""
     if postgres.MISSING:
         return []
     with ExitStack() as stack:
@@ -40,7 +40,7 @@ def rows(box: Box) -> list[Row]:
 
 
 def _pair(stack: ExitStack, home: Path, url: str) -> tuple[Callable[[], None], Callable[[], None]]:
-    """A claim over the socket of a hub of its own, and its release."""
+    """Start a hub with the journal at ``url``. Return actions that claim and release a path over its socket."""
     hub = Served(home)
     hub.state.mkdir(parents=True)
     if url:
@@ -49,16 +49,16 @@ def _pair(stack: ExitStack, home: Path, url: str) -> tuple[Callable[[], None], C
     numbers, held = itertools.count(), list[str]()
 
     @cache
-    def line() -> HubConnection:
+    def connection() -> HubConnection:
         return stack.enter_context(HubConnection(hub.path(), time.monotonic() + 600))
 
     def claim() -> None:
         held.append(f"t{next(numbers)}")
         body = {"agent": "ana", "task_id": held[-1], "worktree": "wt:1", "paths": [f"src/{held[-1]}"]}
-        assert ask(line(), "/v2/claim", body)["http"] == 200
+        assert ask(connection(), "/v2/claim", body)["http"] == 200
 
     def release() -> None:
         if held:
-            assert ask(line(), "/v2/release", {"agent": "ana", "task_id": held.pop()})["http"] == 200
+            assert ask(connection(), "/v2/release", {"agent": "ana", "task_id": held.pop()})["http"] == 200
 
     return claim, release

@@ -1,4 +1,4 @@
-"""``synapse-git diff`` of one agent with 50 changed files, beside `git diff` and the start of our program."""
+"""Measure ``synapse-git diff`` of one agent's 50 changed files. The baseline is `git diff` plus `--version`."""
 
 from __future__ import annotations
 
@@ -20,7 +20,8 @@ def rows(box: Box) -> list[Row]:
 
 def _measure(box: Box, root: Path, files: int) -> Row:
     paths = _text_files(box, root)[:CHANGED]
-    for path in paths[::5]:  # the person has lines in some of the same files
+    # The user has lines in some of the same files.
+    for path in paths[::5]:
         _append(root, path)
     agent = _start(box, root)
     _command(agent, "./generate", lambda: [_append(root, path) for path in paths])

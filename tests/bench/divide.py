@@ -1,4 +1,7 @@
-"""``synapse-git commit`` of files in which two writers' changes touch, beside the last release that parsed nothing."""
+"""Measure ``synapse-git commit`` of files in which two writers' changes are adjacent.
+
+The baseline is the last release that did not parse source files.
+"""
 
 from __future__ import annotations
 
@@ -34,7 +37,7 @@ def rows(box: Box) -> list[Row]:
 
 
 def _divided(box: Box, name: str) -> Recorded:
-    """In each file ana has added a statement, and bob another directly below it."""
+    """Create a repository in which ana has added a statement to each file, and bob another directly below it."""
     inner = copy.copy(box)
     inner.cwd = box.cwd / name
     inner.cwd.mkdir()

@@ -1,4 +1,7 @@
-"""The hub's processor time for a short session beside many ended ones that left files, and in a new repository."""
+"""Measure whether ended sessions that left uncommitted files make a new session more expensive for the hub.
+
+The baseline is the hub's processor time for the same short session in a new repository.
+"""
 
 from __future__ import annotations
 
@@ -11,12 +14,12 @@ from tests.support.box import Box
 ENDED = 100
 GOAL = 1.5
 ROUNDS = 8
-# The hub's periodic work after a session belongs to its cost.
+# How long to keep measuring after a session, since the hub's periodic work is part of the session's cost.
 AFTERWARDS_S = 1.0
 
 
 def rows(box: Box) -> list[Row]:
-    """Each repository has a hub of its own. They take turns, so that the machine's load affects both alike."""
+    """Each repository has its own hub. They are measured alternately, so that the machine's load affects both alike."""
     with Box(box.home.parent / "new") as new:
         for account in (box, new):
             account.cwd = account.init()

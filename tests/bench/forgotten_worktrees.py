@@ -1,4 +1,4 @@
-"""What the hub spends beside 10 and 100 worktrees that nobody has used for weeks, and beside none. Linux only."""
+"""Measure the hub's resource use with 0, 10 and 100 worktrees that nobody has used for weeks. Linux only."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ Figures = Mapping[int, float]
 
 
 def rows(box: Box) -> list[Row]:
-    """Each count has a hub of its own. They take turns, so that the machine's load affects all alike."""
+    """Each count has its own hub. They are measured alternately, so that the machine's load affects all alike."""
     with ExitStack() as stack:
         boxes = {count: stack.enter_context(Box(box.home.parent / str(count))) for count in COUNTS}
         for count, account in boxes.items():
@@ -78,7 +78,11 @@ def _create_project(box: Box, worktrees: int) -> None:
 
 
 def _starts(boxes: Mapping[int, Box]) -> tuple[Figures, Figures, dict[int, SimulatedAgent]]:
-    """Start a session in a new hub. Returns the ms until its first command and until all is inspected, and it."""
+    """Measure the start of a session in a restarted hub.
+
+    Return three mappings by worktree count: the hub's processor time in ms until the first command has run, the same
+    until all worktrees are inspected, and the last session, which is still running.
+    """
     start_ms, inspection_ms = Counter[int](), Counter[int]()
     sessions = {}
     for _ in range(STARTS):
@@ -109,7 +113,7 @@ def _wait_for_inspections(box: Box, count: int, since: float) -> None:
 
 
 def _commands(boxes: Mapping[int, Box], sessions: Mapping[int, SimulatedAgent]) -> Figures:
-    """The ms for a command that may write anywhere, with the background work that follows it."""
+    """Return the hub's processor time in ms for a command that may write anywhere, with its background work."""
     for box in boxes.values():
         box.write("check", "echo passed >>test.log\n", cwd=box.home)
     before_s = _each(boxes, hub_processor_s)

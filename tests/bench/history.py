@@ -1,4 +1,4 @@
-"""What a history of 100,000 entries adds to the processor time of calls and commands, beside an empty one."""
+"""Compare the processor time of tool calls and commands with 100,000 history entries and with none."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ _SETTLE_S = 0.5
 
 
 class _Account:
-    """A user with one repository and one session, and a hub that is restarted before it would thin the history."""
+    """A user with one repository and one session. The hub is restarted before it can thin out the history."""
 
     def __init__(self, box: Box, entries: int) -> None:
         self.box = box
@@ -51,7 +51,7 @@ class _Account:
         self.session.append("src/a.py", f"line {time.time_ns()}")
 
     def calls(self) -> float:
-        """Seconds of the hub for an edit and a command."""
+        """Return the hub's processor seconds for one edit and one shell command."""
         before_s = hub_processor_s(self.box)
         for _ in range(CALLS):
             self.edit()
@@ -60,7 +60,7 @@ class _Account:
         return (hub_processor_s(self.box) - before_s) / CALLS
 
     def command(self, *arguments: str) -> float:
-        """Seconds of the command and the hub together, after an edit."""
+        """Return the processor seconds of the command and the hub together, when the command follows an edit."""
         spent_s = 0.0
         for _ in range(COMMANDS):
             self.edit()
@@ -80,7 +80,7 @@ _MEASURED: dict[str, Callable[[_Account], float]] = {
 
 
 def rows(box: Box) -> list[Row]:
-    """Two accounts take turns."""
+    """Measure the account with the large history and the one without it alternately."""
     samples: dict[str, tuple[list[float], list[float]]] = {what: ([], []) for what in _MEASURED}
     with ExitStack() as stack:
         accounts = [_account(stack, box.cwd / f"entries-{entries}", entries) for entries in (ENTRIES, 0)]

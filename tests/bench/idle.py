@@ -1,4 +1,4 @@
-"""What the hub and its helpers use of a core while nothing happens in many repositories."""
+"""Measure the processor use of the hub and its child processes while many repositories are idle."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ IDLE_S = 60.0
 
 
 def rows(box: Box) -> list[Row]:
-    """Each repository has an uncommitted edit: of a session that waits, of one that has ended, then under a claim."""
+    """Measure with an uncommitted edit in each repository: while its session waits, after its end, and with a claim."""
     box.done("synapse-git", "agents", "install", "claude", "--user")
     roots = [box.init(f"idle-{number}") for number in range(REPOSITORIES)]
     with ExitStack() as sessions:

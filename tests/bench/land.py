@@ -1,4 +1,4 @@
-"""``synapse-git land`` as a whole process, beside the same Git commands typed by hand."""
+"""Compare ``synapse-git land`` as a whole process with the equivalent Git commands."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ BY_HAND = "git rebase -q main && sh -c true && git -C ../land merge -q --ff-only
 
 
 def rows(box: Box) -> list[Row]:
-    """One commit is rebased and lands in main's checkout, guarded on both sides. The test command does nothing."""
+    """Rebase one commit and land it in main's checkout. Both variants are guarded, and the test command is `true`."""
     main = box.cwd = box.init("land")
     topic = main.parent / "topic"
     for number in range(FILES):
