@@ -37,8 +37,8 @@ def remote_base(context: Context, known: dict[str, Branch], into: str) -> Remote
     if selection.find(known, into, context.directory):
         name = local_base(context, known, into)
         upstream = remotes.upstream(common_dir, name)
-        # Use the local branch's upstream, with one exception. A branch that was created from origin/main has that as
-        # its upstream, but naming the branch does not mean origin/main.
+        # Use the local branch's upstream, with one exception. A branch such as `login` that was created from
+        # origin/main has origin/main as its upstream, but `--into login` does not mean origin/main.
         if (
             upstream
             and upstream.remote != "."
