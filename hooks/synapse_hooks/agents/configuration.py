@@ -43,7 +43,7 @@ def fitting_content(harness: str, env: Mapping[str, str]) -> JsonHooks | Script:
 
 
 def launcher(env: Mapping[str, str]) -> str:
-    """Return the path of the script that every agent's hooks start. Git's hooks have the same text.
+    """Return the path of the script that every agent's hooks start. It comes from the same template as our Git hooks.
 
     Raises: CheckoutError.
     """

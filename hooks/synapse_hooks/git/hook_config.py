@@ -24,7 +24,8 @@ _CONFIGURED_HOOKS_SINCE = (2, 54)
 _ROOTS_HOME = "/root/"
 _CONTAINER_MARKS = ("/.dockerenv", "/run/.containerenv")
 _NOTE = b"# synapse-git 1: its guard. `synapse-git uninstall` takes these lines out."
-# Added to the note if the file did not end with a newline and we had to add one. Uninstalling then removes it too.
+# Added to the note if the file did not end with a newline and we had to add one. Uninstalling then removes that newline
+# too.
 _JOINED = b" (And the end of the line before.)"
 # One of our includes. The groups: a newline before it, the note's line, `_JOINED`, the heading, and the `path` line.
 _BLOCK = re.compile(
@@ -57,7 +58,8 @@ def write_configured(env: Mapping[str, str]) -> list[str]:
     Raises: CheckoutError, if they cannot be written.
     """
     directory = configured_directory(env)
-    # Git may run the command through a shell. `exec` replaces that shell, because the hook takes its parent for Git.
+    # Git may run the command through a shell. `exec` replaces that shell, because the hook assumes that its parent
+    # process is Git.
     settings = b"".join(
         b'[hook "synapse-git-%s"]\n\tevent = %s\n\tcommand = %s\n'
         % (name.encode(), name.encode(), value(b'exec %s "$@"' % hook_files.quoted(f"{directory}/{name}")))

@@ -318,7 +318,7 @@ class Hook:
         return changed
 
     def _clean_up_moved_hooks(self) -> bool:
-        """Remove our hook from NAME.old and NAME.legacy, and return true if the hook there was replaced or removed.
+        """Remove our hook from NAME.old and NAME.legacy. Return true if `_restore` has changed one of those files.
 
         lefthook and pre-commit move the hook that they find to these names. Put there what the tool would have found
         without us.
