@@ -22,7 +22,10 @@ export function closeResult() {
 	find("result").replaceChildren();
 }
 
-/** Close the result and its Redo button if `turn`, an agent's work on one prompt, began after it. An older turn may be reported late. */
+/**
+ * Close the result and its Redo button if `turn`, an agent's work on one prompt, began after the result was shown.
+ * The times are compared because the page may hear late of a turn that began earlier.
+ */
 export function closeResultBefore(turn) {
 	if (turn.at >= Math.floor(resultAt)) closeResult();
 }

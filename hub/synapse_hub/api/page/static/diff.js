@@ -67,7 +67,7 @@ function drawFile(file) {
 /** Collect everything that `drawFile` needs in one object, so that `fill` can tell whether the file must be redrawn. */
 function describe(file, diff, target, isTurnUndone) {
 	const undos = diff.undos.filter((pastUndo) => pastUndo.paths.some((path) => hasPath(file, path)));
-	// An undo can only be redone as a whole, so offer Redo on a file only if the undo changed no other file.
+	// The page can only redo an undo as a whole, so offer Redo on a file only if the undo changed no other file.
 	const isOwn = undos[0]?.paths.every((path) => hasPath(file, path));
 	const isStillRenamed = file.paths.length > 1 && !undos.some((pastUndo) => hasPath(pastUndo, file.paths[1]));
 	// The hunks of an undone turn (one prompt's changes) stay undone, even if a later turn has written at the same place.
