@@ -1,4 +1,4 @@
-"""A hub in this process, on a real journal, with a clock that the test turns."""
+"""Run a hub inside the test's process, with a real journal and a clock that the test sets."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from synapse_hub.writer import Hub
 
 
 class FakeClock:
-    """Stands still until it is turned. Unix seconds."""
+    """A clock in Unix seconds that stands still until the test changes ``at``."""
 
     def __init__(self, at: float = 1_000_000.0) -> None:
         self.at = at
@@ -26,7 +26,7 @@ class FakeClock:
 
 
 class DatabaseClock(LeaseClock):
-    """As a clock that hubs share, which a test turns."""
+    """A stand-in for the database clock that hubs share. It reads and sets a ``FakeClock``."""
 
     def __init__(self, clock: FakeClock) -> None:
         self._turned = clock
@@ -41,18 +41,23 @@ class DatabaseClock(LeaseClock):
 def open_journal(
     directory: Path, clock: FakeClock, open_store: Callable[[str], SqliteStore] = SqliteStore, database: str = ""
 ) -> Journal:
-    """The one in ``directory``; with the address of a ``database`` a copy of that which is there."""
+    """Open the journal in ``directory``.
+
+    If ``database`` is a PostgreSQL address, the journal is stored there, and ``directory`` has a local copy.
+    """
     if not database:
         return Journal(str(directory), open_store)
     from synapse_hub.journal.postgres_store import PostgresStore
 
-    odd = (open_store,) if isinstance(open_store, type) and open_store is not SqliteStore else ()
-    kind: Any = type("Shared", (*odd, PostgresStore), {})
-    return Journal(str(directory), lambda path: kind(path, database, directory.name, DatabaseClock(clock)), shared=True)
+    mixins = (open_store,) if isinstance(open_store, type) and open_store is not SqliteStore else ()
+    store_class: Any = type("Shared", (*mixins, PostgresStore), {})
+    return Journal(
+        str(directory), lambda path: store_class(path, database, directory.name, DatabaseClock(clock)), shared=True
+    )
 
 
 class Rig:
-    """A started hub over a directory."""
+    """A started hub with its journal and clock, and shortcuts that send commands to it."""
 
     def __init__(
         self,
@@ -67,14 +72,17 @@ class Rig:
         self.hub.start()
 
     def do(self, command: Command) -> Outcome:
+        """Run ``command`` and return its outcome."""
         return self.hub.transact(command).outcome
 
     def answer(self, command: Command) -> dict[str, Any]:
+        """Run ``command``, assert that it is accepted, and return its answer."""
         outcome = self.do(command)
         assert isinstance(outcome, Decided), outcome
         return outcome.answer
 
     def reason(self, command: Command) -> str:
+        """Run ``command``, assert that it is refused, and return the reason."""
         outcome = self.do(command)
         assert isinstance(outcome, Refusal), outcome
         return outcome.reason
@@ -87,11 +95,11 @@ def running(
     open_store: Callable[[str], SqliteStore] = SqliteStore,
     database: str = "",
 ) -> Iterator[Rig]:
-    """A hub over ``directory``, or over a ``database`` with a copy there, until the block ends."""
+    """Run a hub until the block ends. See ``open_journal`` for ``directory`` and ``database``."""
     rig = Rig(directory, clock or FakeClock(), open_store, database)
     try:
         if database:
-            # A last sign of life of the hub before may get in between. Then it leads at its next try.
+            # The previous hub's last heartbeat may arrive in between. This hub then becomes the leader on its next try.
             assert any(isinstance(rig.do(ProbeJournal()), Decided) for _ in range(5))
         yield rig
     finally:
@@ -99,17 +107,17 @@ def running(
 
 
 def take(task_id: str = "t1", agent: str = "ana", paths: tuple[str, ...] | None = ("src",), **more: Any) -> TakeClaim:
-    """A claim with the usual defaults."""
+    """Build a ``TakeClaim`` command with the usual defaults."""
     fields: dict[str, Any] = {"principal": "uid:1", "namespace": "", "worktree": "wt:1", "ttl_s": 3600.0} | more
     return TakeClaim(agent=agent, task_id=task_id, paths=paths, **fields)
 
 
 def give(task_id: str = "t1", agent: str = "ana", epoch: int | None = None) -> ReleaseClaim:
-    """A release with the usual defaults."""
+    """Build a ``ReleaseClaim`` command with the usual defaults."""
     return ReleaseClaim(agent=agent, namespace="", task_id=task_id, epoch=epoch)
 
 
 def keyed(command: TaskCommand, key: str = "k", digest: str = "d") -> Keyed:
-    """``command`` with an idempotency key."""
+    """Wrap ``command`` with an idempotency key."""
     verb = type(command).__name__
     return Keyed(sender=f"uid:1/{command.agent}", verb=verb, key=key, digest=digest, command=command)

@@ -1,4 +1,4 @@
-"""The lease clock: anchored once per boot, deaf to the system's time."""
+"""The lease clock is anchored to the system time once per boot, and ignores later changes of it."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ def anchor(directory: Path) -> Anchor:
 
 
 def test_setting_the_system_clock_changes_nothing(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Neither while the hub runs nor over its restart within one boot."""
+    """The lease clock is unaffected both while the hub runs and after a restart within the same boot."""
     before = open_clock(str(tmp_path), 0.0)
     assert before.now() == pytest.approx(time.time(), abs=1)
     true = before.now()
@@ -26,28 +26,28 @@ def test_setting_the_system_clock_changes_nothing(tmp_path: Path, monkeypatch: p
     assert open_clock(str(tmp_path), 0.0).now() == pytest.approx(true, abs=1)
 
 
-def test_sleep_counts(monkeypatch: pytest.MonkeyPatch) -> None:
-    """The clock underneath goes on while the machine is suspended."""
+def test_time_spent_suspended_counts(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The lease clock follows the boot clock, which keeps running while the machine is suspended."""
     leases = LeaseClock(Anchor("boot", 100.0, 5000.0))
     monkeypatch.setattr(clock, "boot_seconds", lambda: 160.0)
     assert leases.now() == 5060.0
 
 
-def test_a_new_boot_anchors_at_the_wall_but_not_before_the_last_event(tmp_path: Path) -> None:
-    """A wall clock that was set back does not bring old leases to life again."""
+def test_after_a_reboot_the_clock_never_starts_before_the_last_event(tmp_path: Path) -> None:
+    """A wall clock that was set back must not revive expired leases."""
     ahead = time.time() + 5000
     (tmp_path / "clock.json").write_bytes(msgspec.json.encode(Anchor("another boot", 1.0, 2.0)))
     assert open_clock(str(tmp_path), ahead).now() == pytest.approx(ahead, abs=1)
     assert anchor(tmp_path).boot_id == boot_id()
 
 
-def test_a_past_absurdly_far_ahead_is_not_believed(tmp_path: Path) -> None:
-    """A clock that once stood years ahead must not freeze every lease since."""
+def test_a_last_event_in_the_far_future_is_ignored(tmp_path: Path) -> None:
+    """A clock that was once years ahead must not freeze every later lease."""
     assert open_clock(str(tmp_path), time.time() + 2 * ABSURDLY_AHEAD_S).now() == pytest.approx(time.time(), abs=1)
 
 
-def test_a_damaged_anchor_is_made_anew(tmp_path: Path) -> None:
-    """It is written whole, so a fragment means that somebody else wrote it."""
+def test_a_damaged_anchor_file_is_replaced(tmp_path: Path) -> None:
+    """The hub writes the file atomically, so a fragment means that somebody else wrote it."""
     (tmp_path / "clock.json").write_text("{")
     assert open_clock(str(tmp_path), 0.0).now() == pytest.approx(time.time(), abs=1)
     assert boot_seconds() > 0

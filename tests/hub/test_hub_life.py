@@ -1,4 +1,4 @@
-"""A hub is one process on a machine: started by whoever comes first, found by everyone, and worth a kill -9."""
+"""The life cycle of a machine's one hub: the first client starts it, and its claims survive kill -9."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ os._exit(0)
 def ask(
     box: Box, method: str, target: str, body: dict[str, Any] | None = None, seconds: float = 15.0
 ) -> dict[str, Any]:
-    """One exchange with the box's hub, which is started if need be."""
+    """Send one request to the box's hub, and start the hub if necessary."""
     end = time.monotonic() + seconds
     with connect(box.env, deadline=end, start_deadline=end) as line:
         answer = line.ask(method, target, JSON, json.dumps(body).encode() if body is not None else b"")
@@ -54,22 +54,21 @@ def claim(box: Box, task: str, agent: str = "ana", **more: Any) -> dict[str, Any
 
 
 def kill(box: Box, number: signal.Signals = signal.SIGKILL) -> None:
-    """Signal the box's hub and wait until nobody answers."""
+    """Signal the box's hub, and wait until that process no longer answers."""
     pid = box.hub_pid()
     assert pid
     os.kill(pid, number)
     until(lambda: box.hub_pid() != pid)
 
 
-def test_many_first_clients_start_one_hub_and_are_all_served(box: Box) -> None:
-    """However many race, one process grants and nobody is turned away."""
+def test_concurrent_first_clients_are_all_served_by_one_hub(box: Box) -> None:
     clients = times(25, 100)
     answers = box.done(sys.executable, "-c", CLIENTS, str(clients)).splitlines()
     assert [json.loads(answer)["pid"] for answer in answers] == [box.hub_pid()] * clients
 
 
 def test_after_kill_9_the_next_client_finds_every_claim(box: Box) -> None:
-    """A dead hub leaves a socket file and a journal; both are taken over."""
+    """A killed hub leaves a socket file and a journal. The next hub takes over both."""
     first = claim(box, "t1")
     kill(box)
     again = claim(box, "t1", agent="ben")
@@ -77,8 +76,8 @@ def test_after_kill_9_the_next_client_finds_every_claim(box: Box) -> None:
     assert claim(box, "t2")["epoch"] > first["epoch"]
 
 
-def test_sigterm_folds_the_journal_and_takes_the_socket_away(box: Box) -> None:
-    """A stopped hub leaves one file to copy and nothing to stumble over."""
+def test_sigterm_checkpoints_the_journal_and_removes_the_socket(box: Box) -> None:
+    """No write-ahead log remains, so the journal of a stopped hub is a single file."""
     claim(box, "t1")
     path = ask(box, "GET", "/v2/health")["socket"]
     kill(box, signal.SIGTERM)
@@ -87,7 +86,7 @@ def test_sigterm_folds_the_journal_and_takes_the_socket_away(box: Box) -> None:
 
 
 def test_the_socket_is_0600_and_its_directories_0700(box: Box) -> None:
-    """Other users have no way in."""
+    """Other users cannot access the socket or any state file."""
     path = Path(ask(box, "GET", "/v2/health")["socket"])
     assert path.stat().st_mode & 0o777 == 0o600
     assert path.parent.stat().st_mode & 0o777 == 0o700 and box.state.stat().st_mode & 0o777 == 0o700
@@ -120,13 +119,13 @@ def test_a_long_home_gets_a_short_socket(box: Box, tmp_path: Path) -> None:
 
 
 def test_without_home_the_state_directory_is_still_found(box: Box) -> None:
-    """HOME unset is no reason to fail where XDG_STATE_HOME or the password database tells."""
+    """Without HOME, the directory comes from XDG_STATE_HOME or from the password database."""
     del box.env["HOME"]
     assert ask(box, "GET", "/v2/health")["granting"]
 
 
-def test_a_dead_socket_and_a_false_address_are_replaced(box: Box) -> None:
-    """What a crash or a curious user left behind does not keep a hub from starting."""
+def test_a_stale_socket_and_a_wrong_address_are_replaced(box: Box) -> None:
+    """Files left by a crash or by a user's edit do not keep a hub from starting."""
     box.state.mkdir(parents=True, mode=0o700)
     stale = Path(hub_process.candidates(str(box.state), box.env)[0])
     stale.parent.mkdir(mode=0o700)
@@ -138,8 +137,7 @@ def test_a_dead_socket_and_a_false_address_are_replaced(box: Box) -> None:
 
 
 @pytest.mark.parametrize("damage", [b"a\0b", b"", b"relative/path\n", b"\xff" * 5000])
-def test_a_damaged_address_file_is_written_anew(box: Box, damage: bytes) -> None:
-    """What cannot be a path is no address."""
+def test_a_damaged_address_file_is_rewritten(box: Box, damage: bytes) -> None:
     first = ask(box, "GET", "/v2/health")
     kill(box, signal.SIGTERM)
     (box.state / "address").write_bytes(damage)
@@ -147,7 +145,7 @@ def test_a_damaged_address_file_is_written_anew(box: Box, damage: bytes) -> None
 
 
 def test_a_socket_that_another_hub_serves_is_left_alone(box: Box, tmp_path: Path) -> None:
-    """Two hubs may share a runtime directory, and even a recorded address: each keeps a socket of its own."""
+    """Two hubs may share a runtime directory, and even a recorded address. Each keeps its own socket."""
     first = ask(box, "GET", "/v2/health")
     other = {**box.env, "XDG_STATE_HOME": str(tmp_path / "other")}
     (tmp_path / "other/synapse-git").mkdir(parents=True, mode=0o700)
@@ -159,8 +157,8 @@ def test_a_socket_that_another_hub_serves_is_left_alone(box: Box, tmp_path: Path
         second.terminate()
 
 
-def test_a_file_where_the_socket_belongs_is_left_alone(box: Box) -> None:
-    """Nothing of a user's is deleted: another place is taken."""
+def test_a_regular_file_at_the_socket_path_is_left_alone(box: Box) -> None:
+    """The hub uses another path, and does not delete the user's file."""
     taken = Path(hub_process.candidates(str(box.state), box.env)[0])
     taken.parent.mkdir(mode=0o700)
     taken.write_text("precious")
@@ -169,21 +167,21 @@ def test_a_file_where_the_socket_belongs_is_left_alone(box: Box) -> None:
 
 
 def test_a_second_hub_on_one_journal_is_impossible(box: Box) -> None:
-    """The lock refuses it, and says so."""
+    """A lock stops the second hub, which exits with an explanation."""
     ask(box, "GET", "/v2/health")
     second = box.run(sys.executable, "-I", "-m", "synapse_hub", "run", timeout_s=30)
     assert second.code == 3 and "another hub runs" in second.err
 
 
-def test_a_hub_whose_socket_was_removed_makes_way(box: Box) -> None:
-    """A runtime directory may be cleaned at logout; the next client gets a hub all the same, and no claim is lost."""
+def test_claims_survive_the_removal_of_the_hubs_socket(box: Box) -> None:
+    """The runtime directory may be cleaned at logout. The next client still reaches a hub."""
     claim(box, "t1")
     os.unlink(ask(box, "GET", "/v2/health")["socket"])
     assert claim(box, "t1", agent="ben")["reason"] == "LEASE_LIVE"
 
 
-def test_a_hub_whose_address_was_lost_writes_it_down_again(box: Box) -> None:
-    """Nobody finds it meanwhile, and nobody can start another one: whoever waits is served by the one that runs."""
+def test_a_running_hub_rewrites_its_lost_address_file(box: Box) -> None:
+    """Meanwhile a client can neither find the hub nor start another. It waits, and the same hub serves it."""
     claim(box, "t1")
     first = ask(box, "GET", "/v2/health")
     (box.state / "address").write_bytes(b"")
@@ -191,8 +189,8 @@ def test_a_hub_whose_address_was_lost_writes_it_down_again(box: Box) -> None:
     assert ask(box, "GET", "/v2/health")["pid"] == first["pid"]
 
 
-def test_a_hub_whose_state_was_removed_ends(box: Box) -> None:
-    """Another one starts on what stands in its place, and must not be led to the socket of the old."""
+def test_a_hub_exits_when_its_state_directory_is_removed(box: Box) -> None:
+    """A new hub starts on a new directory, and clients must not be led to the old hub's socket."""
     first = ask(box, "GET", "/v2/health")
     shutil.rmtree(box.state)
     assert ask(box, "GET", "/v2/health")["pid"] != first["pid"]
@@ -200,7 +198,7 @@ def test_a_hub_whose_state_was_removed_ends(box: Box) -> None:
     assert box.address() == first["socket"] or not Path(first["socket"]).exists()
 
 
-def test_a_hub_that_ends_leaves_the_socket_of_the_next_alone(box: Box) -> None:
+def test_an_exiting_hub_does_not_remove_its_successors_socket(box: Box) -> None:
     first = ask(box, "GET", "/v2/health")
     with socket.socket(socket.AF_UNIX) as following:
         following.bind(first["socket"] + ".next")
@@ -210,8 +208,8 @@ def test_a_hub_that_ends_leaves_the_socket_of_the_next_alone(box: Box) -> None:
         assert Path(first["socket"]).exists()
 
 
-def test_a_broken_journal_gives_a_clear_error_and_no_grant(box: Box) -> None:
-    """Fail closed: no hub rather than one that forgot."""
+def test_a_missing_journal_gives_a_clear_error_and_no_grant(box: Box) -> None:
+    """It is safer to have no hub than a hub that has forgotten its claims."""
     claim(box, "t1")
     box.stop_hub()
     os.unlink(box.state / "journal.db")
@@ -261,8 +259,8 @@ def test_twenty_kills_under_load_lose_nothing_and_reuse_no_epoch(box: Box) -> No
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="reads another process's clock")
-def test_an_idle_hub_uses_no_processor(box: Box) -> None:
-    """Two rounds of looking after itself cost about a hundredth of a second. The first also starts threads."""
+def test_an_idle_hub_uses_almost_no_cpu(box: Box) -> None:
+    """Two rounds of housekeeping cost about 0.01 s. The first round starts threads, so it is not measured."""
     ask(box, "GET", "/v2/health")
     clock = ~box.hub_pid() << 3 | 2  # as clock_getcpuclockid(3) computes it
     pid_file = box.state / "pipes/pid"

@@ -1,4 +1,4 @@
-"""Installing where core.hooksPath is not set: beside the hooks that are there."""
+"""Install and uninstall our Git hooks beside existing hooks, where core.hooksPath is not set."""
 
 from __future__ import annotations
 
@@ -19,12 +19,12 @@ KEPT = "hooks.kept-by-synapse-git/prepare-commit-msg"
 
 @pytest.fixture
 def hooks(bare: Path) -> Path:
-    """Its directory of hooks."""
+    """The hooks directory of the ``bare`` fixture's repository."""
     return bare / ".git/hooks"
 
 
-def test_the_judging_hooks_are_put_in_place(box: Box, hooks: Path) -> None:
-    """Install reports what it wrote, and a second time that there was nothing to do."""
+def test_install_writes_the_hooks_and_is_idempotent(box: Box, hooks: Path) -> None:
+    """The first install reports the files that it wrote. The second reports that nothing changed."""
     report = act(box, "install")
     assert report["mode"] == "hooks"
     assert report["hooks_dir"] == str(hooks)
@@ -36,15 +36,16 @@ def test_the_judging_hooks_are_put_in_place(box: Box, hooks: Path) -> None:
     assert picture(hooks) == before
 
 
-def test_from_a_subdirectory_or_a_linked_worktree_it_is_the_same(box: Box, bare: Path, hooks: Path) -> None:
-    """Wherever it is run, the hooks go where Git looks for them."""
+def test_install_from_a_subdirectory_or_linked_worktree_uses_the_same_directory(
+    box: Box, bare: Path, hooks: Path
+) -> None:
     box.done("git", "worktree", "add", "-q", "../linked", "-b", "side")
     assert act(box, "install", bare.parent / "linked")["hooks_dir"] == str(hooks)
     assert not act(box, "install", bare / "src")["changed"]
 
 
 def test_uninstall_restores_every_byte(box: Box, bare: Path, hooks: Path) -> None:
-    """Content, modes and links of all that was there are as before."""
+    """Uninstall restores the content, mode and link target of every file that was there before."""
     script(hooks / "prepare-commit-msg", "exit 0").chmod(0o700)
     (hooks / "commit-msg").symlink_to("../../tools/hook")
     (hooks / "reference-transaction").symlink_to("nowhere")
@@ -59,8 +60,8 @@ def test_uninstall_restores_every_byte(box: Box, bare: Path, hooks: Path) -> Non
     assert not act(box, "uninstall")["changed"]
 
 
-def test_a_directory_without_hooks_is_left_empty(box: Box, bare: Path) -> None:
-    """Where Git found none before, it finds none after, nor anything else of ours."""
+def test_uninstall_leaves_an_empty_hooks_directory_empty(box: Box, bare: Path) -> None:
+    """Nothing of ours remains elsewhere in ``.git`` either."""
     box.done("git", "init", "-q", "--template=", "plain")
     box.cwd = bare / "plain"
     (box.cwd / ".git/hooks").mkdir()
@@ -70,8 +71,8 @@ def test_a_directory_without_hooks_is_left_empty(box: Box, bare: Path) -> None:
     assert picture(box.cwd / ".git") == before
 
 
-def test_another_tool_that_replaced_ours_is_chained(box: Box, hooks: Path) -> None:
-    """What stands in our place at the next install runs after ours, and comes back at the end."""
+def test_a_hook_that_overwrote_ours_is_chained_on_reinstall(box: Box, hooks: Path) -> None:
+    """The other tool's hook then runs after ours, and uninstall puts it back in place."""
     script(hooks / "prepare-commit-msg", "echo first >>$HOME/log")
     act(box, "install")
     script(hooks / "prepare-commit-msg", "echo second >>$HOME/log")
@@ -87,8 +88,12 @@ def test_another_tool_that_replaced_ours_is_chained(box: Box, hooks: Path) -> No
 
 
 @pytest.mark.parametrize("suffix", ["legacy", "old"])
-def test_a_tool_that_moves_ours_aside_and_runs_it(box: Box, hooks: Path, suffix: str) -> None:
-    """All hooks run once, none for ever, and everybody finds their own when ours are gone."""
+def test_each_hook_runs_once_when_a_tool_wraps_ours(box: Box, hooks: Path, suffix: str) -> None:
+    """A tool renames our hook and calls it from its own.
+
+    The hooks must not call each other in a loop. After uninstall, the tool's hook and the original hook are where the
+    tool expects them.
+    """
     script(hooks / "prepare-commit-msg", "echo first >>$HOME/log")
     act(box, "install")
     (hooks / "prepare-commit-msg").rename(hooks / f"prepare-commit-msg.{suffix}")
@@ -106,8 +111,8 @@ def test_a_tool_that_moves_ours_aside_and_runs_it(box: Box, hooks: Path, suffix:
     assert not list(hooks.parent.glob("hooks*/*synapse*")) and not list(hooks.parent.glob("hooks.*"))
 
 
-def test_ours_that_was_moved_aside_without_another_hook(box: Box, hooks: Path) -> None:
-    """It passes at once, and is taken away in the end."""
+def test_our_renamed_hook_succeeds_and_is_removed_by_uninstall(box: Box, hooks: Path) -> None:
+    """A tool has renamed our hook and calls it. There was no earlier hook for ours to chain."""
     act(box, "install")
     (hooks / "prepare-commit-msg").rename(hooks / "prepare-commit-msg.legacy")
     script(
@@ -121,8 +126,8 @@ def test_ours_that_was_moved_aside_without_another_hook(box: Box, hooks: Path) -
     assert not (hooks / "prepare-commit-msg.legacy").exists()
 
 
-def test_a_tool_that_comes_twice_does_not_run_itself(box: Box, hooks: Path) -> None:
-    """It takes ours for a stranger's hook and moves it aside, although ours runs the tool's own."""
+def test_reinstalling_a_chained_tool_does_not_cause_recursion(box: Box, hooks: Path) -> None:
+    """Our hook chains the tool's hook. The reinstalled tool then moves ours aside and calls it."""
     tool = script(
         hooks.parent / "tool",
         "# File generated by pre-commit: https://pre-commit.com\n"
@@ -142,7 +147,7 @@ def test_a_tool_that_comes_twice_does_not_run_itself(box: Box, hooks: Path) -> N
     assert picture(hooks) == before
 
 
-def test_a_hook_that_was_not_executable_does_not_run(box: Box, hooks: Path) -> None:
+def test_a_non_executable_hook_is_not_run(box: Box, hooks: Path) -> None:
     """Git would not have run it, so neither do we."""
     script(hooks / "prepare-commit-msg", "echo ran >>$HOME/log").chmod(0o644)
     act(box, "install")
@@ -151,8 +156,8 @@ def test_a_hook_that_was_not_executable_does_not_run(box: Box, hooks: Path) -> N
 
 
 @pytest.mark.parametrize("first", [[], ["first"]])
-def test_lines_that_a_tool_appends_to_ours_run_and_stay(box: Box, hooks: Path, first: list[str]) -> None:
-    """They get the hook's input, also after the hook that was there before has read it."""
+def test_lines_appended_to_our_hook_run_and_are_preserved(box: Box, hooks: Path, first: list[str]) -> None:
+    """The appended lines get the hook's input, even if the chained hook has already read it."""
     if first:
         script(hooks / "pre-push", "cat >/dev/null; echo first >>$HOME/log")
     act(box, "install")
@@ -169,8 +174,8 @@ def test_lines_that_a_tool_appends_to_ours_run_and_stay(box: Box, hooks: Path, f
     assert [line.split()[0] for line in log(box)] == [*first, "added"]
 
 
-def test_ours_is_mended(box: Box, hooks: Path) -> None:
-    """A hook of ours that lost its mode, its content or itself is put right, and what it runs next is kept."""
+def test_install_repairs_a_broken_outdated_or_missing_hook(box: Box, hooks: Path) -> None:
+    """The repaired hook still chains the hook that was there first."""
     script(hooks / "prepare-commit-msg", "echo first >>$HOME/log")
     act(box, "install")
     right = picture(hooks)
@@ -196,8 +201,8 @@ def test_ours_is_mended(box: Box, hooks: Path) -> None:
     assert picture(hooks) == right
 
 
-def test_another_environment_takes_over(box: Box, hooks: Path) -> None:
-    """After an upgrade elsewhere the hooks start the interpreter that installed last."""
+def test_install_replaces_the_hooks_of_another_python_environment(box: Box, hooks: Path) -> None:
+    """The status reports hooks that start a missing or different interpreter. Install rewrites them."""
     act(box, "install")
     for name in hook_files.USUAL:
         path = hooks / name
@@ -215,10 +220,13 @@ def test_another_environment_takes_over(box: Box, hooks: Path) -> None:
 
 
 @pytest.mark.parametrize("link", [False, True])
-def test_an_installation_that_was_cut_short_is_completed(
+def test_install_completes_an_interrupted_install(
     box: Box, bare: Path, hooks: Path, link: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Killed between keeping a hook and writing ours, the hook still runs; the next run finishes the work."""
+    """Install was killed after it had saved the existing hook, but before it wrote ours.
+
+    The existing hook still runs, and the next install finishes the work.
+    """
     if link:
         script(bare / "tools/hook", "echo first >>$HOME/log")
         (hooks / "prepare-commit-msg").symlink_to("../../tools/hook")
@@ -240,8 +248,7 @@ def test_an_installation_that_was_cut_short_is_completed(
     assert picture(hooks) == before
 
 
-def test_taking_out_what_was_cut_short_leaves_the_hook(box: Box, hooks: Path) -> None:
-    """Uninstall after an interrupted install restores the directory."""
+def test_uninstall_after_an_interrupted_install_restores_the_directory(box: Box, hooks: Path) -> None:
     script(hooks / "prepare-commit-msg", "exit 0")
     before = picture(hooks)
     hook_files.Hook(str(hooks), "prepare-commit-msg", os.environ)._keep(str(hooks / "prepare-commit-msg"))
@@ -250,7 +257,7 @@ def test_taking_out_what_was_cut_short_leaves_the_hook(box: Box, hooks: Path) ->
 
 
 def test_without_hard_links_the_hook_is_renamed(hooks: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A file system that knows no second names is served, also when interrupted in between."""
+    """Install and uninstall work on a file system without hard links, even after an interruption."""
 
     def refuse(*_: object, **__: object) -> None:
         raise PermissionError(1, "Operation not permitted")
@@ -266,8 +273,7 @@ def test_without_hard_links_the_hook_is_renamed(hooks: Path, monkeypatch: pytest
     assert (hooks / "prepare-commit-msg").read_text().endswith("exit 7\n")
 
 
-def test_many_who_install_at_once_agree(box: Box, hooks: Path) -> None:
-    """Racing installations leave one guard and one chained hook."""
+def test_concurrent_installs_chain_the_existing_hook_once(box: Box, hooks: Path) -> None:
     script(hooks / "prepare-commit-msg", "echo first >>$HOME/log")
     with ThreadPoolExecutor(6) as pool:
         assert all(ended.code == 0 for ended in pool.map(lambda _: box.synapse("install"), range(6)))
@@ -277,22 +283,20 @@ def test_many_who_install_at_once_agree(box: Box, hooks: Path) -> None:
 
 
 def test_a_directory_in_place_of_a_hook_is_refused(box: Box, hooks: Path) -> None:
-    """What cannot be chained is named, with what to do."""
     (hooks / "prepare-commit-msg").mkdir()
     ended = run(box, "install")
     assert ended.code == 4
     assert "is a directory" in ended.json()["error"]
 
 
-def test_outside_a_repository_it_says_so(box: Box) -> None:
-    """The error and the exit status are those of the command line."""
+def test_install_outside_a_repository_fails_with_a_clear_error(box: Box) -> None:
     ended = run(box, "install")
     assert ended.code == 4
     assert "not in a Git repository" in ended.json()["error"]
 
 
-def test_a_tool_that_links_its_hooks_by_relative_path(box: Box, bare: Path, hooks: Path) -> None:
-    """A relative link to a tracked script, and a script that looks beside itself, work on."""
+def test_a_chained_relative_symlink_still_works(box: Box, bare: Path, hooks: Path) -> None:
+    """The hook is a relative link to a script, which reads a file in the directory of ``$0``."""
     script(bare / "tools/hook", 'echo "$(cat "$(dirname "$0")/data")" >>$HOME/log')
     (hooks / "data").write_text("beside\n")
     (hooks / "prepare-commit-msg").symlink_to("../../tools/hook")
@@ -301,8 +305,11 @@ def test_a_tool_that_links_its_hooks_by_relative_path(box: Box, bare: Path, hook
     assert log(box) == ["beside"]
 
 
-def test_a_hook_that_dispatches_by_its_own_name(box: Box, bare: Path, hooks: Path) -> None:
-    """Its name, the directory ``$0.d``, what lies beside it and the way up are as before, also what comes later."""
+def test_a_chained_hook_can_still_use_paths_relative_to_itself(box: Box, bare: Path, hooks: Path) -> None:
+    """The hook uses its own name, the directory ``$0.d``, a sibling file and a parent directory.
+
+    It also finds a file that was added after our install.
+    """
     body = (
         'log() { echo "$*" >>$HOME/log; }\nlog "$(basename "$0")"\nfor f in "$0.d"/*; do [ ! -x "$f" ] || . "$f"; done'
     )
@@ -328,8 +335,7 @@ def test_a_hook_that_dispatches_by_its_own_name(box: Box, bare: Path, hooks: Pat
     assert not list(hooks.parent.glob("hooks.*"))
 
 
-def test_the_hooks_run_in_a_repository_of_another_hash(box: Box, bare: Path) -> None:
-    """A sha256 repository is guarded and served like any other."""
+def test_hooks_work_in_a_sha256_repository(box: Box, bare: Path) -> None:
     box.done("git", "init", "-q", "--object-format=sha256", "long")
     box.cwd = bare / "long"
     act(box, "install")
@@ -339,8 +345,8 @@ def test_the_hooks_run_in_a_repository_of_another_hash(box: Box, bare: Path) -> 
     assert len(box.done("git", "rev-parse", "HEAD").strip()) == 64
 
 
-def test_installing_starts_no_shell_of_the_users(box: Box, bare: Path) -> None:
-    """Inherited variables of Git lead nowhere else."""
+def test_install_ignores_inherited_git_variables(box: Box, bare: Path) -> None:
+    """GIT_DIR and GIT_WORK_TREE do not redirect the install, and the written hook is valid shell."""
     report = act(box, "install", env={"GIT_DIR": "/nowhere", "GIT_WORK_TREE": "/nowhere"})
     assert report["hooks_dir"] == str(bare / ".git/hooks")
     subprocess.run(["sh", "-n", bare / ".git/hooks/prepare-commit-msg"], check=True)

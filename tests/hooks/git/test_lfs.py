@@ -1,4 +1,4 @@
-"""A push uploads the content of Git LFS files, whichever of the guard, LFS and other tools came first."""
+"""A push uploads Git LFS content, in whatever order the guard, LFS and other tools were installed."""
 
 import hashlib
 import shutil
@@ -17,7 +17,7 @@ LAST_RELEASE_WITHOUT_UPLOAD = "23e5e1a"
 
 
 def commit_picture(box, content="picture\n"):
-    """Returns where a push to origin is to store its content."""
+    """Commit an LFS file, and return the path at which a push to origin should store its content."""
     remote = box.home / "remote.git"
     if not remote.exists():
         box.done("git", "lfs", "install", "--skip-repo")
@@ -41,7 +41,7 @@ def push(box):
         [(), ("core.hooksPath", ".githooks"), ("lfs.storage", "elsewhere")], short=[("core.hooksPath", ".githooks")]
     ),
 )
-def test_lfs_after_the_guard_uploads_from_a_linked_worktree(box, bare, setting):
+def test_lfs_set_up_after_the_guard_uploads_from_a_linked_worktree(box, bare, setting):
     if setting:
         box.done("git", "config", *setting)
     act(box, "install")
@@ -52,14 +52,14 @@ def test_lfs_after_the_guard_uploads_from_a_linked_worktree(box, bare, setting):
     assert list(box.home.glob(f"remote.git/*/objects/*/*/{stored.name}"))  # lfs.storage moves it there too
 
 
-def test_lfs_before_the_guard_uploads_once(box, bare):
+def test_lfs_set_up_before_the_guard_uploads_once(box, bare):
     stored = commit_picture(box)
     act(box, "install")
     trace = box.git("push", "-q", "origin", "HEAD", env={"GIT_TRACE": "1"}).err
     assert stored.exists() and trace.count("exec: git-lfs pre-push") == 1
 
 
-def test_nothing_is_uploaded_before_the_projects_hook_agrees(box, bare):
+def test_nothing_is_uploaded_until_the_projects_hook_succeeds(box, bare):
     script(bare / ".husky/pre-push", "cat >/dev/null; echo theirs >>$HOME/log\n# git lfs pre-push\n[ -e $HOME/yes ]")
     box.done("git", "config", "core.hooksPath", ".husky")
     act(box, "install")
@@ -71,14 +71,14 @@ def test_nothing_is_uploaded_before_the_projects_hook_agrees(box, bare):
     assert 'git lfs pre-push "$@"' in box.synapse("uninstall").err
 
 
-def test_a_push_fails_with_its_upload(box, repo):
+def test_a_push_fails_if_the_lfs_upload_fails(box, repo):
     commit_picture(box)
     box.write("remote.git/lfs", "no directory\n", cwd=box.home)
     assert "Git LFS could not upload" in push(box).err
     assert box.done("git", "ls-remote", "origin") == ""
 
 
-def test_doctor_explains_and_uninstall_hands_the_upload_over(box, repo):
+def test_doctor_mentions_lfs_and_uploads_continue_after_uninstall(box, repo):
     stored = commit_picture(box)
     assert "you need not run `git lfs install`" in box.synapse("doctor").out
     box.done("synapse-git", "uninstall")
@@ -86,8 +86,11 @@ def test_doctor_explains_and_uninstall_hands_the_upload_over(box, repo):
 
 
 @pytest.mark.hub
-def test_the_upgrade_mends_guarded_repositories(tmp_path):
-    """The first push meets the old hook, and is stopped. Each repository gets a hooks directory of its own."""
+def test_an_upgrade_repairs_hooks_that_did_not_upload(tmp_path):
+    """The first push after the upgrade still runs the old hook, and is stopped.
+
+    Each repository then gets its own hooks directory.
+    """
     program = Installation(tmp_path / "program", LAST_RELEASE_WITHOUT_UPLOAD)
     with Box(tmp_path) as box:
         program.activate(box)

@@ -35,13 +35,13 @@ def mac(tmp_path):
         yield box
 
 
-def _is_guarded(box, **env):
+def _assert_guarded(box, **env):
     refused(box.git("commit", "-qam", "x", agent="ana", env=env), "src/b.py")
     assert allowed(box.git("commit", "-qm", "x", "src/a.py", agent="ana", env=env)).err == ""
     assert log(box) == ["ran", "ran"]
 
 
-def test_a_restart_of_the_hub_leaves_all_installed_files(mac):
+def test_a_hub_restart_leaves_installed_files_intact(mac):
     mac.done("synapse-git", "agents", "install", "claude", "--user")
     installed = {path: path.read_bytes() for path in mac.state.rglob("*") if _is_installed(path, mac.state)}
     mac.stop_hub()
@@ -49,15 +49,18 @@ def test_a_restart_of_the_hub_leaves_all_installed_files(mac):
     assert len(installed) > 20
     assert {path: path.read_bytes() for path in installed} == installed
     assert stat.S_IMODE(mac.state.stat().st_mode) == 0o700
-    _is_guarded(mac)
+    _assert_guarded(mac)
 
 
 def _is_installed(path, state):
     return path.is_file() and str(path.relative_to(state)).startswith(("repositories", "configured", "agent"))
 
 
-def test_hooks_that_an_earlier_hub_replaced_by_its_pipes_come_back(mac):
-    """In those releases all repositories included one file."""
+def test_hub_start_restores_hooks_that_an_old_hub_overwrote(mac):
+    """An old hub put its pipes in place of the hooks.
+
+    In those releases, all repositories included the same config file.
+    """
     mac.stop_hub()
     shutil.rmtree(mac.state / "repositories")
     shared = mac.state / "hooks.gitconfig"
@@ -66,13 +69,13 @@ def test_hooks_that_an_earlier_hub_replaced_by_its_pipes_come_back(mac):
     (mac.state / "hooks/10").mkdir(parents=True)
     os.mkfifo(mac.state / "hooks/ring")
     mac.done("synapse-git", "hub", "start")
-    _is_guarded(mac)
+    _assert_guarded(mac)
     assert not (mac.state / "hooks/ring").exists()
 
 
 @pytest.mark.skipif(not BASH, reason="no bash")
-def test_bash_as_sh_asks_through_the_pipes_and_prints_nothing(mac):
-    """Without Python, so the slow path cannot make up for a fault."""
+def test_hooks_run_by_bash_use_the_pipes_and_print_nothing(mac):
+    """The hooks' path to Python is broken on purpose, so that the slow path cannot hide a fault."""
     mac.done("synapse-git", "agents", "install", "claude", "--user")
     (mac.home / "sh").symlink_to(BASH)
     launcher = mac.state / "agent-hook"
@@ -81,7 +84,7 @@ def test_bash_as_sh_asks_through_the_pipes_and_prints_nothing(mac):
         hook.write_text(text.replace("\npython='", "\npython='/gone", 1))
         wait_long_at_the_pipe(hook)
     odd = {"my-var": "1", "a.b": "it's\n", "SYNAPSE_SESSION": ""}
-    _is_guarded(mac, **odd)
+    _assert_guarded(mac, **odd)
     edit = {"session_id": "s", "cwd": str(mac.cwd), "tool_name": "Edit", "tool_input": {"file_path": "src/b.py"}}
     ended = mac.run(launcher, "claude", "PreToolUse", stdin=json.dumps(edit).encode(), env=odd)
     assert "src/b.py is held by bob" in ended.out

@@ -1,4 +1,4 @@
-"""Beside the tools that projects really use for hooks, installed from their registries, before and after the guard."""
+"""The guard works beside the real husky, lefthook and pre-commit, whichever is installed first."""
 
 from __future__ import annotations
 
@@ -16,18 +16,18 @@ from tests.support.box import PROGRAMS, Box
 from tests.support.hooking import act, allowed, claim, log, picture, refused, script
 
 FETCH_S = 90
-# Where the fetched tools lie, once for all workers of a test run.
+# Returns the directory of a downloaded tool. All workers of a test run share that directory.
 Fetch = Callable[[str], Path]
 
 
 TOOLS = {"husky": "husky@9", "lefthook": "lefthook@2"}
-# A script that runs on installation may install hooks, into whichever repository npm was called from.
+# Install scripts are disabled: one could add hooks to the repository in which npm was called.
 _NPM = "npm install --ignore-scripts --fetch-retries=0 --fetch-timeout=15000 --no-audit --no-fund --loglevel=error"
 
 
 @pytest.fixture(scope="session")
 def fetch(tmp_path_factory: pytest.TempPathFactory) -> Fetch:
-    """Gives the directory of a tool, fetched by whoever needs it first; skips where that is impossible."""
+    """Return a function that downloads a tool on first use, and skips the test if that fails."""
     base = tmp_path_factory.getbasetemp()
     shared = (base.parent if os.environ.get("PYTEST_XDIST_WORKER") else base) / "neighbours"
     shared.mkdir(exist_ok=True)
@@ -47,7 +47,10 @@ def fetch(tmp_path_factory: pytest.TempPathFactory) -> Fetch:
 
 
 def _install(tool: str, place: Path) -> str:
-    """Why it cannot be, '' if it could. Runs outside of any repository, and keeps nothing in the user's home."""
+    """Install ``tool`` with npm. Return the reason for a failure, or '' on success.
+
+    npm runs outside any repository, and stores nothing in the user's home.
+    """
     env = os.environ | {"npm_config_cache": str(place.parent / "cache")}
     command = [*_NPM.split(), "--prefix", str(place), TOOLS[tool]]
     try:
@@ -61,8 +64,11 @@ def _install(tool: str, place: Path) -> str:
     return ""
 
 
-def _judged_and_run(box: Box, times: int = 1) -> None:
-    """Their hook runs once, and the guard refuses what is held, after it."""
+def _assert_guard_and_tool_run(box: Box, times: int = 1) -> None:
+    """Assert that an allowed commit runs the other tool's hook ``times`` times.
+
+    Also assert that the guard refuses a commit of the claimed ``src/b.py``, even with ``--no-verify``.
+    """
     number = len(box.done("git", "log", "--format=%h").splitlines())
     box.write("src/a.py", f"{number}\n")
     log(box)
@@ -78,21 +84,21 @@ def _judged_and_run(box: Box, times: int = 1) -> None:
 
 
 def _husky(box: Box, fetch: Fetch) -> None:
-    """Installed as its documentation says, with one hook."""
+    """Install husky as its documentation says, with one hook."""
     place = fetch("husky")
     script(box.cwd / ".husky/pre-commit", "echo theirs >>$HOME/log")
     box.done("node", place / "node_modules/husky/bin.js")
 
 
-def test_husky_before_us(box: Box, bare: Path, fetch: Fetch) -> None:
-    """Both run; husky may be installed again, and uninstalling ours leaves husky as it was."""
+def test_husky_installed_first_runs_beside_the_guard(box: Box, bare: Path, fetch: Fetch) -> None:
+    """Husky can be installed again, and our uninstall leaves husky as it was."""
     _husky(box, fetch)
     before = (bare / ".git/config").read_bytes()
     act(box, "install")
     claim(box, "bob", "src/b.py")
-    _judged_and_run(box)
+    _assert_guard_and_tool_run(box)
     _husky(box, fetch)
-    _judged_and_run(box)
+    _assert_guard_and_tool_run(box)
     act(box, "uninstall")
     assert (bare / ".git/config").read_bytes() == before
     box.write("src/b.py")
@@ -101,8 +107,8 @@ def test_husky_before_us(box: Box, bare: Path, fetch: Fetch) -> None:
     assert log(box) == ["theirs"]
 
 
-def test_husky_after_us(box: Box, bare: Path, fetch: Fetch) -> None:
-    """It switches the guard off, which is seen; the next claim switches it on for good."""
+def test_the_next_claim_restores_the_guard_after_husky_disables_it(box: Box, bare: Path, fetch: Fetch) -> None:
+    """The status shows that the guard is off. Once restored, it survives another husky install."""
     act(box, "install")
     _husky(box, fetch)
     status = act(box, "status")
@@ -110,15 +116,17 @@ def test_husky_after_us(box: Box, bare: Path, fetch: Fetch) -> None:
     assert ".husky/_" in status["detail"]
     told = allowed(box.synapse("claim", "-t", "t1", "src/b.py", agent="bob")).err
     assert "bypasses the guard. It is back now" in told
-    _judged_and_run(box)
+    _assert_guard_and_tool_run(box)
     _husky(box, fetch)
     assert not act(box, "install")["changed"]
-    _judged_and_run(box)
+    _assert_guard_and_tool_run(box)
 
 
 @pytest.mark.parametrize("trace", [".husky/pre-commit", "package.json"])
-def test_husky_that_is_set_up_after_us(box: Box, bare: Path, fetch: Fetch, trace: str) -> None:
-    """A project that carries it, cloned and guarded before its packages are installed: the guard stays on."""
+def test_the_guard_survives_husky_setup_in_a_project_that_lists_husky(
+    box: Box, bare: Path, fetch: Fetch, trace: str
+) -> None:
+    """The project was cloned and guarded before its npm packages were installed."""
     script(bare / trace, '{"devDependencies": {"husky": "^9"}}')
     script(bare / ".git/hooks/post-commit", "echo local >>$HOME/log")
     before = picture(bare / ".git")
@@ -128,7 +136,7 @@ def test_husky_that_is_set_up_after_us(box: Box, bare: Path, fetch: Fetch, trace
     assert log(box)[-1] == "local"
     _husky(box, fetch)
     claim(box, "bob", "src/b.py")
-    _judged_and_run(box)
+    _assert_guard_and_tool_run(box)
     assert act(box, "status")["guarded"] and not act(box, "install")["changed"]
     box.done("git", "config", "--unset", "core.hooksPath", ".husky/_")
     act(box, "uninstall")
@@ -139,8 +147,8 @@ def test_husky_that_is_set_up_after_us(box: Box, bare: Path, fetch: Fetch, trace
     assert not [path for path in after if path.startswith("hooks") and path not in before]
 
 
-def test_husky_that_joins_a_guarded_project_is_foreseen(box: Box, bare: Path) -> None:
-    """The guard is on, and says that it should be renewed before husky is run."""
+def test_status_warns_when_husky_is_added_to_a_guarded_project(box: Box, bare: Path) -> None:
+    """The guard is still on. Installing it again before husky runs clears the warning."""
     act(box, "install")
     (bare / ".husky").mkdir()
     status = act(box, "status")
@@ -160,36 +168,36 @@ def _lefthook(box: Box, fetch: Fetch, verb: str = "install") -> None:
 
 
 @long_only
-def test_lefthook_before_us(box: Box, bare: Path, fetch: Fetch) -> None:
-    """Both run; uninstalling ours puts its hooks back byte for byte."""
+def test_lefthook_installed_first_runs_beside_the_guard(box: Box, bare: Path, fetch: Fetch) -> None:
+    """Our uninstall restores lefthook's hooks byte for byte."""
     _lefthook(box, fetch)
     before = picture(bare / ".git/hooks")
     act(box, "install")
     claim(box, "bob", "src/b.py")
-    _judged_and_run(box)
+    _assert_guard_and_tool_run(box)
     act(box, "uninstall")
     assert picture(bare / ".git/hooks") == before
 
 
-def test_lefthook_after_us(box: Box, bare: Path, fetch: Fetch) -> None:
-    """Neither touches the other's hooks, however often each is installed."""
+def test_lefthook_installed_second_runs_beside_the_guard(box: Box, bare: Path, fetch: Fetch) -> None:
+    """Both keep working, however often each is installed."""
     act(box, "install")
     _lefthook(box, fetch)
     assert act(box, "status")["detail"] == ""
     claim(box, "bob", "src/b.py")
-    _judged_and_run(box)
+    _assert_guard_and_tool_run(box)
     act(box, "install")
     assert act(box, "status")["detail"] == ""
-    _judged_and_run(box)
+    _assert_guard_and_tool_run(box)
     _lefthook(box, fetch)
-    _judged_and_run(box)
+    _assert_guard_and_tool_run(box)
     assert act(box, "install")
-    _judged_and_run(box)
+    _assert_guard_and_tool_run(box)
 
 
 @long_only
-def test_lefthook_installs_again_where_it_has_moved_a_hook_aside(box: Box, bare: Path, fetch: Fetch) -> None:
-    """It has only one name for that, and fails if it takes ours for a second stranger."""
+def test_lefthook_can_be_reinstalled_after_it_backed_up_a_hook(box: Box, bare: Path, fetch: Fetch) -> None:
+    """Lefthook has only one backup name per hook, so it fails if it tries to back up ours as well."""
     program = fetch("lefthook") / "node_modules/.bin/lefthook"
     script(bare / ".git/hooks/commit-msg", "exit 0")
     box.write("lefthook.yml", "commit-msg:\n  commands:\n    theirs:\n      run: echo theirs >>$HOME/log\n")
@@ -221,36 +229,36 @@ def _pre_commit(box: Box, config: str = CONFIG) -> Path:
 
 
 @long_only
-def test_pre_commit_before_us(box: Box, bare: Path) -> None:
-    """Both run; uninstalling ours puts its hook back byte for byte."""
+def test_pre_commit_installed_first_runs_beside_the_guard(box: Box, bare: Path) -> None:
+    """Our uninstall restores pre-commit's hook byte for byte."""
     _pre_commit(box)
     box.done("git", "commit", "-qm", "config")
     before = picture(bare / ".git/hooks")
     act(box, "install")
     claim(box, "bob", "src/b.py")
-    _judged_and_run(box)
+    _assert_guard_and_tool_run(box)
     act(box, "uninstall")
     assert picture(bare / ".git/hooks") == before
 
 
-def test_pre_commit_after_us(box: Box, bare: Path) -> None:
-    """It keeps ours as its legacy hook; ours is there still when it goes, and may come back in front of it."""
+def test_pre_commit_installed_second_runs_beside_the_guard(box: Box, bare: Path) -> None:
+    """The guard also works after pre-commit is uninstalled, and after both are installed again."""
     act(box, "install")
     program = _pre_commit(box)
     box.done("git", "commit", "-qm", "config")
     assert act(box, "status")["detail"] == ""
     claim(box, "bob", "src/b.py")
-    _judged_and_run(box)
+    _assert_guard_and_tool_run(box)
     box.done(program, "uninstall")
-    _judged_and_run(box, times=0)
+    _assert_guard_and_tool_run(box, times=0)
     box.done(program, "install")
     act(box, "install")
-    _judged_and_run(box)
+    _assert_guard_and_tool_run(box)
 
 
 @long_only
-def test_pre_commit_installed_again_keeps_the_hook_that_it_had_moved_aside(box: Box, bare: Path) -> None:
-    """It would move ours over that one."""
+def test_reinstalling_pre_commit_keeps_its_backup_of_a_hook(box: Box, bare: Path) -> None:
+    """The danger is that pre-commit moves our hook aside, and so overwrites its earlier backup."""
     script(bare / ".git/hooks/commit-msg", "echo by-hand >>$HOME/log")
     program = _pre_commit(box, "repos: []\n")
     for _ in range(2):

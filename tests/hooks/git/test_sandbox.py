@@ -1,4 +1,7 @@
-"""Hooks and commands in a sandbox like Claude Code's: own PIDs, no socket, and writes only in the repository."""
+"""Hooks and commands work in a sandbox like Claude Code's.
+
+The sandbox has its own process ids, cannot use the hub's socket, and can write only in the repository.
+"""
 
 import json
 import os
@@ -26,8 +29,8 @@ def _inside(box, line, **given):
 
 
 @needs_namespaces
-def test_commits_are_checked_in_a_linked_worktree_and_leave_nothing(box, repo):
-    """Each sandbox numbers its processes alike, and yet each refusal gives its reason."""
+def test_sandboxed_commits_are_checked_and_leave_no_files_behind(box, repo):
+    """Each sandbox uses the same process ids, and yet each refusal gives its reason."""
     box.done("git", "worktree", "add", "-q", "../linked")
     box.cwd = repo.parent / "linked"
     claim(box, "bob", "src/b.py")
@@ -41,7 +44,7 @@ def test_commits_are_checked_in_a_linked_worktree_and_leave_nothing(box, repo):
 
 
 @needs_namespaces
-def test_commands_work_or_name_the_setting_that_helps(box, repo):
+def test_commands_work_or_name_the_required_sandbox_setting(box, repo):
     allowed(_inside(box, "synapse-git claim -t t src/a.py"))
     assert "src/a.py" in allowed(_inside(box, "synapse-git status")).out
     refused(box.synapse("claim", "src/a.py", agent="bob"), "src/a.py")
@@ -50,8 +53,8 @@ def test_commands_work_or_name_the_setting_that_helps(box, repo):
 
 
 @needs_namespaces
-def test_a_command_keeps_its_name_although_the_hub_sees_another_pid(box, repo):
-    """The hub looks for dead commands every two seconds."""
+def test_a_sandboxed_command_is_not_mistaken_for_dead(box, repo):
+    """The hub sees another pid than the command does, and looks for dead commands every two seconds."""
     status = f"{shlex.quote(str(PROGRAMS / 'synapse-git'))} status --json"
     holders = "synapse-git with runner -- synapse-git run src --"
     ended = allowed(_inside(box, f"{holders} sh -c {shlex.quote(f'sleep 2.3; {status}')}"))
@@ -72,7 +75,8 @@ def _in_codex(box, codex, line, announced=None):
 
 
 @needs_namespaces
-def test_codex_claims_only_in_a_call_that_names_the_command_and_while_the_relay_is_on(codex):
+def test_codex_claims_need_a_visible_command_and_the_relay(codex):
+    """A claim succeeds only if the tool call names synapse-git and ``synapse.agents.relay`` is on."""
     box = codex.box
     allowed(_in_codex(box, codex, "synapse-git claim src/a.py -t one && synapse-git checkpoint --data 1"))
     assert _in_codex(box, codex, "synapse-git claim src/b.py -t two", announced="make -C ~/synapse-git/tests").code
@@ -83,7 +87,7 @@ def test_codex_claims_only_in_a_call_that_names_the_command_and_while_the_relay_
 
 
 @needs_namespaces
-def test_in_a_team_codex_claims_but_sends_no_text(codex):
+def test_sandboxed_codex_in_a_team_can_claim_but_not_send_text(codex):
     box = codex.box
     box.done("git", "remote", "add", "origin", "https://example.invalid/acme/api")
     box.done("synapse-git", "team", "init", "acme/api", "--listen", "127.0.0.1:0")
@@ -109,7 +113,7 @@ def _commit_hook(directory, **env):
     return hook_protocol.request("prepare-commit-msg", str(os.getpid()), str(directory), [], env, b"", "99")
 
 
-def test_the_hub_does_nothing_elsewhere_for_a_sandbox(box, repo):
+def test_relayed_requests_for_other_repositories_or_routes_are_refused(box, repo):
     other = box.init("../other")
     assert _relay(box, "/v2/hooks", _commit_hook(repo)).body == b"ok"
     for target, body, headers in (
@@ -127,8 +131,11 @@ def test_the_hub_does_nothing_elsewhere_for_a_sandbox(box, repo):
         assert _relay(box, target, body, headers).status == 403, (target, body)
 
 
-def test_the_git_configuration_that_a_sandbox_names_is_not_read(box, repo):
-    """It could name a program, which would run outside the sandbox. One that Git cannot parse shows if it is read."""
+def test_the_hub_ignores_a_git_config_named_by_a_sandbox(box, repo):
+    """Such a config could name a program, which would then run outside the sandbox.
+
+    This config is malformed, so the request would fail if Git read it.
+    """
     claim(box, "bob", "src/b.py")
     box.write("src/a.py")
     box.done("git", "add", "src/a.py")
@@ -136,7 +143,7 @@ def test_the_git_configuration_that_a_sandbox_names_is_not_read(box, repo):
     assert _relay(box, "/v2/hooks", _commit_hook(repo, GIT_CONFIG_GLOBAL=str(broken))).body == b"ok"
 
 
-def test_a_link_is_no_request(box, repo):
+def test_symlinks_and_hard_links_are_not_treated_as_requests(box, repo):
     victim = box.write("victim", '["GET", "/v2/health", []]\n', cwd=box.home)
     victim.chmod(0o600)
     (repo / ".git/synapse/request-soft").symlink_to(victim)

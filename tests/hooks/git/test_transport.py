@@ -1,4 +1,4 @@
-"""What passes between a hook and the hub, and what an agent is told when that fails."""
+"""The transport between a hook and the hub, and the answer that an agent gets when it fails."""
 
 import ast
 import json
@@ -30,8 +30,8 @@ def _payload(box, command):
     return json.dumps(call).encode()
 
 
-def _before(box, command, **env):
-    """What Claude Code is told before it runs ``command``."""
+def _pre_tool_use(box, command, **env):
+    """Run Claude Code's PreToolUse hook for ``command``, and return its ``hookSpecificOutput``."""
     configuration.install_launcher(box.env)
     hook, payload = configuration.launcher(box.env), _payload(box, command)
     began = time.monotonic()
@@ -40,25 +40,27 @@ def _before(box, command, **env):
     return ended.json().get("hookSpecificOutput", {})
 
 
-def _fails_closed(box, why):
-    denied = _before(box, "git reset --hard")
+def _assert_fails_closed(box, why):
+    denied = _pre_tool_use(box, "git reset --hard")
     assert denied["permissionDecision"] == "deny" and why in denied["permissionDecisionReason"]
-    passed = _before(box, "ls")
+    passed = _pre_tool_use(box, "ls")
     assert "permissionDecision" not in passed and "not checked" in passed["additionalContext"]
 
 
-def test_only_what_the_hub_reads_is_written_to_disk(box, tmp_path):
+def test_unneeded_environment_variables_are_not_written_to_disk(box, tmp_path):
     box.env["XDG_STATE_HOME"] = str(tmp_path)
     requests = []
     pipes = HookPipes(str(tmp_path / "synapse-git/pipes"), lambda raw: requests.append(raw) or "{}")
     pipes.open()
-    _before(box, "ls", API_KEY="hunter2", GIT_ASKPASS="hunter2", OPENCODE_API_KEY="hunter2", SYNAPSE_AGENT="it's\nme")
+    _pre_tool_use(
+        box, "ls", API_KEY="hunter2", GIT_ASKPASS="hunter2", OPENCODE_API_KEY="hunter2", SYNAPSE_AGENT="it's\nme"
+    )
     pipes.close()
     (request,) = requests
     assert b"hunter2" not in request and b"\0SYNAPSE_AGENT=it's\nme\0" in request
 
 
-def test_a_check_that_hangs_gives_its_slot_back_and_answers_no_later_hook(box, tmp_path):
+def test_a_hung_check_frees_its_slot_and_never_answers_another_hook(box, tmp_path):
     box.env["XDG_STATE_HOME"] = str(tmp_path)
     folder, is_asked, may_answer = tmp_path / "synapse-git/pipes", threading.Event(), threading.Event()
 
@@ -84,11 +86,11 @@ def test_a_check_that_hangs_gives_its_slot_back_and_answers_no_later_hook(box, t
     os.utime(question, (0, 0))
     pipes.free()
     assert not question.exists()
-    assert _before(box, "ls") == "own"
+    assert _pre_tool_use(box, "ls") == "own"
     pipes.close()
 
 
-def test_every_variable_that_tells_who_asks_is_sent():
+def test_every_variable_that_identifies_an_agent_is_sent():
     nodes = ast.walk(ast.parse(Path(agent_names.__file__).read_text()))
     texts = {node.value for node in nodes if isinstance(node, ast.Constant) and isinstance(node.value, str)}
     variables = {text for text in texts if re.fullmatch("[A-Z][A-Z_]{4,}", text)} - {"INVALID_REQUEST"}
@@ -103,51 +105,51 @@ def test_every_variable_that_tells_who_asks_is_sent():
 def test_a_large_call_is_checked_while_the_hub_starts(own_hub):
     claim(own_hub, "bob", "src/b.py")
     own_hub.stop_hub()
-    told = _before(own_hub, "cat >src/b.py <<'END'\n" + "some text here\n" * times(80_000, 350_000) + "END")
+    told = _pre_tool_use(own_hub, "cat >src/b.py <<'END'\n" + "some text here\n" * times(80_000, 350_000) + "END")
     assert "src/b.py is held by bob" in told["permissionDecisionReason"]
 
 
 @pytest.mark.parametrize("hub_runs", [True, False])
 @pytest.mark.real_deadlines
 @pytest.mark.serial
-def test_a_call_over_the_limit_is_denied_with_the_limit(own_hub, hub_runs):
+def test_an_oversized_call_is_denied_and_the_limit_is_named(own_hub, hub_runs):
     if not hub_runs:
         own_hub.stop_hub()
-    told = _before(own_hub, "echo " + "x" * (MAX_HOOK_PAYLOAD_BYTES + 200_000) + "; git reset --hard")
+    told = _pre_tool_use(own_hub, "echo " + "x" * (MAX_HOOK_PAYLOAD_BYTES + 200_000) + "; git reset --hard")
     assert told["permissionDecision"] == "deny" and "64 MiB" in told["permissionDecisionReason"]
     assert bool(own_hub.hub_pid()) == hub_runs
 
 
 @pytest.mark.real_deadlines
 @pytest.mark.serial
-def test_without_a_working_hub_only_harmless_calls_pass(own_hub):
-    """It hangs; then it cannot start; then another one stands in its place."""
+def test_without_a_working_hub_only_harmless_calls_are_allowed(own_hub):
+    """First the hub hangs, then it cannot start, and then a new hub with an empty journal replaces it."""
     pid = own_hub.hub_pid()
     os.kill(pid, signal.SIGSTOP)
     try:
-        _fails_closed(own_hub, "timed out")
+        _assert_fails_closed(own_hub, "timed out")
     finally:
         assert hub_process.end(pid, signal.SIGKILL)
     (own_hub.state / "journal.db").write_bytes(b"broken")
     for file in own_hub.state.glob("journal.db-*"):
         file.unlink()
-    _fails_closed(own_hub, "the hub exited at startup")
+    _assert_fails_closed(own_hub, "the hub exited at startup")
     for file in own_hub.state.glob("journal.*"):
         file.unlink()
     own_hub.done("synapse-git", "hub", "start", cwd=own_hub.home)
-    _fails_closed(own_hub, "not the one that granted")
+    _assert_fails_closed(own_hub, "not the one that granted")
 
 
 @pytest.mark.parametrize(("command", "expected"), [("git clean -fd", '"deny"'), ("ls", "not checked")])
-def test_an_agents_hook_of_an_unknown_protocol_is_answered_in_its_dialect(box, repo, command, expected):
+def test_an_unknown_protocol_version_is_answered_in_the_agents_format(box, repo, command, expected):
     request = f"synapse 9\0agent-hook\x001\0{repo}\x002\0claude\0PreToolUse\0new\0".encode() + _payload(box, command)
     deadline = time.monotonic() + 10
     with hub_client.connect(box.env, deadline=deadline, start_deadline=deadline) as line:
         assert expected in line.ask("POST", "/v2/hooks", (), request).body.decode()
 
 
-def test_a_hook_that_asks_again_gets_the_first_answer(own_hub):
-    """The hub's Git takes longer than the script waits at the pipes, and is asked only once."""
+def test_a_retried_hook_request_reuses_the_first_check(own_hub):
+    """The hub's Git takes longer than the hook script waits at the pipes, and yet runs only once."""
     claim(own_hub, "bob", "src/b.py")
     own_hub.stop_hub()
     slow = f'case "$*" in *--cached*) echo diff >>$HOME/log; sleep 1.5 ;; esac\nexec {shutil.which("git")} "$@"'
@@ -159,8 +161,8 @@ def test_a_hook_that_asks_again_gets_the_first_answer(own_hub):
     assert log(own_hub) == ["diff"]
 
 
-def test_the_periodic_task_goes_on_after_an_exception(own_hub):
-    """It cannot write its PID file for a while. Afterwards it does."""
+def test_the_periodic_task_continues_after_an_exception(own_hub):
+    """The task cannot write the PID file for a while, and writes it once the obstacle is gone."""
     pid_file = own_hub.state / "pipes/pid"
     obstacle = own_hub.state / f"pipes/pid{files.DRAFT}"
     obstacle.mkdir()

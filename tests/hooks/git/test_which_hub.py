@@ -1,4 +1,4 @@
-"""One hub grants in a repository, whatever home or state directory somebody comes with."""
+"""Only one hub grants a repository's claims, whatever home or state directory a caller has."""
 
 from __future__ import annotations
 
@@ -15,19 +15,19 @@ from tests.support.hooking import allowed, claim, refused
 
 @pytest.fixture
 def box(own_hub: Box) -> Box:
-    """Its state is moved and damaged here."""
+    """A box with its own hub, because these tests move and damage the hub's state."""
     return own_hub
 
 
 @pytest.fixture
 def repo(own_hub: Box) -> Path:
-    """Guarded, and the box's commands run in it."""
+    """The guarded repository in which the box runs its commands."""
     return own_hub.cwd
 
 
 @pytest.fixture
 def stray(box: Box, tmp_path: Path) -> Iterator[dict[str, str]]:
-    """The variables of an environment that leads to another hub, which is stopped at the end."""
+    """Environment variables that point to another state directory. A hub there is stopped afterwards."""
     home = tmp_path / "stray"
     yield {"HOME": str(home), "XDG_STATE_HOME": str(home / "state"), "GIT_CONFIG_GLOBAL": str(box.home / ".gitconfig")}
     usual, box.state = box.state, home / "state/synapse-git"
@@ -40,16 +40,16 @@ def _commit(box: Box, path: str, env: dict[str, str]) -> Result:
     return box.git("commit", "-qm", "x", path, agent="ben", env=env)
 
 
-def test_another_home_leads_to_the_hub_that_granted(box: Box, repo: Path, stray: dict[str, str]) -> None:
-    """What is held is refused to a commit whose environment names another state directory, and no other hub starts."""
+def test_a_commit_from_another_home_uses_the_repositorys_hub(box: Box, repo: Path, stray: dict[str, str]) -> None:
+    """The commit of a claimed file is refused, and no second hub starts."""
     claim(box, "ana", "src/a.py")
     refused(_commit(box, "src/a.py", stray), "src/a.py")
     allowed(_commit(box, "src/b.py", stray))
     assert not (Path(stray["XDG_STATE_HOME"]) / "synapse-git/address").exists()
 
 
-def test_a_claim_from_another_home_is_taken_at_the_same_hub(box: Box, repo: Path, stray: dict[str, str]) -> None:
-    """It meets what is held, and is seen, from both sides."""
+def test_a_claim_from_another_home_uses_the_repositorys_hub(box: Box, repo: Path, stray: dict[str, str]) -> None:
+    """Claims from both homes conflict with each other, and are visible from both."""
     claim(box, "ana", "src/a.py")
     refused(box.synapse("claim", "src/a.py", agent="ben", env=stray))
     allowed(box.synapse("claim", "-t", "t2", "src/b.py", agent="ben", env=stray))
@@ -59,8 +59,11 @@ def test_a_claim_from_another_home_is_taken_at_the_same_hub(box: Box, repo: Path
     assert told.code == 0 and f"claims here are granted by the hub of {box.state}" in told.out, told.text
 
 
-def test_a_hub_that_is_out_of_reach_is_not_replaced(box: Box, repo: Path, stray: dict[str, str]) -> None:
-    """Commits and claims are refused and say how to go on; an override lifts it, installing again ends it."""
+def test_an_unreachable_hub_is_not_replaced_automatically(box: Box, repo: Path, stray: dict[str, str]) -> None:
+    """Commits and claims are refused with advice.
+
+    An override lets a commit through, and a new install binds the repository to the new hub.
+    """
     claim(box, "ana", "src/a.py")
     box.stop_hub()
     shutil.move(box.state, box.home / "away")
@@ -72,10 +75,10 @@ def test_a_hub_that_is_out_of_reach_is_not_replaced(box: Box, repo: Path, stray:
     allowed(_commit(box, "src/a.py", stray))
 
 
-def test_a_lost_state_directory_is_not_taken_for_a_free_repository(box: Box, repo: Path) -> None:
-    """Whether nothing stands in its place or a hub that began anew: commit, claim, check and status say so.
+def test_a_lost_state_directory_blocks_commits_and_claims(box: Box, repo: Path) -> None:
+    """Commit, claim, check and status all fail, both without a hub and with a new, empty hub.
 
-    It goes on where the directory comes back, or another hub was chosen.
+    Work continues once the directory is restored, or once ``install`` has chosen another hub.
     """
     claim(box, "ana", "src/a.py")
     box.stop_hub()
@@ -106,8 +109,13 @@ def test_a_lost_state_directory_is_not_taken_for_a_free_repository(box: Box, rep
 
 
 @pytest.mark.parametrize("left", variants([b"", b"\0\0", b"nonsense", None], short=[b"nonsense", None]))
-def test_a_damaged_binding_leads_nobody_astray(box: Box, repo: Path, stray: dict[str, str], left: bytes | None) -> None:
-    """Its second copy is read; with neither, all refuse, also towards a hub that knows nothing, until it is mended."""
+def test_a_damaged_hub_binding_never_leads_to_another_hub(
+    box: Box, repo: Path, stray: dict[str, str], left: bytes | None
+) -> None:
+    """The repository stores its hub's address twice, and one damaged copy is restored from the other.
+
+    If both are damaged, commits and claims are refused until ``install`` repairs them.
+    """
     claim(box, "ana", "src/a.py")
     copies = [repo / ".git/synapse/hub", repo / ".git/synapse.hub"]
     whole = copies[0].read_bytes()
@@ -129,8 +137,8 @@ def test_a_damaged_binding_leads_nobody_astray(box: Box, repo: Path, stray: dict
     refused(_commit(box, "src/a.py", stray), "src/a.py")
 
 
-def test_a_named_hub_must_be_the_one_that_granted(box: Box, repo: Path, stray: dict[str, str]) -> None:
-    """SYNAPSE_HUB may lead to it by another way, and not to another one."""
+def test_synapse_hub_variable_must_name_the_repositorys_hub(box: Box, repo: Path, stray: dict[str, str]) -> None:
+    """SYNAPSE_HUB may be another path to the same socket, but not the socket of another hub."""
     claim(box, "ana", "src/a.py")
     socket = Path((box.state / "address").read_text().strip())
     other_way = Path(box.env["XDG_RUNTIME_DIR"]) / "way"

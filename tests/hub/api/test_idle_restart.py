@@ -1,4 +1,4 @@
-"""A hub that has grown restarts itself, but only while nobody needs it."""
+"""A hub whose memory has grown restarts itself, but only while it is idle."""
 
 import os
 import pty
@@ -16,7 +16,8 @@ from tests.hub.watch.watching import is_live, owners
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.support.waiting import until
 
-# A real hub that is always too large, and does not wait for minutes. After its restart it is an ordinary one.
+# A real hub that always counts as too large, and counts as idle after seconds instead of minutes. After its restart it
+# is an ordinary hub.
 IMPATIENT_HUB = """
 from synapse_hub import __main__
 from synapse_hub.api import idle_restart
@@ -39,7 +40,7 @@ def test_only_a_large_hub_that_has_been_idle_throughout_restarts():
     assert growth.calls_for_restart(200, 21.1 * IDLE_S)
 
 
-def test_a_hub_that_needs_the_memory_does_not_restart_again_and_again():
+def test_a_hub_that_needs_the_memory_does_not_restart_repeatedly():
     growth = RestartPolicy(lambda: True, 80, 0, is_restarted=True)
     assert not growth.calls_for_restart(200, IDLE_S / 2)
     assert not growth.calls_for_restart(200, 10 * IDLE_S)
@@ -64,7 +65,7 @@ def a_question(box, agent):
 
 @contextmanager
 def a_question_shown_long_ago(box, agent):
-    """The word `allow` still answers it when the stored question has expired."""
+    """Leave a question whose stored copy has expired. The word `allow` can still answer it."""
     box.write("src/a.py", "by hand\n")
     box.done("synapse-git", "agents", "install", "codex")
     ours, theirs = pty.openpty()
@@ -97,7 +98,8 @@ def a_wait(box, agent):
 
 
 @pytest.mark.parametrize("use", [a_turn, a_question, a_question_shown_long_ago, a_wait])
-def test_the_restart_waits_for_what_is_open_and_keeps_the_work(box, repo, use):
+def test_the_restart_waits_for_open_turns_questions_and_waits(box, repo, use):
+    """After the restart, the hub still knows who wrote the uncommitted changes."""
     agent = SimulatedAgent.started(box)
     agent.event("UserPromptSubmit", prompt="Take notes")
     box.stop_hub()

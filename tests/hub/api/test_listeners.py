@@ -1,4 +1,8 @@
-"""The hub's TCP listeners over real sockets: the token's for this machine, the signed one for other hubs."""
+"""The hub's TCP listeners, tested over real sockets.
+
+The loopback listener serves local clients that have the token. The peer listener serves signed requests from other
+hubs.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +33,7 @@ FREE = ListenAddress("127.0.0.1", 0)
 
 
 def configure(box: Box, file: HubFile) -> HubFile:
-    """A started hub with this file; the file as it is then, its ports written down."""
+    """Start a hub with ``file`` as its configuration, and return that with the chosen ports filled in."""
     box.state.mkdir(parents=True, mode=0o700)
     hub_config.write(str(box.state), file)
     box.done("synapse-git", "hub", "start")
@@ -39,7 +43,7 @@ def configure(box: Box, file: HubFile) -> HubFile:
 
 
 def exchange(line: http.client.HTTPConnection, method: str, target: str, body: Any = None, **headers: str) -> Any:
-    """Status and document; names of headers with ``_`` for ``-``."""
+    """Send a request, and return the status and the JSON body. In header names, ``_`` stands for ``-``."""
     data = body if isinstance(body, bytes) else json.dumps(body).encode() if body is not None else None
     try:
         line.request(method, target, data, {name.replace("_", "-"): value for name, value in headers.items()})
@@ -64,8 +68,8 @@ CLAIM = {"task_id": "t", "agent": "ana", "paths": ["src"]}
 JSON = "application/json"
 
 
-def test_the_loopback_listener_serves_the_routes_to_whoever_has_the_token(loopback: tuple[Box, int, str]) -> None:
-    """The same routes and the same principal as on the socket; the token is for its user's eyes only."""
+def test_the_loopback_listener_serves_clients_with_the_token(loopback: tuple[Box, int, str]) -> None:
+    """The routes and the principal are the same as on the socket. Only the user can read the token."""
     box, port, token = loopback
     assert (box.state / "token").stat().st_mode & 0o777 == 0o600
     line = http.client.HTTPConnection("127.0.0.1", port, timeout=10)
@@ -89,10 +93,10 @@ def test_the_loopback_listener_serves_the_routes_to_whoever_has_the_token(loopba
         ("INVALID_REQUEST", {"Content-Type": "application/x-www-form-urlencoded"}),
     ],
 )
-def test_the_loopback_listener_turns_others_away(
+def test_the_loopback_listener_refuses_untrusted_requests(
     loopback: tuple[Box, int, str], reason: str, altered: dict[str, str]
 ) -> None:
-    """A wrong token, a page in a browser, a name that was bent to this address, a form."""
+    """The cases are a wrong token, a web page's request, a DNS-rebound host name and a form post."""
     _, port, token = loopback
     line = http.client.HTTPConnection("127.0.0.1", port, timeout=10)
     headers = {"Authorization": f"Bearer {token}", "Content-Type": JSON} | altered
@@ -100,8 +104,8 @@ def test_the_loopback_listener_turns_others_away(
     assert problem["reason"] == reason and status == (403 if reason == "NOT_AUTHORISED" else 400)
 
 
-def test_a_session_over_loopback_is_for_whoever_has_the_token(loopback: tuple[Box, int, str]) -> None:
-    """As on the socket, its bounds included; a page in a browser and whoever has no token get none."""
+def test_a_session_over_loopback_requires_the_token(loopback: tuple[Box, int, str]) -> None:
+    """A web page is refused even with the token. The frame size limit is the same as on the socket."""
     _, port, token = loopback
     place, proof = f"ws://127.0.0.1:{port}/v2/session", {"Authorization": f"Bearer {token}"}
     for headers in ({}, {"Authorization": "Bearer x"}, {**proof, "Origin": "http://127.0.0.1"}):
@@ -129,7 +133,7 @@ def test_a_client_reaches_a_hub_by_url(loopback: tuple[Box, int, str]) -> None:
 
 
 def test_a_client_says_what_is_wrong_with_a_url(box: Box) -> None:
-    """Another machine, nobody there, no token: each with what to do."""
+    """The URL names another machine, uses HTTPS, or lacks a token. Each error gives advice."""
     for url, said in (
         ("http://10.0.0.1:80", "through one"),
         ("https://127.0.0.1:80", "http://127.0.0.1:PORT"),
@@ -140,7 +144,7 @@ def test_a_client_says_what_is_wrong_with_a_url(box: Box) -> None:
 
 
 def test_the_port_is_the_same_after_a_restart(loopback: tuple[Box, int, str]) -> None:
-    """Port 0 is a free one once; then it is written down."""
+    """With port 0, the hub picks a free port once and records it in its configuration."""
     box, port, token = loopback
     box.done("synapse-git", "hub", "stop")
     box.done("synapse-git", "hub", "start")
@@ -148,8 +152,7 @@ def test_the_port_is_the_same_after_a_restart(loopback: tuple[Box, int, str]) ->
     assert exchange(line, "GET", "/v2/health", Authorization=f"Bearer {token}")[0] == 200
 
 
-def test_a_broken_file_opens_nothing_and_is_told(box: Box) -> None:
-    """The hub goes on serving its socket."""
+def test_an_invalid_hub_toml_is_logged_and_the_hub_still_starts(box: Box) -> None:
     box.state.mkdir(parents=True, mode=0o700)
     (box.state / "hub.toml").write_text('id = "a"\n\nloopback = "0.0.0.0:80"\n')
     box.done("synapse-git", "hub", "start")
@@ -161,7 +164,7 @@ def test_a_broken_file_opens_nothing_and_is_told(box: Box) -> None:
 
 
 class Partner:
-    """The test as a hub b that the box's hub a knows."""
+    """A client that acts as hub ``b``, a known peer of the box's hub ``a``."""
 
     def __init__(self, box: Box) -> None:
         public = Identity(PEER, b"", "").public
@@ -179,7 +182,7 @@ class Partner:
         return request
 
     def send(self, request: SignedRequest) -> Any:
-        """200, or the reason of the refusal."""
+        """Send ``request``, and return 200 or the reason for its refusal."""
         status, found = exchange(self.line, request.method, request.target, request.body, **request.headers)
         return found.get("reason", status)
 
@@ -190,8 +193,8 @@ def partner(box: Box) -> Partner:
     return Partner(box)
 
 
-def test_inv_ck_2_over_the_wire(partner: Partner) -> None:
-    """Good once; replayed, altered, late, early and unsigned requests are refused by their reasons."""
+def test_inv_ck_2_a_signed_request_is_accepted_only_once(partner: Partner) -> None:
+    """Replayed, altered, late, early and unsigned requests are refused, each with the right reason."""
     good = partner.signed("1")
     assert partner.send(good) == 200
     assert partner.send(good) == "NOT_AUTHORISED"
@@ -207,8 +210,8 @@ def test_inv_ck_2_over_the_wire(partner: Partner) -> None:
     assert partner.send(partner.signed("6")) == 200
 
 
-def test_inv_ck_2_nothing_from_before_a_restart(box: Box, partner: Partner) -> None:
-    """A hub that was restarted has forgotten its nonces, and therefore takes nothing that was signed before."""
+def test_inv_ck_2_requests_signed_before_a_restart_are_refused(box: Box, partner: Partner) -> None:
+    """A restarted hub has forgotten its nonces, so it could not detect a replay."""
     good = partner.signed("1")
     assert partner.send(good) == 200
     box.done("synapse-git", "hub", "stop")
@@ -217,14 +220,12 @@ def test_inv_ck_2_nothing_from_before_a_restart(box: Box, partner: Partner) -> N
     assert partner.send(good) == "EXPIRED"
 
 
-def test_inv_mh_3_a_peer_reaches_only_what_is_meant_for_peers(partner: Partner) -> None:
-    """A signature opens no route of this machine's own clients."""
+def test_inv_mh_3_a_peer_cannot_use_routes_for_local_clients(partner: Partner) -> None:
     assert partner.send(partner.signed("1", target="/v2/watched")) == "NOT_AUTHORISED"
     assert partner.send(partner.signed("2", target="/v2/worktrees")) == "NOT_AUTHORISED"
 
 
-def test_peers_come_by_tls_only(partner: Partner) -> None:
-    """Plain HTTP gets no answer there, on whatever address."""
+def test_the_peer_listener_does_not_answer_plain_http(partner: Partner) -> None:
     plain = http.client.HTTPConnection("127.0.0.1", partner.port, timeout=10)
     with pytest.raises((http.client.HTTPException, OSError)):
         exchange(plain, "POST", "/v2/ping", {})
@@ -233,8 +234,8 @@ def test_peers_come_by_tls_only(partner: Partner) -> None:
 # ---- metrics ----
 
 
-def test_metrics_tell_what_the_hub_holds_and_did(box: Box) -> None:
-    """Each metric with its help and type, then its values."""
+def test_metrics_report_claims_commands_and_refusals(box: Box) -> None:
+    """Each metric also has a HELP line and a TYPE line."""
     root = box.init()
     box.done("synapse-git", "claim", "src", "-t", "one", cwd=root)
     assert box.synapse("claim", "src", "-t", "two", agent="ben", cwd=root).code == 1
@@ -252,8 +253,8 @@ def test_metrics_tell_what_the_hub_holds_and_did(box: Box) -> None:
         assert f"# TYPE {family} " in text and f"# HELP {family} " in text
 
 
-def test_the_file_reads_back_as_written(tmp_path: Path) -> None:
-    """And a file with comments that is overwritten is kept beside it."""
+def test_hub_toml_reads_back_as_written(tmp_path: Path) -> None:
+    """If a file with comments is overwritten, a backup is kept beside it."""
     file = HubFile(
         "a", FREE, ListenAddress("::1", 7), {"b": Peer("k", "https://h:1", "c")},
         {"acme/api": hub_config.Namespace("a", ("git@x:y",), "worktree", ("b",))},
@@ -287,8 +288,7 @@ def test_the_file_reads_back_as_written(tmp_path: Path) -> None:
         ("id = ", "Invalid value"),
     ],
 )
-def test_what_is_wrong_in_the_file_is_named(tmp_path: Path, text: str, said: str) -> None:
-    """One message for each mistake, with the way out."""
+def test_each_mistake_in_hub_toml_is_reported_with_advice(tmp_path: Path, text: str, said: str) -> None:
     (tmp_path / "hub.toml").write_text(text)
     with pytest.raises(hub_config.HubFileBroken) as wrong:
         hub_config.read(str(tmp_path))

@@ -1,4 +1,4 @@
-"""Sessions over a real socket: who has a name, what is said and heard, and who is cut."""
+"""WebSocket sessions over a real socket: name ownership, message delivery and disconnection."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ pytestmark = pytest.mark.hub
 _PATIENCE_S = 10.0
 
 
-class Voice:
+class SessionClient:
     """A client's end of a session."""
 
     def __init__(self, hub: Served) -> None:
@@ -57,7 +57,7 @@ class Voice:
         self._connection.send(raw)
 
     def hear(self, kind: str) -> dict[str, Any]:
-        """The next frame, which is one of ``kind``."""
+        """Return the next frame, and assert that its type is ``kind``."""
         frame: dict[str, Any] = json.loads(self._connection.recv(timeout=_PATIENCE_S))
         assert frame["type"] == kind, frame
         return frame
@@ -67,7 +67,7 @@ class Voice:
         return self.hear("welcome")
 
     def code(self) -> int:
-        """How the hub closes, whatever it says before; 0 for a connection that is just gone."""
+        """Skip frames until the hub closes, and return the close code, or 0 if there was no close frame."""
         with pytest.raises(ConnectionClosed) as closed:
             while True:
                 self._connection.recv(timeout=_PATIENCE_S)
@@ -76,7 +76,7 @@ class Voice:
 
 @pytest.fixture(scope="module")
 def hub(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Served]:
-    """One for all tests here that do not kill it: each uses names of its own."""
+    """A hub shared by all tests here that do not kill it. Each test uses its own agent names."""
     with Served(tmp_path_factory.mktemp("sessions")) as served:
         yield served
 
@@ -89,15 +89,15 @@ def post(hub: Served, target: str, body: dict[str, Any], secret: str = "") -> di
 
 
 def claimed(hub: Served, agent: str, secret: str = "") -> str:
-    """What comes of a claim under that name: its owner, or the reason against it."""
+    """Make a claim as ``agent``, and return the claim's owner or the reason for the refusal."""
     body = {"task_id": agent, "agent": agent, "worktree": f"wt:{agent}", "paths": ["src"]}
     answer = post(hub, "/v2/claim", body, secret)
     return str(answer.get("owner") or answer["reason"])
 
 
-def test_a_bound_name_is_for_who_has_the_secret(hub: Served) -> None:
-    """Claims and messages from elsewhere are NAME_OWNED, and free again once the session gave the name up."""
-    with Voice(hub) as ana:
+def test_using_a_registered_name_requires_its_secret(hub: Served) -> None:
+    """Without the secret, claims and messages get NAME_OWNED until the session releases the name."""
+    with SessionClient(hub) as ana:
         secret = ana.register("ana1")["secret"]
         assert len(secret) >= MIN_SECRET_CHARACTERS
         assert claimed(hub, "ana1") == claimed(hub, "ana1", "x" * 40) == "NAME_OWNED"
@@ -108,38 +108,38 @@ def test_a_bound_name_is_for_who_has_the_secret(hub: Served) -> None:
     assert claimed(hub, "ana1") == "ana1"
 
 
-def test_another_session_is_turned_away_and_the_same_one_comes_back(hub: Served) -> None:
-    """4016 without the secret, while it is connected and after; with it the name is there again."""
-    with Voice(hub) as ana:
+def test_only_a_session_with_the_secret_can_register_an_owned_name(hub: Served) -> None:
+    """Any other session is closed with code 4016, whether or not the name's owner is connected."""
+    with SessionClient(hub) as ana:
         secret = ana.register("ana2")["secret"]
-        with Voice(hub) as eve:
+        with SessionClient(hub) as eve:
             eve.say("register", agent="ana2")
             assert eve.hear("refused")["reason"] == "NAME_OWNED" and eve.code() == NAME_OWNED_CLOSE_CODE
-        with Voice(hub) as other:
+        with SessionClient(hub) as other:
             assert other.register("ana2", secret=secret)["secret"] == secret
-    with Voice(hub) as eve:
+    with SessionClient(hub) as eve:
         eve.say("register", agent="ana2", secret="e" * 40)
         assert eve.code() == NAME_OWNED_CLOSE_CODE
-    with Voice(hub) as ana:
+    with SessionClient(hub) as ana:
         ana.register("ana2", secret=secret)
 
 
-def test_a_name_survives_the_hub(tmp_path: Path) -> None:
-    """kill -9 binds no name to anybody else, and the hub knows only a digest of the secret."""
+def test_name_ownership_survives_killing_the_hub(tmp_path: Path) -> None:
+    """The hub does not store the secret itself, only a digest."""
     with Served(tmp_path) as hub:
-        with Voice(hub) as ana:
+        with SessionClient(hub) as ana:
             secret = ana.register("ana")["secret"]
         hub.kill()
         hub.start()
         assert claimed(hub, "ana") == "NAME_OWNED"
-        with Voice(hub) as ana:
+        with SessionClient(hub) as ana:
             ana.register("ana", secret=secret)
         for kept in hub.state.iterdir():
             assert kept.is_dir() or secret.encode() not in kept.read_bytes(), kept
 
 
-def signed(voice: Voice, agent: str, key: Ed25519PrivateKey, by: Ed25519PrivateKey | None = None) -> None:
-    """Register with ``key`` and answer the challenge, with the signature of ``by`` where that is another."""
+def signed(voice: SessionClient, agent: str, key: Ed25519PrivateKey, by: Ed25519PrivateKey | None = None) -> None:
+    """Register with ``key``, and sign the challenge with ``by``, which defaults to ``key``."""
     voice.say("register", agent=agent, key=base64.b64encode(key.public_key().public_bytes_raw()).decode())
     challenge = voice.hear("challenge")
     lines = ("synapse-git session", challenge["hub_id"], agent, challenge["nonce"])
@@ -148,41 +148,41 @@ def signed(voice: Voice, agent: str, key: Ed25519PrivateKey, by: Ed25519PrivateK
 
 
 def test_a_key_is_pinned_at_first_use(hub: Served) -> None:
-    """4013 for another key, for none, and for a signature by another; a name that was taken back takes a new key."""
+    """Another key, no key and a wrong signature get code 4013. A reclaimed name accepts a new key."""
     key, other = Ed25519PrivateKey.generate(), Ed25519PrivateKey.generate()
-    with Voice(hub) as eve:
+    with SessionClient(hub) as eve:
         signed(eve, "ana3", key, by=other)
         assert eve.hear("refused")["reason"] == "NOT_AUTHORISED" and eve.code() == IDENTITY_CLOSE_CODE
-    with Voice(hub) as ana:
+    with SessionClient(hub) as ana:
         signed(ana, "ana3", key)
         ana.hear("welcome")
         ana.say("release")
         assert ana.code() == 1000
-    with Voice(hub) as eve:
+    with SessionClient(hub) as eve:
         signed(eve, "ana3", other)
         assert eve.code() == IDENTITY_CLOSE_CODE
-    with Voice(hub) as eve:
+    with SessionClient(hub) as eve:
         eve.say("register", agent="ana3")
         assert eve.code() == IDENTITY_CLOSE_CODE
     assert post(hub, "/v2/names/reclaim", {"agent": "ana3"})["http"] == 200
-    with Voice(hub) as ana:
+    with SessionClient(hub) as ana:
         signed(ana, "ana3", other)
         ana.hear("welcome")
 
 
-def test_a_name_that_is_taken_back_ends_its_session(hub: Served) -> None:
-    """Its own user can, and the next one may have it."""
-    with Voice(hub) as ana:
+def test_reclaiming_a_name_ends_its_session(hub: Served) -> None:
+    """The same user can reclaim the name, and the next session can then register it."""
+    with SessionClient(hub) as ana:
         ana.register("ana4")
         assert post(hub, "/v2/names/reclaim", {"agent": "ana4"})["was_connected"] is True
         assert ana.code() == NAME_OWNED_CLOSE_CODE
-    with Voice(hub) as ben:
+    with SessionClient(hub) as ben:
         ben.register("ana4")
 
 
-def test_inv_dg_1_chat_is_heard_and_echoes_its_id(hub: Served) -> None:
-    """By the one it is for, stamped by the hub; a repetition arrives again under the same id."""
-    with Voice(hub) as ana, Voice(hub) as ben:
+def test_inv_dg_1_chat_is_delivered_with_its_client_id(hub: Served) -> None:
+    """The hub adds its own timestamp. A repeated message arrives again with the same id."""
+    with SessionClient(hub) as ana, SessionClient(hub) as ben:
         ana.register("ana5")
         ben.register("ben5")
         for _ in range(2):
@@ -193,12 +193,12 @@ def test_inv_dg_1_chat_is_heard_and_echoes_its_id(hub: Served) -> None:
             assert abs(heard["timestamp"] - time.time()) < 3600 and heard["client_timestamp"] == 4e9
 
 
-def test_inv_dg_3_what_was_missed_is_told_on_return_until_acknowledged(hub: Served) -> None:
-    """In the hub's order, from the watermark on, which never falls."""
+def test_inv_dg_3_missed_messages_are_redelivered_until_acknowledged(hub: Served) -> None:
+    """They arrive in the hub's order, starting after the watermark, which never decreases."""
     for number in range(3):
         told = post(hub, "/v2/messages", {"agent": "ana6", "to": "ben6", "body": f"m{number}"})
         assert told["delivered"] is False
-    with Voice(hub) as ben:
+    with SessionClient(hub) as ben:
         secret = ben.register("ben6")["secret"]
         seqs = [ben.hear("message")["seq"] for _ in range(3)]
         assert seqs == sorted(seqs)
@@ -206,18 +206,18 @@ def test_inv_dg_3_what_was_missed_is_told_on_return_until_acknowledged(hub: Serv
         assert ben.hear("acked")["pending"] == 1
         ben.say("ack", seq=seqs[0])
         assert ben.hear("acked")["watermark"] == seqs[1]
-    with Voice(hub) as ben:
+    with SessionClient(hub) as ben:
         ben.register("ben6", secret=secret)
         assert ben.hear("message")["body"] == "m2"
-    with Voice(hub) as ben:
+    with SessionClient(hub) as ben:
         ben.register("ben6", secret=secret, since_seq=seqs[2])
         ben.say("presence")
         assert "ben6" in {one["agent"] for one in ben.hear("presence")["agents"]}
 
 
-def test_what_is_no_frame_is_refused_and_the_session_goes_on(hub: Served) -> None:
-    """Binary, malformed, unknown, with fields nobody knows, and a second registration."""
-    with Voice(hub) as ana:
+def test_invalid_frames_are_refused_without_closing_the_session(hub: Served) -> None:
+    """The cases are binary or malformed frames, unknown types or fields, and a second registration."""
+    with SessionClient(hub) as ana:
         ana.register("ana7")
         for raw in (b"\0", "{", "[]", '{"type": "dance"}', '{"type": "ack", "seq": 1, "x": 2}', "[" * 5000):
             ana.send(raw)
@@ -228,9 +228,9 @@ def test_what_is_no_frame_is_refused_and_the_session_goes_on(hub: Served) -> Non
         ana.hear("presence")
 
 
-def test_a_session_that_never_says_whose_it_is_is_cut(hub: Served) -> None:
-    """After two seconds; so is one that begins with something else."""
-    with Voice(hub) as silent, Voice(hub) as rude:
+def test_a_session_that_does_not_register_first_is_closed(hub: Served) -> None:
+    """A silent session is closed after two seconds. One that begins with another frame is closed too."""
+    with SessionClient(hub) as silent, SessionClient(hub) as rude:
         rude.say("presence")
         assert rude.code() == IDENTITY_CLOSE_CODE
         stopwatch = Stopwatch(hub.pid)
@@ -240,7 +240,7 @@ def test_a_session_that_never_says_whose_it_is_is_cut(hub: Served) -> None:
 def test_a_flood_is_throttled_and_then_cut_off_while_others_get_answers(hub: Served) -> None:
     frame = Frame(Opcode.TEXT, b'{"type": "presence"}').serialize(mask=True)
     per_second = int(FRAMES_PER_SECOND)
-    with Voice(hub) as eve, Voice(hub) as ana:
+    with SessionClient(hub) as eve, SessionClient(hub) as ana:
         eve.register("eve8")
         ana.register("ana8")
 
@@ -257,7 +257,7 @@ def test_a_flood_is_throttled_and_then_cut_off_while_others_get_answers(hub: Ser
             answers = [eve.hear("presence") for _ in range(per_second)]
             return answered_at < answers[-1]["now"]
 
-        # The frames of two seconds pass at once, so those of three take a second.
+        # The hub accepts a burst of two seconds' worth of frames, so three seconds' worth take one second.
         began = time.monotonic()
         for _ in range(3 * per_second):
             eve.say("presence")
@@ -272,14 +272,14 @@ def test_a_flood_is_throttled_and_then_cut_off_while_others_get_answers(hub: Ser
         assert others_are_answered_at()
 
 
-def test_a_hundred_contend_for_one_name(hub: Served) -> None:
-    """At any time one session has it; each gives it up for the next one, until one of them is gone without a word."""
-    # Each turn is two syncs of the disk, one after the other, however long those take.
+def test_only_one_of_a_hundred_sessions_holds_a_name_at_once(hub: Served) -> None:
+    """Each holder releases the name for the next, until one disconnects without releasing it."""
+    # Each handover takes two consecutive disk syncs, which can be slow, so their number is limited.
     held, most, taken, enough, turns = 0, 0, 0, 20, threading.Lock()
 
     def contend(_: int) -> bool:
         nonlocal held, most, taken
-        with Voice(hub) as voice:
+        with SessionClient(hub) as voice:
             voice.say("register", agent="one")
             try:
                 voice.hear("welcome")

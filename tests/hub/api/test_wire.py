@@ -1,4 +1,4 @@
-"""The wire as a raw client meets it: shapes, refusals, and what the hub does with clients that misbehave."""
+"""The hub's HTTP API as a raw client sees it: response formats, refusals, and misbehaving clients."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ PATHS = ("Content-Type", "application/x-synapse-paths")
 
 
 class Wire:
-    """Speaks to the box's hub."""
+    """An HTTP client for the box's hub."""
 
     def __init__(self, box: Box) -> None:
         self.box = box
@@ -56,8 +56,8 @@ def wire(box: Box) -> Iterator[Wire]:
     yield Wire(box)
 
 
-def test_a_claim_has_the_members_of_the_contract(wire: Wire) -> None:
-    """Top-level members, ``seq`` and ``now`` among them, and the protocol version in a header."""
+def test_a_claim_response_has_the_documented_fields(wire: Wire) -> None:
+    """``seq`` and ``now`` are among the top-level fields, and a header has the protocol version."""
     answer = wire.ask("POST", "/v2/claim", {"task_id": "t", "agent": "ana", "paths": ["a"], "note": "why"})
     assert answer.status == 200 and answer.headers["synapse-protocol"] == str(WIRE_PROTOCOL_VERSION)
     claim = json.loads(answer.body)
@@ -69,7 +69,7 @@ def test_a_claim_has_the_members_of_the_contract(wire: Wire) -> None:
 
 
 def test_a_refusal_is_a_problem_document(wire: Wire) -> None:
-    """RFC 9457 with reason, conflicts, seq and now."""
+    """The document follows RFC 9457, and adds ``reason``, ``conflicts``, ``seq`` and ``now``."""
     wire.claim("t1", "ana", note="refactoring")
     answer = wire.ask("POST", "/v2/claim", {"task_id": "t2", "agent": "ben", "paths": ["src/a"], "worktree": "wt:x"})
     problem = json.loads(answer.body)
@@ -85,8 +85,8 @@ def test_a_refusal_is_a_problem_document(wire: Wire) -> None:
 
 
 @pytest.mark.parametrize("text", ["NaN", "Infinity", "-Infinity", "1e999", '"90"', "true", "null", "[1]"])
-def test_inv_ll_3_a_ttl_that_is_no_finite_number_means_the_default(wire: Wire, text: str) -> None:
-    """Also where the JSON grammar does not know it."""
+def test_inv_ll_3_a_ttl_that_is_not_a_finite_number_means_the_default(wire: Wire, text: str) -> None:
+    """This includes values that are not valid JSON, such as NaN."""
     claim = wire.post("claim", raw=f'{{"task_id":"t","agent":"a","paths":[],"ttl_s":{text}}}'.encode())
     assert claim["lease_expires_at"] - claim["granted_at"] == pytest.approx(3600)
 
@@ -117,14 +117,14 @@ def test_inv_ll_3_a_ttl_that_is_no_finite_number_means_the_default(wire: Wire, t
         (b"\xff\xfe", 400, "INVALID_REQUEST"),
     ],
 )
-def test_what_is_not_understood_is_refused_with_its_reason(wire: Wire, raw: bytes, status: int, reason: str) -> None:
-    """Nothing malformed reaches a decision, and nothing is a 500."""
+def test_malformed_claims_are_refused_with_a_reason(wire: Wire, raw: bytes, status: int, reason: str) -> None:
+    """No malformed request reaches a decision or causes a 500."""
     answer = wire.ask("POST", "/v2/claim", raw=raw)
     assert (answer.status, json.loads(answer.body)["reason"]) == (status, reason)
 
 
-def test_over_512_declared_paths_is_refused_with_the_way_out(wire: Wire) -> None:
-    """The limit is named, and the directory above is offered."""
+def test_over_512_declared_paths_are_refused_with_advice(wire: Wire) -> None:
+    """The refusal names the limit, and suggests claiming a directory."""
     refused = wire.claim(paths=[f"f{number}" for number in range(MAX_DECLARED_PATHS + 1)])
     assert refused["reason"] == "INVALID_SCOPE" and str(MAX_DECLARED_PATHS) in refused["detail"]
     assert "director" in refused["detail"]
@@ -132,7 +132,7 @@ def test_over_512_declared_paths_is_refused_with_the_way_out(wire: Wire) -> None
 
 
 def test_a_path_that_is_not_utf_8_travels_as_base64(wire: Wire) -> None:
-    """In and out, and through the streamed form."""
+    """This holds for requests and responses. The guard's streamed form takes the raw bytes."""
     claim = wire.claim(paths=[{"b64": "Y2Fm6Q=="}])
     assert claim["paths"] == [{"b64": "Y2Fm6Q=="}]
     verdict = guard(wire, b"caf\xe9\0", "ben")
@@ -140,7 +140,7 @@ def test_a_path_that_is_not_utf_8_travels_as_base64(wire: Wire) -> None:
 
 
 def guard(wire: Wire, raw: bytes, agent: str, worktree: str = "wt:x", *headers: tuple[str, str]) -> dict[str, Any]:
-    """The streamed form of the guard."""
+    """Ask the guard about a commit of the NUL-terminated paths in ``raw``, and return its verdict."""
     who = (("Synapse-Agent", agent), ("Synapse-Worktree", worktree), ("Synapse-Action", "commit"))
     answer = wire.ask("POST", "/v2/guard", None, PATHS, *who, *headers, raw=raw)
     found: dict[str, Any] = json.loads(answer.body)
@@ -149,7 +149,7 @@ def guard(wire: Wire, raw: bytes, agent: str, worktree: str = "wt:x", *headers: 
 
 
 def test_the_guard_names_holder_paths_and_count(wire: Wire) -> None:
-    """SCOPE_CONFLICT with up to ten paths and how many there are."""
+    """A SCOPE_CONFLICT lists up to ten paths, and gives their total number."""
     wire.claim("t1", "ana", ["src"])
     verdict = guard(wire, b"".join(b"src/%d\0" % number for number in range(300)) + b"docs/x\0", "ben")
     (conflict,) = verdict["conflicts"]
@@ -158,45 +158,45 @@ def test_the_guard_names_holder_paths_and_count(wire: Wire) -> None:
     assert guard(wire, b"src/1\0", "ana")["verdict"] == "allow"
 
 
-def test_a_query_extends_nothing_and_an_allowed_change_extends(wire: Wire) -> None:
-    """Only what touches a claim keeps it alive; a fresh lease writes no event."""
+def test_a_fresh_lease_is_not_extended(wire: Wire) -> None:
+    """Neither an allowed change nor a heartbeat writes an event or moves the expiry of a fresh lease."""
     first = wire.claim("t1", "ana", ["src"])
     seq = wire.post("heartbeat", {"agent": "nobody"})["seq"]
     assert guard(wire, b"src/1\0", "ana")["seq"] == seq
     assert wire.post("heartbeat", {"agent": "ana"})["claims"][0]["lease_expires_at"] == first["lease_expires_at"]
 
 
-def test_a_query_to_the_guard_leaves_no_trace(wire: Wire) -> None:
-    """The same verdict, no evidence, no extension."""
+def test_a_query_to_the_guard_writes_no_event(wire: Wire) -> None:
+    """A query gets the same verdict as a real change, but nothing is recorded."""
     seq = wire.claim("t1", "ana", ["src"])["seq"]
     asked = guard(wire, b"src/1\0", "ben", "wt:x", ("Synapse-Query", "1"))
     assert asked["verdict"] == "refuse" and wire.post("heartbeat", {"agent": "nobody"})["seq"] == seq
 
 
 def test_policy_unclaimed_warns_or_refuses(wire: Wire) -> None:
-    """Paths that no claim of the agent covers, where the policy cares."""
+    """The ``unclaimed`` policy applies to paths that none of the agent's claims covers."""
     assert guard(wire, b"free\0", "ana", "wt:x", ("Synapse-Unclaimed", "refuse"))["reason"] == "UNCLAIMED"
     assert guard(wire, b"free\0", "ana", "wt:x", ("Synapse-Unclaimed", "warn"))["verdict"] == "warn"
     body = {"agent": "ana", "worktree": "wt:x", "paths": ["free"], "action": "edit", "policy": {"unclaimed": "refuse"}}
     assert wire.post("guard", body)["reason"] == "UNCLAIMED"
 
 
-def test_the_shared_tree_binds_every_worktree_of_its_namespace(wire: Wire) -> None:
-    """A claim on the shared tree refuses a commit in any worktree of that namespace, and in no other."""
+def test_a_shared_tree_claim_applies_to_every_worktree_of_its_namespace(wire: Wire) -> None:
+    """The claim does not affect another namespace."""
     wire.claim("t1", "ana", ["Src"], worktree="", namespace="acme")
     assert guard(wire, b"src/a\0", "ben", "wt:1", ("Synapse-Namespace", "acme"))["verdict"] == "refuse"
     assert guard(wire, b"src/a\0", "ben", "wt:1", ("Synapse-Namespace", "other"))["verdict"] == "allow"
 
 
 def test_thirty_thousand_paths_are_judged_in_one_request(wire: Wire) -> None:
-    """No limit on the number of streamed paths."""
+    """The number of streamed paths is not limited."""
     wire.claim("t1", "ana", ["gen/zzz"])
     body = b"".join(b"gen/%s%06d\0" % (b"n" * 90, number) for number in range(30_000)) + b"gen/zzz\0"
     assert guard(wire, body, "ben")["conflicts"][0]["changed"] == ["gen/zzz"]
 
 
-def test_inv_cr_1_a_key_makes_a_retry_harmless(wire: Wire) -> None:
-    """The first answer again, marked, with the present seq and now."""
+def test_inv_cr_1_an_idempotency_key_makes_a_retry_harmless(wire: Wire) -> None:
+    """The retry gets the first answer, marked as replayed, with the current ``seq``."""
     body = {"task_id": "t", "agent": "ana", "paths": ["a"]}
     first = wire.post("claim", body, ("Idempotency-Key", "one"))
     wire.claim("other", "ben", ["b"])
@@ -207,7 +207,7 @@ def test_inv_cr_1_a_key_makes_a_retry_harmless(wire: Wire) -> None:
 
 
 def test_listings_page_and_filter(wire: Wire) -> None:
-    """``next`` leads through all of them, each once."""
+    """Following ``next`` returns each claim exactly once."""
     for number in range(7):
         wire.claim(f"t{number}", f"agent{number % 2}", [f"d{number}"], worktree=f"wt:{number % 3}")
     seen: list[str] = []
@@ -224,7 +224,7 @@ def test_listings_page_and_filter(wire: Wire) -> None:
 
 
 def test_worktrees_are_registered_and_listed(wire: Wire) -> None:
-    """With who is in them."""
+    """The listing names the agents in each worktree."""
     wire.claim("t", "ana", ["a"], worktree="wt:x")
     wire.post("worktrees", {"worktree": "wt:x", "root": "/r", "branch": "main", "layers": ["hooks"]})
     (listed,) = json.loads(wire.ask("GET", "/v2/worktrees").body)["worktrees"]
@@ -232,7 +232,7 @@ def test_worktrees_are_registered_and_listed(wire: Wire) -> None:
 
 
 def test_events_stream_the_journal(wire: Wire) -> None:
-    """Server-Sent Events with ids of incarnation and seq; without ``follow`` they end at the present."""
+    """Each server-sent event has the id ``incarnation:seq``. With ``follow=false``, the stream ends."""
     for number in range(3):
         wire.claim(f"t{number}", paths=[f"d{number}"])
     with HubConnection(wire.path, time.monotonic() + 5) as line:
@@ -241,8 +241,7 @@ def test_events_stream_the_journal(wire: Wire) -> None:
     assert json.loads(text.split("data: ")[1].split("\n")[0])["claim"]["task_id"] == "t1"
 
 
-def test_events_follow_what_comes(wire: Wire) -> None:
-    """A subscriber hears of a grant without asking again."""
+def test_a_subscriber_receives_new_events_as_they_happen(wire: Wire) -> None:
     with HubConnection(wire.path, time.monotonic() + 5) as line:
         stream = line.stream("/v2/events?after=0")
         wire.claim("t1")
@@ -258,8 +257,7 @@ def test_unknown_routes_and_methods_are_problem_documents(wire: Wire) -> None:
     assert answer.status == 405 and json.loads(answer.body)["reason"] == "INVALID_REQUEST"
 
 
-def test_an_override_needs_a_reason_and_is_on_record(wire: Wire) -> None:
-    """With the holders it went against."""
+def test_an_override_needs_a_reason_and_lists_the_overridden_holders(wire: Wire) -> None:
     wire.claim("t1", "ana", ["src"])
     body = {"agent": "ben", "worktree": "wt:x", "paths": ["src/a"], "reason_text": "outage"}
     assert wire.post("overrides", body)["conflicts"][0]["owner"] == "ana"
@@ -267,15 +265,15 @@ def test_an_override_needs_a_reason_and_is_on_record(wire: Wire) -> None:
 
 
 def raw(wire: Wire) -> socket.socket:
-    """A bare connection."""
+    """Open a plain socket to the hub."""
     line = socket.socket(socket.AF_UNIX)
     line.settimeout(8)
     line.connect(wire.path)
     return line
 
 
-def test_a_silent_and_a_dripping_client_are_cut_and_harm_nobody(wire: Wire) -> None:
-    """Headers have two seconds, bodies and what is new of a stream of paths too; others are served meanwhile."""
+def test_stalled_clients_are_disconnected_while_others_are_served(wire: Wire) -> None:
+    """A client has two seconds for its headers, for its body, and for each further part of a path stream."""
     silent, dripping, stuck, stream = raw(wire), raw(wire), raw(wire), raw(wire)
     dripping.sendall(b"POST /v2/claim HTTP/1.1\r\n")
     stuck.sendall(b"POST /v2/claim HTTP/1.1\r\nHost: h\r\nContent-Type: application/json\r\nContent-Length: 9\r\n\r\n{")
@@ -288,8 +286,8 @@ def test_a_silent_and_a_dripping_client_are_cut_and_harm_nobody(wire: Wire) -> N
     assert stopwatch.elapsed_s() < 6
 
 
-def test_a_stream_of_paths_that_moves_on_may_take_its_time(wire: Wire) -> None:
-    """Longer than two seconds in all, with enough in each of them."""
+def test_a_slow_path_stream_is_accepted_while_it_makes_progress(wire: Wire) -> None:
+    """The stream takes more than two seconds in total, but sends enough data in each second."""
     line, part = raw(wire), b"a\0" * 5000
     paths = b"Content-Type: application/x-synapse-paths\r\nSynapse-Agent: ana\r\nSynapse-Worktree: wt:1\r\n"
     line.sendall(b"POST /v2/guard HTTP/1.1\r\nHost: h\r\n" + paths + b"Content-Length: 80000\r\n\r\n")
@@ -300,7 +298,7 @@ def test_a_stream_of_paths_that_moves_on_may_take_its_time(wire: Wire) -> None:
 
 
 def drained(line: socket.socket) -> bytes:
-    """What the hub still says before it hangs up."""
+    """Return the next bytes from the hub, or b"" if it has hung up, and close the socket."""
     try:
         return line.recv(1000)
     except ConnectionError:
@@ -309,8 +307,11 @@ def drained(line: socket.socket) -> bytes:
         line.close()
 
 
-def test_an_answer_leaves_whole_and_a_head_without_body_leaves_alone(wire: Wire) -> None:
-    """One write wakes the asker once; a stream that has nothing to say yet, and HEAD, are answered all the same."""
+def test_a_response_is_one_write_and_bodyless_headers_are_not_delayed(wire: Wire) -> None:
+    """A single write wakes the client only once.
+
+    The headers of a HEAD response, or of a stream that has no events yet, must not wait for a body.
+    """
     seq = wire.claim("t1")["seq"]
     with raw(wire) as line:
         line.sendall(b"POST /v2/ping HTTP/1.1\r\nHost: h\r\nContent-Length: 0\r\n\r\n")
@@ -322,8 +323,8 @@ def test_an_answer_leaves_whole_and_a_head_without_body_leaves_alone(wire: Wire)
         assert line.recv(65536).startswith(b"HTTP/1.1 200")
 
 
-def test_huge_headers_are_cut(wire: Wire) -> None:
-    """They take no memory worth speaking of."""
+def test_huge_headers_close_the_connection(wire: Wire) -> None:
+    """The hub must not buffer them without limit."""
     line = raw(wire)
     with pytest.raises(ConnectionError):
         line.sendall(b"GET /v2/health HTTP/1.1\r\nX: " + b"x" * (MAX_HEADER_BYTES * 100))
@@ -332,8 +333,7 @@ def test_huge_headers_are_cut(wire: Wire) -> None:
     line.close()
 
 
-def test_four_hundred_idle_connections_harm_nobody(wire: Wire) -> None:
-    """A flood of open connections leaves claims as they were."""
+def test_four_hundred_idle_connections_do_not_block_a_claim(wire: Wire) -> None:
     lines = [raw(wire) for _ in range(400)]
     assert wire.claim("t1")["status"] == "claimed"
     for line in lines:
@@ -341,7 +341,7 @@ def test_four_hundred_idle_connections_harm_nobody(wire: Wire) -> None:
 
 
 def test_spooled_overrides_are_recorded_at_start_and_bad_ones_kept(box: Box) -> None:
-    """What a hook wrote down while no hub could be asked is put on record, once."""
+    """A hook spools an override to a file if the hub is unreachable. The next hub records it once."""
     spool = box.state / "overrides"
     spool.mkdir(parents=True)
     box.state.chmod(0o700)
@@ -356,7 +356,7 @@ def test_spooled_overrides_are_recorded_at_start_and_bad_ones_kept(box: Box) -> 
 
 
 def test_the_log_is_quiet_about_ordinary_traffic(wire: Wire) -> None:
-    """No line for each request."""
+    """The hub does not log a line for each request."""
     wire.claim("t1")
     log: Path = wire.box.state / "hub.log"
     assert len(log.read_text().splitlines()) <= 3

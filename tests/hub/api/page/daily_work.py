@@ -1,4 +1,4 @@
-"""Commits and further sessions, for a page to show."""
+"""Helpers that create commits and additional agent sessions for the web page to show."""
 
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import OwnProcess

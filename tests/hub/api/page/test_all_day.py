@@ -1,4 +1,4 @@
-"""A page stays useful through a day of sessions, commits and further tabs."""
+"""The web page stays up to date as sessions start and end, commits are made and more tabs are opened."""
 
 from contextlib import ExitStack
 
@@ -59,7 +59,7 @@ def test_hidden_tabs_leave_connections_free_and_catch_up(box, agent, chromium):
         tabs[0].wait_for("Second wish")
 
 
-def test_only_a_turn_with_nothing_left_to_commit_is_committed(box, agent):
+def test_a_turn_is_marked_committed_only_if_nothing_is_left(box, agent):
     with turn(agent, "Partly committed"):
         agent.edit("list.txt", "item g", "grapes")
         agent.write("new.txt", "new\n")
@@ -78,7 +78,7 @@ def test_only_a_turn_with_nothing_left_to_commit_is_committed(box, agent):
     assert [row["prompt"] for row in listed if row["committed"]] == ["Only a removal", "First wish"]
 
 
-def test_a_discarded_turn_is_not_committed(box, agent):
+def test_a_discarded_turn_is_not_marked_committed(box, agent):
     with turn(agent, "Take back the first wish"):
         agent.run("git show HEAD:list.txt >list.txt")
     with turn(agent, "First try"):
@@ -92,7 +92,8 @@ def test_a_discarded_turn_is_not_committed(box, agent):
     assert [row["prompt"] for row in listed if row["committed"]] == ["Second try"]
 
 
-def test_the_uncommitted_changes_offer_no_redo_older_than_a_turns(box, agent):
+def test_the_uncommitted_view_hides_a_redo_after_a_later_undo(box, agent):
+    """The older redo is still offered in the view of its own turn."""
     visit = Visit(box, link(box))
     of_hunk = visit.undo(visit.of_file("list.txt", 0, part="uncommitted"))["redo"]
     assert [undo["id"] for undo in visit.shown("uncommitted")[1]["undos"]] == [of_hunk]

@@ -1,4 +1,4 @@
-"""The page and the live view offer the smaller undos that a terminal offers, and Enter takes none."""
+"""The web page and the live view offer the same partial undos as the terminal. Enter chooses none."""
 
 import pytest
 
@@ -42,7 +42,7 @@ def new_files(box):
     return box.done("git", "ls-files", "--others", "*.txt").split()
 
 
-def test_the_page_asks_about_files_that_you_may_have_saved(box, generated, chromium):
+def test_the_page_asks_about_files_that_the_user_may_have_saved(box, generated, chromium):
     with chromium.opened(link(box)) as page:
         page.click("Undo turn")
         assert "made.txt changed while a command of claude-1 ran" in dialog(page)
@@ -59,7 +59,7 @@ def test_the_page_asks_about_files_that_you_may_have_saved(box, generated, chrom
         assert new_files(box) == []
 
 
-def test_the_page_offers_only_this_turn_with_its_patch(box, neighbours, chromium):
+def test_the_page_offers_to_undo_one_turn_and_shows_its_patch(box, neighbours, chromium):
     with chromium.opened(link(box)) as page:
         page.click("A night theme", "#parts")
         page.click("Undo turn")
@@ -71,7 +71,8 @@ def test_the_page_offers_only_this_turn_with_its_patch(box, neighbours, chromium
     assert neighbours.read_text() == BASE + SORT
 
 
-def test_only_this_turn_is_not_forced_once_a_later_turn_has_edited_it(box, agent, neighbours):
+def test_undoing_only_one_turn_is_withdrawn_after_a_later_edit(box, agent, neighbours):
+    """A later turn edits the turn's lines. The earlier approval is then stale, and the choice is gone."""
     visit = Visit(box, link(box))
     (alone,) = visit.post("undo", visit.shown()[0]).json()["others"]
     with turn(agent, "Softer"):
@@ -95,7 +96,7 @@ def test_the_rest_of_a_turn_is_undone_in_its_other_worktree(box, agent):
     assert not (side / "there.txt").exists()
 
 
-def test_the_page_names_an_uncovered_file_and_what_to_stage_again(box, agent):
+def test_the_page_reports_unignored_files_and_how_to_stage_again(box, agent):
     with turn(agent, "Add a key"):
         agent.write("conf/.gitignore", "key\n")
         agent.run("touch conf/key && git add conf")
@@ -108,7 +109,7 @@ def test_the_page_names_an_uncovered_file_and_what_to_stage_again(box, agent):
     assert box.done("git", "diff", "--cached", "--name-only") == "conf/.gitignore\n"
 
 
-def test_the_live_view_keeps_files_that_you_may_have_saved(box, generated):
+def test_the_live_view_can_keep_files_the_user_may_have_saved(box, generated):
     with live_view(box) as type_until:
         type_until("", "Turn 1")
         for answer, left in (("\n", ["made.txt", "sure.txt"]), ("k\n", ["made.txt"])):
@@ -119,7 +120,7 @@ def test_the_live_view_keeps_files_that_you_may_have_saved(box, generated):
             type_until("\n", "Changes by claude-1")
 
 
-def test_the_live_view_offers_only_this_turn(box, neighbours):
+def test_the_live_view_offers_to_undo_only_one_turn(box, neighbours):
     with live_view(box) as type_until:
         type_until("", "Turn 1")
         type_until("\tjjj", "▶ Turn 1")

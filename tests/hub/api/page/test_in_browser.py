@@ -1,4 +1,4 @@
-"""Click and type in a real browser, and check the files on disk."""
+"""Use the web page in a real browser, and check the effect on the files on disk."""
 
 import pytest
 
@@ -21,7 +21,7 @@ def with_values(**values):
 
 @pytest.fixture
 def agent(box):
-    """Its first turn has changed two lines of ``app.py``, and made a file."""
+    """An agent whose first turn changed two lines of ``app.py`` and created a file."""
     shop.create(box)
     box.write("app.py", BEFORE)
     box.done("sh", "-c", "git add . && git commit -qm values")
@@ -76,7 +76,8 @@ def test_a_hunk_a_file_and_a_turn_are_undone_and_redone(box, agent, chromium):
 def test_a_save_between_showing_and_clicking_stops_the_undo(box, agent, chromium):
     with chromium.opened(link(box)) as page:
         page.wait_for("Undo turn")
-        # The page would learn of the save within a second, so the click's request is held until it is made.
+        # The page would learn of the save within a second. So hold back its requests until the file is saved and the
+        # button is clicked.
         page.run("""{
             const send = fetch, saved = new Promise((resolve) => window.release = resolve);
             window.fetch = (...request) => saved.then(() => send(...request));
@@ -136,7 +137,7 @@ def test_everything_works_by_keyboard_in_a_narrow_pane(box, agent, chromium):
         assert on_disk(box) == (with_values(v50=2), False)
 
 
-def test_later_turns_go_along_only_after_a_yes_to_what_was_shown(box, agent, chromium):
+def test_undoing_later_turns_too_requires_approval_of_the_shown_state(box, agent, chromium):
     with turn(agent, "Build on it"):
         agent.edit("app.py", "v10 = 1", f"v10 = '{MARKUP}'")
     start = on_disk(box)
@@ -165,7 +166,7 @@ def test_later_turns_go_along_only_after_a_yes_to_what_was_shown(box, agent, chr
     assert "Take out the changes of turn 1" in agent.heard_by_next_call()
 
 
-def test_corrections_a_commit_and_a_mere_answer_each_get_their_question(box, agent, chromium):
+def test_undo_asks_first_about_corrected_committed_or_empty_turns(box, agent, chromium):
     def answer_yes(question):
         before = on_disk(box)
         with chromium.opened(link(box)) as page:
@@ -188,7 +189,8 @@ def test_corrections_a_commit_and_a_mere_answer_each_get_their_question(box, age
     answer_yes("changed no file")
 
 
-def test_seen_a_read_only_link_and_a_hub_that_has_gone(box, agent, chromium):
+def test_read_only_links_marking_as_seen_and_a_stopped_hub(box, agent, chromium):
+    """A read-only page has no actions, "Seen" clears the list, and without a hub the page cannot undo."""
     start = on_disk(box)
     with chromium.opened(link(box, "--read-only")) as page:
         page.click("Turn 1", "#parts")

@@ -1,4 +1,4 @@
-"""The page's requests without a browser: who may act, and on exactly what."""
+"""The web page's HTTP requests, without a browser: who may undo, and exactly what is undone."""
 
 from concurrent.futures import ThreadPoolExecutor
 
@@ -68,7 +68,7 @@ def test_a_bad_request_changes_nothing_and_says_why(box, agent):
     assert (box.cwd / "README.md").read_text() == "# Store\n"
 
 
-def test_only_the_persons_link_acts_and_only_in_its_repository(box, agent):
+def test_only_the_users_link_can_act_and_only_in_its_repository(box, agent):
     with turn(agent, "Rename"):
         agent.write("README.md", "# Store\n")
     own = Visit(box, link(box))
@@ -102,7 +102,7 @@ def test_a_grant_is_private_and_taken_once(box):
         assert page_grants.take(box.env, "token") is None
 
 
-def test_a_hunk_is_undone_alone_in_files_of_any_form(box, agent):
+def test_a_single_hunk_is_undone_despite_odd_encodings_and_names(box, agent):
     functions = [b"def %c():\n    return 0\n\n\n" % letter for letter in b"abcde"]
     # The committed content, the agent's, and what is left without its last hunk.
     cases = {
@@ -127,7 +127,7 @@ def test_a_hunk_is_undone_alone_in_files_of_any_form(box, agent):
     assert (box.cwd / "i.txt").exists()
 
 
-def test_a_file_is_undone_whatever_happened_to_it(box, agent):
+def test_renamed_deleted_binary_and_symlink_files_can_be_undone(box, agent):
     with turn(agent, "Tidy"):
         agent.run(r"git mv shop/cart.py shop/basket.py && rm README.md && printf '\0' >logo.bin && ln -s shop link")
     visit = Visit(box, link(box))
@@ -137,7 +137,7 @@ def test_a_file_is_undone_whatever_happened_to_it(box, agent):
     assert box.done("git", "status", "--porcelain") == ""
 
 
-def test_a_turn_that_has_grown_is_stale_and_redo_belongs_to_its_own_turn(box, agent):
+def test_undo_of_a_grown_turn_is_stale_and_redo_is_per_turn(box, agent):
     with turn(agent, "First"):
         agent.edit("shop/cart.py", "shopping cart", "cart")
     agent.event("UserPromptSubmit", prompt="Second")
@@ -158,7 +158,7 @@ def test_a_turn_that_has_grown_is_stale_and_redo_belongs_to_its_own_turn(box, ag
     assert (box.cwd / "shop/cart.py").read_text() == mine
 
 
-def test_a_yes_does_not_cover_what_a_later_turn_has_written_since(box, agent):
+def test_an_approval_is_stale_once_a_later_turn_writes_more(box, agent):
     with turn(agent, "First"):
         agent.write("README.md", "# Store\n")
     agent.event("UserPromptSubmit", prompt="Second")
@@ -171,7 +171,7 @@ def test_a_yes_does_not_cover_what_a_later_turn_has_written_since(box, agent):
     assert (box.cwd / "README.md").read_text() == "# Our store\n"
 
 
-def test_one_half_of_a_move_asks_about_the_other(box, agent):
+def test_undoing_one_half_of_a_move_asks_about_the_other(box, agent):
     block, rest = b"first thing\nsecond thing\nthird thing\n", b"".join(b"line %d\n" % number for number in range(20))
     commit(box, {"list.txt": block + rest})
     with turn(agent, "Sort"):

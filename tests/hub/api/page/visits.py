@@ -1,4 +1,4 @@
-"""Use the page: by its requests, or in a browser."""
+"""Helpers that use the hub's web page, through HTTP requests or in a browser."""
 
 import json
 from urllib.parse import parse_qs, urlsplit
@@ -9,7 +9,7 @@ from tests.cli.status.views import overview
 
 
 class Visit:
-    """An opened link."""
+    """An HTTP client that has opened a link to the page, and sends that link's cookie and secret."""
 
     def __init__(self, box, url):
         self.box = box
@@ -33,13 +33,14 @@ class Visit:
         return self._send("POST", self.base + action, content=json.dumps(body), headers=headers)
 
     def shown(self, part="1", writer="claude-1", root=None):
-        """The body that undoes all of a part, and its diff."""
+        """Return the request body that undoes a whole part, such as turn "1", and the diff of that part."""
         ids = {place["root"]: place["worktree"] for place in overview(self.box)["worktrees"]}
         query = {"worktree": ids[str(root or self.box.cwd)], "writer": writer, "part": part}
         diff = self.get("diff", **query).json()
         return query | {"version": diff["version"]}, diff
 
     def of_file(self, name, hunk=None, part="1"):
+        """Return the request body that undoes the file ``name``, or one of its hunks."""
         body, diff = self.shown(part)
         (file,) = (file for file in diff["files"] if file["name"] == name)
         return body | {"path": file["paths"][0], "version": file["version"], "hunk": hunk}
@@ -51,7 +52,7 @@ class Visit:
 
 
 def result(page, text):
-    """Wait for the result of an action, and close it."""
+    """Wait for the result of an action, assert that it contains ``text``, and close it."""
     page.wait_until("!document.body.matches('.busy') && window.result.textContent")
     assert text in page.texts("#result")[0]
     assert page.run("document.images.length") == 0
@@ -59,4 +60,5 @@ def result(page, text):
 
 
 def dialog(page):
+    """Wait until a dialog is open, and return its text."""
     return page.wait_until("document.querySelector('dialog[open]')?.textContent")
