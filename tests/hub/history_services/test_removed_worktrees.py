@@ -53,7 +53,7 @@ def test_a_deleted_repository_is_forgotten_unless_it_has_a_claim_or_may_be_unmou
     assert "in-deleted" not in box.done("synapse-git", "log")
 
 
-def test_a_turn_that_still_needs_review_stays_on_the_list_when_its_first_worktree_is_forgotten(box, repo):
+def test_an_unreviewed_turn_stays_listed_when_its_first_worktree_is_forgotten(box, repo):
     box.done("git", "worktree", "remove", "--force", used_worktree(box, "done"))
     box.done("git", "worktree", "add", "-q", "--detach", "../start")
     agent = SimulatedAgent.started(box, repo.parent / "start")

@@ -18,7 +18,7 @@ from tests.changes.recorded import Recorded
     [((planning, "plan"), "No file was changed", "new\n"), ((recording, "record"), "Files may have changed", "old\n")],
     ids=["planning", "recording"],
 )
-def test_the_message_agrees_with_the_files(box, monkeypatch, stage, words, content):
+def test_the_out_of_memory_error_says_whether_files_may_have_changed(box, monkeypatch, stage, words, content):
     def undo(recorder):
         with pytest.raises(CheckoutError) as raised, undo_memory.reporting_shortage() as before_writing:
             undoing.undo(recorder, UndoRequest("ann"), lambda _: Cause(), before_writing=before_writing)

@@ -7,7 +7,7 @@ from synapse_hub.service.checkout_memory import CheckoutMemory, WatchState
 NOW = 1_700_000_000.0
 
 
-def test_an_agent_is_present_for_an_hour_after_its_last_sign():
+def test_an_agent_is_present_for_an_hour_after_its_last_activity():
     activity = CheckoutActivity()
     activity.enter("claude-1", NOW)
     activity.wrote("a", "claude-2", NOW + 3000)
@@ -23,7 +23,7 @@ def test_an_edit_is_announced_until_it_is_made():
     assert activity.announcers("a", NOW + 4) == ()
 
 
-def test_an_edit_that_was_under_way_at_a_time_counts_after_its_end_too():
+def test_edited_since_includes_an_edit_that_was_in_progress_at_that_time():
     activity = CheckoutActivity()
     activity.editing("a", "claude-1", NOW)
     activity.wrote("a", "claude-1", NOW + 3)
@@ -38,7 +38,7 @@ def test_memory_is_bounded():
     assert len(activity.active) == 1000
 
 
-def test_a_worktree_that_is_not_watched_any_more_keeps_only_the_reason():
+def test_an_unwatched_worktree_keeps_the_reason_and_drops_its_conflicts():
     memory = CheckoutMemory()
     memory.set_conflicts(["wt:1"], {("", "wt:1"): ["a"]}, NOW)
     memory.set_watch_state("wt:1", WatchState("off", "its directory is gone"))

@@ -12,8 +12,8 @@ from synapse_hub.service.verdicts import Caller, EditTrial
 from tests.hub.services import running
 
 
-def test_the_file_is_the_work_of_the_one_that_got_it(tmp_path: Path) -> None:
-    """Both saw it free. The other one wrote nothing, so the first may commit it."""
+def test_only_the_agent_that_won_the_file_is_recorded_as_its_editor(tmp_path: Path) -> None:
+    """Both agents saw the file as free. The loser wrote nothing, so it must not block the winner's commit."""
 
     async def ask(services: Services) -> list[str]:
         questions = [Query(agent, "", "wt:1", "edit") for agent in ("claude-1", "claude-2")]

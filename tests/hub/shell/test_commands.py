@@ -120,7 +120,7 @@ def test_a_command_has_the_variables_that_the_line_sets_for_it(line, env, top):
         ("cd src && git init -q", "src"),
     ],
 )
-def test_a_new_directory_belongs_to_the_repository_around_it_unless_it_is_a_new_checkout(line, expected, top):
+def test_a_new_directory_belongs_to_the_enclosing_repository_unless_it_is_a_checkout(line, expected, top):
     command = git_command(f"{line} && git reset --hard", top)
     assert command.existing(command.directory) == (expected and str(top / expected))
 
@@ -153,17 +153,17 @@ MAY_WRITE = {
 
 
 @pytest.mark.parametrize("expected", MAY_WRITE)
-def test_it_is_known_what_a_line_may_write_besides_the_files_that_it_names(expected, top):
+def test_may_write_classifies_writes_beyond_the_named_files(expected, top):
     assert [line for line in MAY_WRITE[expected] if may_write(read(line, str(top))) != expected] == []
 
 
-def test_a_description_leaves_out_arguments_and_readers(top):
+def test_a_description_omits_arguments_and_read_only_commands(top):
     assert describe(read("cd src && TOKEN=secret git -C . stash | tail; rm a.py", str(top))) == "git stash, rm"
 
 
 @pytest.mark.parametrize("delimiter", ["'EOF'", "EOF"])
-def test_a_large_here_document_is_ordinary(delimiter, top, monkeypatch):
-    """Its cost is linear. A limit in seconds would fail on a slow or busy machine."""
+def test_a_large_here_document_is_parsed_in_linear_time(delimiter, top, monkeypatch):
+    """Two sizes are compared, because a limit in seconds would fail on a slow or busy machine."""
     monkeypatch.setattr("synapse_hub.shell.language.syntax._MAX_PARSE_CPU_S", 30.0)
     monkeypatch.setattr("synapse_hub.shell.model.limits._MAX_CPU_S", 30.0)
 
@@ -205,7 +205,7 @@ BEYOND_A_LIMIT = {
 
 @pytest.mark.parametrize("limit", BEYOND_A_LIMIT)
 @pytest.mark.slow
-def test_a_line_beyond_a_limit_says_which(limit, top, monkeypatch):
+def test_the_too_complex_error_names_the_exceeded_limit(limit, top, monkeypatch):
     # A slow machine would hit this limit first.
     monkeypatch.setattr("synapse_hub.shell.model.limits._MAX_CPU_S", 30.0)
     with pytest.raises(TooComplex, match=limit):
@@ -221,5 +221,6 @@ def test_a_line_beyond_a_limit_says_which(limit, top, monkeypatch):
         pytest.param(f"echo {'a' * 100} | grep -E '((a*)*)*b' | xargs rm", id="backtracking"),
     ],
 )
-def test_a_word_on_which_simple_matching_would_take_hours_does_not_hide_the_rest(start, top):
+def test_a_pathological_word_does_not_hide_later_commands(start, top):
+    """Naive matching would take hours on each of these words."""
     assert read(f"{start}; rm a", str(top))[-1].changes[0].path == f"{top}/a"

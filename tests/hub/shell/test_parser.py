@@ -1,4 +1,4 @@
-"""What is read off a command line before it runs is what bash writes and removes when it does: no more, and no less."""
+"""The parser predicts exactly which files a command line writes and removes. Real bash is the oracle."""
 
 from __future__ import annotations
 
@@ -21,31 +21,35 @@ FILES = ("a", "b", "with space", "it's", "-dash", "d/x", "d/y.py", "d/e/z.py", "
 
 
 def check(command: str, *, strict: bool = True) -> None:
-    """``strict``: bash must have nothing to complain about, else such a command proves nothing."""
+    """Run ``command`` in a scratch directory, and compare the changed files with the parser's prediction.
+
+    A command that fails or prints an error proves nothing. With ``strict`` it fails the test. Otherwise it is not
+    compared.
+    """
     with tempfile.TemporaryDirectory(prefix="shell-") as made:
         top = Path(os.path.realpath(made))
         for name in FILES:
             (top / name).parent.mkdir(parents=True, exist_ok=True)
             (top / name).write_text("text\n")
             os.utime(top / name, (1, 1))
-        told = {change.path for one in read(command, str(top)) for change in one.changes}
-        named = {os.path.relpath(path, top) for path in told if path.startswith(f"{top}/")}
-        before = _standing(top)
+        predicted = {change.path for one in read(command, str(top)) for change in one.changes}
+        named = {os.path.relpath(path, top) for path in predicted if path.startswith(f"{top}/")}
+        before = _file_stats(top)
         env = {"PATH": os.environ["PATH"], "HOME": "/nonexistent", "LC_ALL": "C.UTF-8"}
         ended = subprocess.run([BASH, "-c", command], cwd=top, env=env, stdin=subprocess.DEVNULL, capture_output=True)
         if ended.returncode or ended.stderr:
             assert not strict, ended.stderr.decode()
             return
-        after = _standing(top)
+        after = _file_stats(top)
     changed = {path for path in before.keys() | after.keys() if before.get(path) != after.get(path)}
     missed = {path for path in changed if not any(path == one or path.startswith(f"{one}/") for one in named)}
     assert not missed, f"{command!r} writes {missed}, and {named} was read"
-    there = before.keys() | after.keys()
-    idle = {path for path in named if path in there and path not in changed}
-    assert not idle, f"{command!r} was read to write {idle}, which it does not"
+    existing = before.keys() | after.keys()
+    unchanged = {path for path in named if path in existing and path not in changed}
+    assert not unchanged, f"{command!r} was read to write {unchanged}, which it does not"
 
 
-def _standing(top: Path) -> dict[str, tuple[int, ...]]:
+def _file_stats(top: Path) -> dict[str, tuple[int, ...]]:
     found: dict[str, tuple[int, ...]] = {}
     for folder, _, names in os.walk(top):
         for name in names:
@@ -137,8 +141,7 @@ COMMANDS = [
 
 @pytest.mark.skipif(not BASH, reason="the shell that is read like")
 @pytest.mark.parametrize("command", COMMANDS)
-def test_what_is_read_is_what_bash_writes(command: str) -> None:
-    """Of commands as agents type them."""
+def test_typical_commands_change_exactly_the_predicted_files(command: str) -> None:
     check(command)
 
 
@@ -148,21 +151,21 @@ def _quoted(name: str) -> st.SearchStrategy[str]:
 
 
 names = st.sampled_from([name for name in FILES if name != "-dash"]).flatmap(_quoted)
-news = st.sampled_from(["new", "d/new", "src/new one"]).flatmap(_quoted)
+new_names = st.sampled_from(["new", "d/new", "src/new one"]).flatmap(_quoted)
 folders = st.sampled_from(["d", "d/e", "src", "./d/../src"])
 simple = st.one_of(
-    st.builds("echo x > {}".format, names | news),
-    st.builds("echo x >>{}".format, names | news),
-    st.builds("echo x | tee {} {} >/dev/null".format, names, news),
-    st.builds("rm -f {} {}".format, names, news),
+    st.builds("echo x > {}".format, names | new_names),
+    st.builds("echo x >>{}".format, names | new_names),
+    st.builds("echo x | tee {} {} >/dev/null".format, names, new_names),
+    st.builds("rm -f {} {}".format, names, new_names),
     st.builds("rm -rf {}".format, folders),
-    st.builds("mv {} {}".format, names, news | folders),
-    st.builds("cp {} {}".format, names, news | folders),
+    st.builds("mv {} {}".format, names, new_names | folders),
+    st.builds("cp {} {}".format, names, new_names | folders),
     st.builds("sed -i s/t/T/ {}".format, names),
     st.builds("cat {}".format, names),
     st.builds("echo {} '> a; rm b'".format, names),
     st.builds('F={}; rm -f "$F"'.format, names),
-    st.builds('for f in {} {}; do echo x >"$f"; done'.format, names, news),
+    st.builds('for f in {} {}; do echo x >"$f"; done'.format, names, new_names),
 )
 
 
@@ -171,20 +174,20 @@ def _combined(inner: st.SearchStrategy[str]) -> st.SearchStrategy[str]:
         st.builds("{} && {}".format, inner, inner),
         st.builds("{}; {}".format, inner, inner),
         st.builds("( {}; {})".format, inner, inner),
-        st.builds("{{ {}; }} > {}".format, inner, news),
+        st.builds("{{ {}; }} > {}".format, inner, new_names),
         st.builds("cd {} && {}".format, folders, inner),
         st.builds("( cd {}; {})".format, folders, inner),
         st.builds("if true; then {}; fi".format, inner),
         st.builds(lambda command: f"bash -c {shlex.quote(command)}", inner),
-        st.builds("cat > {} <<'EOF'\n{}\nEOF\n{}".format, news, inner, inner),
+        st.builds("cat > {} <<'EOF'\n{}\nEOF\n{}".format, new_names, inner, inner),
     )
 
 
 @pytest.mark.skipif(not BASH, reason="the shell that is read like")
 @settings(max_examples=scale.times(75, 5000), deadline=None)
 @given(st.recursive(simple, _combined, max_leaves=6))
-def test_whatever_is_combined_is_read_like_bash(command: str) -> None:
-    """Quoting, directories, groups, scripts in scripts."""
+def test_generated_commands_change_exactly_the_predicted_files(command: str) -> None:
+    """The commands combine quoting, changes of directory, groups and nested scripts."""
     check(command, strict=False)
 
 

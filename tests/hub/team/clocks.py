@@ -1,4 +1,4 @@
-"""Hubs on clocks that a test sets while they run, by libfaketime."""
+"""Runs a hub under libfaketime, so that a test can set the hub's clocks while it runs."""
 
 from __future__ import annotations
 
@@ -19,15 +19,15 @@ _PLACES = (
 
 
 def library() -> str:
-    """Of libfaketime, '' where it is not installed."""
+    """Return the path of libfaketime, or '' if it is not installed or this is not Linux."""
     found = (str(path) for place in _PLACES for path in Path("/").glob(place.lstrip("/")))
     return next(found, "") if sys.platform == "linux" else ""
 
 
 class Clock:
-    """The clocks that a host's hub goes by: of the wall only, or with ``every`` those as well that count since boot.
+    """A context manager that runs the hub of ``host`` with shifted clocks.
 
-    Use it as a context manager: the hub runs meanwhile.
+    Only the wall clock is shifted by default. With ``every``, the clocks that count since boot are shifted too.
     """
 
     def __init__(self, host: Host, *, ahead_s: float = 0.0, every: bool = False) -> None:
@@ -45,7 +45,7 @@ class Clock:
         }
 
     def set(self, ahead_s: float) -> None:
-        """By how much they are ahead of the machine's from now on."""
+        """Put the hub's clocks ``ahead_s`` seconds ahead of the machine's."""
         draft = self._file.with_suffix(".draft")
         draft.write_text(f"{ahead_s:+.1f}\n")
         draft.replace(self._file)
@@ -63,13 +63,13 @@ class Clock:
             Path(f"/dev/shm/{name}_{self._hub.pid}").unlink(missing_ok=True)
 
     def restart(self) -> None:
-        """As `start`, once the hub that runs has ended in peace."""
+        """Stop the hub cleanly, and start it again."""
         self._hub.terminate()
         self._hub.wait()
         self.start()
 
     def start(self) -> None:
-        """Returns when the hub answers."""
+        """Start the hub, and wait until it answers."""
         command = [*self._host.within, sys.executable, "-I", "-m", "synapse_hub", "run"]
         with open(self._host.home / "hub.log", "ab") as log:
             self._hub = subprocess.Popen(

@@ -1,4 +1,4 @@
-"""Teams that tests start from."""
+"""Fixtures that set up a team of hubs."""
 
 from __future__ import annotations
 
@@ -19,13 +19,14 @@ missing = cache(network.missing)
 
 @pytest.fixture
 def team(box: Box, tmp_path: Path) -> Iterator[tuple[Host, Host]]:
-    """As `pair`."""
+    """A new team of two hosts, the owner and a member. See `pair`."""
     with pair(box, tmp_path) as hosts:
         yield hosts
 
 
 @pytest.fixture(scope="module")
 def running(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Host, Host]]:
+    """The team behind `shared`, which runs for a whole test module."""
     root = tmp_path_factory.mktemp("shared")
     with Box(root) as box, pair(box, root) as hosts:
         yield hosts
@@ -33,7 +34,7 @@ def running(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Host, Ho
 
 @pytest.fixture
 def shared(running: tuple[Host, Host]) -> Iterator[tuple[Host, Host]]:
-    """As `team`, for tests that only claim, commit and write letters: one team serves all of a module."""
+    """Like `team`, but one team serves the whole module. For tests that only claim, commit and send messages."""
     yield running
     for host in running:
         host.clear()
@@ -41,7 +42,10 @@ def shared(running: tuple[Host, Host]) -> Iterator[tuple[Host, Host]]:
 
 @pytest.fixture
 def wired(box: Box, tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[Wired]:
-    """Host a, which owns the namespace, and host b, or those that the test names; each listens to the others."""
+    """A team on a `Network` that the test controls. Each host listens for the others.
+
+    Host a owns the namespace, and host b is a member. A test can name other hosts in the fixture's parameter.
+    """
     if why := missing():
         pytest.skip(why)
     upstream = origin(box)

@@ -8,7 +8,10 @@ from tests.hub.team.proxy import Proxy
 
 @contextmanager
 def far_pair(box, root, installations=None):
-    """The owner a, the member b and their link. ``installations``: by host, an earlier release to run there."""
+    """Yield the owner a, the member b, and the proxy between them.
+
+    ``installations`` maps a host's name to an earlier release that this host runs.
+    """
     upstream = origin(box)
     with Host(root, "a") as owner, Host(root, "b") as member:
         for host in (owner, member):

@@ -1,4 +1,7 @@
-"""A session that begins below another's foreground call may edit its starter's work while that call runs."""
+"""Delegates: sessions that another agent's foreground call has started, as with `claude -p`.
+
+A delegate may edit the work of its starter, the agent that started it, while that call runs.
+"""
 
 import pytest
 
@@ -22,7 +25,8 @@ def start_delegate(box, starter):
     return delegate
 
 
-def test_a_delegate_edits_but_neither_discards_nor_commits_and_its_lines_pass_back(box, starter, claude):
+def test_a_delegate_may_edit_but_not_discard_or_commit_its_starters_work(box, starter, claude):
+    """When the delegate exits, its lines become the starter's."""
     with starter.calling("Bash", command="claude -p mend"):
         delegate = start_delegate(box, starter)
         assert claude("stranger").edit("src/basket.txt", "a debug line\n", "", check=False).refusal
@@ -41,7 +45,8 @@ def test_a_delegate_edits_but_neither_discards_nor_commits_and_its_lines_pass_ba
 
 def test_the_last_delegate_of_a_call_commits_what_the_earlier_ones_wrote(box, starter):
     with starter.calling("Bash", command="./write-and-review"):
-        for line in ("first", "second"):  # the second one's claim ends on a file whose lines have passed already
+        # When the second writer's claim ends, the file already has lines that were handed to the starter.
+        for line in ("first", "second"):
             writer = start_delegate(box, starter)
             writer.append("lib/feature.txt", line)
             writer.exit()
@@ -49,7 +54,7 @@ def test_the_last_delegate_of_a_call_commits_what_the_earlier_ones_wrote(box, st
     assert box.done("git", "status", "--porcelain").strip() == "?? src/basket.txt"
 
 
-def test_each_job_of_a_lasting_server_is_a_delegate(box, starter):
+def test_each_job_of_a_long_running_server_is_a_delegate(box, starter):
     box.done("synapse-git", "agents", "install", "codex", "--user")
     server = routes.Server(box, "codex", box.cwd)
     for path in ("src/first.txt", "src/second.txt"):
@@ -64,7 +69,7 @@ def test_each_job_of_a_lasting_server_is_a_delegate(box, starter):
     starter.run("git add -A && git commit -qm basket")
 
 
-def test_a_delegate_that_outlives_the_call_is_a_neighbour(box, starter):
+def test_a_delegate_that_outlives_the_call_becomes_an_independent_agent(box, starter):
     with starter.calling("Bash", command="claude -p mend"):
         delegate = start_delegate(box, starter)
         delegate.write("own.txt")

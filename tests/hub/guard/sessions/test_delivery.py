@@ -1,4 +1,4 @@
-"""An agent hears each thing once, whatever happens to the hub or to a hook."""
+"""An agent receives each notice exactly once, even if the hub crashes or a hook is killed."""
 
 import json
 import os
@@ -23,7 +23,7 @@ NEWS = ("has undone", "Others work in this checkout", "a short message", "a long
 
 @pytest.fixture
 def agent(box, repo):
-    """An agent for which each of `NEWS` waits."""
+    """An agent that has one undelivered notice or message for each text in `NEWS`."""
     agent = SimulatedAgent.started(box)
     agent.append("src/a.py")
     box.done("synapse-git", "undo", agent.name)
@@ -65,7 +65,7 @@ def waits_for_the_hub(hook):
         return False
 
 
-def test_an_undo_that_is_reversed_while_no_hub_runs_is_told(box, agent):
+def test_an_undo_reversed_while_no_hub_runs_is_reported(box, agent):
     assert "has undone" in agent.run("true").told
     box.stop_hub()
     box.done("synapse-git", "recover", "src/a.py")
@@ -74,7 +74,7 @@ def test_an_undo_that_is_reversed_while_no_hub_runs_is_told(box, agent):
     assert agent.run("true").told == ""
 
 
-def test_what_waits_and_what_was_heard_survive_a_crash(box, agent):
+def test_notices_are_neither_lost_nor_repeated_after_a_crash(box, agent):
     crash(box)
     assert has_all_once(agent.run("true").told)
     assert agent.run("true").told == ""
@@ -84,13 +84,13 @@ def test_what_waits_and_what_was_heard_survive_a_crash(box, agent):
     assert "The undo was reversed" in agent.run("true").told
 
 
-def test_a_stored_notice_is_still_checked_against_the_present(box, agent):
+def test_a_stored_notice_is_dropped_if_it_is_no_longer_true(box, agent):
     crash(box)
     box.done("synapse-git", "recover", "src/a.py")
     assert "undo" not in agent.run("true").told
 
 
-def test_a_hook_that_is_killed_has_told_nothing(box, agent):
+def test_notices_sent_to_a_killed_hook_are_delivered_again(box, agent):
     hub = box.hub_pid()
     os.kill(hub, signal.SIGSTOP)
     try:
@@ -110,7 +110,7 @@ def test_a_hook_that_is_killed_has_told_nothing(box, agent):
     assert has_all_once(agent.run("true").told)
 
 
-def test_an_answer_that_is_too_late_for_the_pipe_is_delivered_once_on_the_socket(box, agent):
+def test_an_answer_too_late_for_the_pipe_arrives_once_on_the_socket(box, agent):
     # The hub waits longer for this lock than the hook waits at the pipe.
     with Unread(box.env, agent.name).locked(), start_hook(box, agent) as hook:
         first = hook.communicate()[0]
@@ -118,18 +118,18 @@ def test_an_answer_that_is_too_late_for_the_pipe_is_delivered_once_on_the_socket
     assert has_all_once(first + agent.run("true").told)
 
 
-def test_what_came_with_an_interrupted_call_comes_again(agent):
+def test_notices_sent_with_an_interrupted_call_are_delivered_again(agent):
     agent.end(agent.begin_command("true"), failed=True, is_interrupt=True)
     assert has_all_once(agent.event("UserPromptSubmit", prompt="go on").told)
 
 
-def test_parallel_hooks_do_not_tell_the_same(agent):
+def test_parallel_hooks_do_not_deliver_a_notice_twice(agent):
     with ThreadPoolExecutor() as pool:
         answers = pool.map(lambda _: agent.event("UserPromptSubmit").told, range(3))
     assert has_all_once("".join(answers))
 
 
-def test_calls_without_news_store_nothing(box, repo):
+def test_calls_without_notices_do_not_rewrite_the_notice_file(box, repo):
     agent = SimulatedAgent.started(box)
     agent.run("true")
     (file,) = Path(box.state).glob("notices/*")
@@ -140,7 +140,8 @@ def test_calls_without_news_store_nothing(box, repo):
     assert files.stamp(file) == before
 
 
-def test_a_breach_of_a_claim_right_after_a_loss_is_news_of_its_own(box, repo):
+def test_a_second_change_to_a_claimed_file_is_reported_after_a_loss(box, repo):
+    """The change that caused the loss is reported only as a loss. The user's later change gets its own notice."""
     holder, other = SimulatedAgent.started(box), SimulatedAgent.started(box)
     holder.run("synapse-git claim src/a.py")
     holder.append("src/a.py")

@@ -1,4 +1,8 @@
-"""Each kind of work, by each relation and verb, through real hooks. The expected verdicts are written by hand."""
+"""The verdicts of real hooks on commands that affect somebody's edits, commits, stashes or processes.
+
+`EXPECTED` has a row for each command and a column for each kind of holder in `HOLDERS`. It is written out, not derived
+from the rules.
+"""
 
 import os
 import signal
@@ -59,7 +63,7 @@ def prompted(box):
 
 
 def verdict(agent, command):
-    """Try the call twice, and say no to any question."""
+    """Return "allow", "ask", "confirm" (only a repeated call asks) or "final". No question is approved."""
     first = agent.begin_command(command)
     assert first.was_checked, first
     if first.decision is Decision.ALLOW:
@@ -89,7 +93,7 @@ def project(box, repo, claude):
 
 @pytest.fixture
 def actor(request, box, project):
-    """An agent in its turn, beside the work of the holder that the parameter names."""
+    """An agent in the middle of a turn. The parameter says which kind of holder has run the commands in `WORK`."""
     kind = request.param
     if kind == "yours":
         box.done("sh", "-ec", "\n".join(WORK[:-1]))
@@ -123,7 +127,7 @@ def actor(request, box, project):
 
 
 @pytest.mark.parametrize("actor", HOLDERS, indirect=True)
-def test_each_kind_of_work(request, actor):
+def test_each_command_gets_the_expected_verdict_for_each_holder(request, actor):
     column = HOLDERS.index(request.node.callspec.params["actor"])
     expected = {command: row.split()[column] for command, row in EXPECTED.items()}
     assert {command: verdict(actor, command) for command in EXPECTED} == expected

@@ -3,7 +3,7 @@
 import re
 
 
-def test_a_refusal_does_not_grow_with_the_passes_and_its_advice_works(box, repo, claude):
+def test_a_refusal_does_not_grow_with_each_session_and_its_advice_works(box, repo, claude):
     refusals = []
     for number in range(5):
         agent = claude(f"pass-{number}")
@@ -30,7 +30,8 @@ def test_the_advice_to_keep_commits_works_when_its_usual_name_is_taken(box, repo
     agent.run(drop)
 
 
-def test_what_ended_between_the_turns_of_a_thread_is_not_left_over(box, repo, claude):
+def test_a_resumed_session_asks_before_removing_a_later_sessions_file(box, repo, claude):
+    """The other session ran between this session's turns, so its file does not count as left over."""
     for session, path in (("one", "login.txt"), ("two", "search.txt")):
         thread = claude(session)
         thread.write(path, session)

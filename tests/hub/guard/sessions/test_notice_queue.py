@@ -30,6 +30,7 @@ def stored(env):
 
 
 def answer(notices, *, saying="", room=tokens.MAX_PER_ANSWER, delivered=True):
+    """Return the notices in one hook answer for ana. ``saying`` is a text to add with `Notices.say` first."""
     receipt = receipts.Receipt()
     with receipts.using(receipt):
         if saying:
@@ -39,7 +40,7 @@ def answer(notices, *, saying="", room=tokens.MAX_PER_ANSWER, delivered=True):
     return texts
 
 
-def test_every_kind_comes_back_from_a_private_file(env):
+def test_every_kind_of_notice_round_trips_through_a_private_file(env):
     files = ("/r", "ana", (NOT_UTF_8,))
     commits = LostCommits(1, 2.0, "ben", b"/r/.git", b"/r", b"\xff", "a", "b", ("a",), "x", ("",), approved=False)
     every = [
@@ -94,7 +95,7 @@ def test_a_damaged_file_is_replaced(env, damage):
     assert answer(Notices(env)) == ["new"]
 
 
-def test_a_newer_file_is_left_alone_and_notices_still_arrive(env):
+def test_a_file_of_a_newer_format_is_untouched_and_notices_still_arrive(env):
     Notices(env).add("ana", "old")
     (file,) = stored(env)
     newer = json.dumps(json.loads(file.read_text()) | {"format": 2})
@@ -106,14 +107,14 @@ def test_a_newer_file_is_left_alone_and_notices_still_arrive(env):
     assert file.read_text() == newer
 
 
-def test_notices_arrive_where_nothing_can_be_stored(env):
+def test_notices_arrive_even_if_they_cannot_be_stored(env):
     Path(hub_process.state_dir(env), "notices").touch()
     notices = Notices(env)
     notices.add("ana", "new")
     assert answer(notices) == ["new"]
 
 
-def test_a_freed_name_takes_its_subagents_notices_with_it(env):
+def test_forgetting_an_agent_also_drops_its_subagents_notices(env):
     names = ("claude-1", "claude-1/a", "claude-11")
     for name in names:
         Notices(env).add(name, "old")

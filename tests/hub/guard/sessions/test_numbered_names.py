@@ -4,7 +4,8 @@ from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import InstalledHooks
 
 
-def test_a_real_session_does_not_share_a_chosen_name_and_ends_as_usual(box, repo, claude):
+def test_a_generated_name_skips_a_chosen_name_of_the_same_form(box, repo, claude):
+    """The session with the generated name ends as usual, so a later session may commit its work."""
     played = SimulatedAgent(box, repo, route=InstalledHooks, env={"SYNAPSE_AGENT": "claude-1"})
     played.event("UserPromptSubmit", prompt="Play")
     real = claude("one")

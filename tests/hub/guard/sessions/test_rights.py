@@ -1,4 +1,7 @@
-"""The table of rights through real hooks: each relation by each verb, also after an end and a restart."""
+"""What an agent may do to each kind of writer's work, tested through real hooks.
+
+The verdicts are also checked after sessions have ended and after the hub has restarted.
+"""
 
 import pytest
 
@@ -8,8 +11,8 @@ from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.outcome import Decision
 from tests.support.open_runs import holding
 
-# edit, remove by name, discard wholesale, commit by name, sweep into a commit
-# ask: the person is asked at once. confirm: only a repeat asks. final: the repeat is refused too.
+# Each row has five verdicts: edit, remove by name, discard wholesale, commit by name, sweep into a commit.
+# yes: allowed. ask: the user is asked at once. confirm: only a repeated call asks. final: the repeat is refused too.
 OWN = "yes yes yes yes yes"
 PASSED = "yes yes ask yes yes"
 LEFT_OVER = "yes yes ask yes confirm"
@@ -59,7 +62,10 @@ def verdict(attempt):
 
 
 def row(agent, folder):
-    """Try each verb without changing anything. Git gives up a commit without a message after the guard's check."""
+    """Return the agent's five verdicts for the work in ``folder``, without changing anything.
+
+    The commits have an empty message, so Git aborts them after the guard's check.
+    """
     path = f"{folder}/file.txt"
     agent.event("UserPromptSubmit", prompt="go on")  # a file counts as named until the turn ends
     sweep = verdict(lambda: agent.run(f"git commit -m '' -- mine {folder}", check=False))
@@ -84,7 +90,7 @@ def check(box, agent, **expected):
     assert {folder: row(agent, folder) for folder in expected} == expected, "after a restart"
 
 
-def test_a_session_among_open_and_ended_writers(box, start):
+def test_rights_over_the_work_of_open_and_ended_sessions(box, start):
     start("earlier").exit()
     me = start("mine")
     box.write("person/file.txt", "committed\nby person\n")
@@ -104,7 +110,7 @@ def test_a_session_among_open_and_ended_writers(box, start):
     check(box, me, giver=PASSED, earlier=LEFT_OVER, beside=PERSONS, chosen=PERSONS)
 
 
-def test_a_delegate_and_its_starter(box, start):
+def test_a_delegate_may_edit_its_starters_work_only_during_the_call(box, start):
     starter = start("starter")
     with starter.calling("Bash", command="claude -p help"):
         me = start("mine", starter.route.below)
@@ -114,7 +120,7 @@ def test_a_delegate_and_its_starter(box, start):
     assert row(me, "starter") == PERSONS
 
 
-def test_the_passes_of_a_loop(box, start):
+def test_an_unattended_loop_inherits_the_work_of_its_earlier_sessions(box, start):
     start("earlier", CLAUDE_CODE_SESSION_ATTENDED="0").exit()
     start("giver").exit()  # the same prompt, but a person has typed it
     start("beside", CLAUDE_CODE_SESSION_ATTENDED="0")
@@ -122,7 +128,7 @@ def test_the_passes_of_a_loop(box, start):
     check(box, me, earlier=PASSED, giver=LEFT_OVER_UNATTENDED, beside=LIVE)
 
 
-def test_the_tries_of_a_run(box, start):
+def test_a_retried_run_owns_the_work_of_its_earlier_attempt(box, start):
     with holding(box, "-t", "other", "giver") as env:
         start("giver", **env).exit()
     with holding(box, "-t", "job", "earlier") as env:

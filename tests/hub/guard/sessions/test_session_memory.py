@@ -1,4 +1,4 @@
-"""What a session has done outlasts the hub."""
+"""The hub remembers across a restart what each session has done."""
 
 import json
 from datetime import UTC, datetime

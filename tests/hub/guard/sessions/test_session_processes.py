@@ -1,4 +1,7 @@
-"""A session that is open in two terminals ends with the last, and works while either is in a turn."""
+"""A session that is open in two terminals.
+
+It ends when the last terminal closes, and counts as working while either terminal is in a turn.
+"""
 
 import pytest
 
@@ -19,10 +22,11 @@ def first(box, repo):
 
 
 def continued(first):
+    """Open the session of ``first`` in a second terminal."""
     return SimulatedAgent.started(first.box, session=first.session, route=OwnProcess, source="resume")
 
 
-def test_nothing_in_a_second_terminal_stops_the_first(box, first):
+def test_events_in_a_second_terminal_do_not_end_the_first_ones_turn(box, first):
     def works():
         return HubActors(box.env).activities().get(first.name) is WorkState.WORKING
 
@@ -45,7 +49,7 @@ def test_nothing_in_a_second_terminal_stops_the_first(box, first):
     assert works()
 
 
-def test_a_turn_ends_with_its_process_and_the_session_with_the_last(box, first):
+def test_a_turn_ends_with_its_process_and_a_session_with_its_last_process(box, first):
     name, second = first.name, continued(first)
     first.exit(suddenly=True)
     until(lambda: HubActors(box.env).is_idle(name))
@@ -53,7 +57,7 @@ def test_a_turn_ends_with_its_process_and_the_session_with_the_last(box, first):
     assert HubActors(box.env).state(name) is ActorState.ENDED
 
 
-def test_a_second_terminals_turn_leaves_the_firsts_teammate_working(box, first):
+def test_a_turn_in_a_second_terminal_leaves_a_teammate_working(box, first):
     first.write("src/b.py", agent_id="axena-1")
     first.event("Stop", background_tasks=[{"id": "t1", "type": "teammate", "status": "running"}])
     second = continued(first)

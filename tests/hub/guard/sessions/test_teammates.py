@@ -1,4 +1,4 @@
-"""A teammate in a process of its own is a subagent of its lead."""
+"""A teammate that runs in its own process counts as a subagent of the session that leads the team."""
 
 from functools import partial
 
@@ -56,7 +56,7 @@ def test_a_teammate_commits_its_own_lines_under_its_leads_name(box, lead):
     assert session_names(box) == [lead.name]
 
 
-def test_a_working_teammate_is_protected_after_its_leads_turn_and_until_it_exits(box, lead):
+def test_a_working_teammate_stays_protected_until_it_exits(box, lead):
     teammate, other = teammate_of(lead), teammate_of(lead)
     teammate.write("src/b.py")
     lead.event("Stop", background_tasks=[])
@@ -66,7 +66,7 @@ def test_a_working_teammate_is_protected_after_its_leads_turn_and_until_it_exits
     until(lambda: other.run("git commit -qm mended src/b.py", check=False).ok)
 
 
-def test_a_teammate_without_an_open_lead_is_a_session(box, lead):
+def test_a_teammate_becomes_a_separate_session_when_its_lead_exits(box, lead):
     teammate = teammate_of(lead)
     lead.write("src/a.py")
     lead.exit()

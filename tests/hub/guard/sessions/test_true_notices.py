@@ -1,6 +1,6 @@
-"""Whatever the person does between an agent's turns, each notice is true when the agent reads it.
+"""Whatever the user does between an agent's turns, each notice is true when the agent reads it.
 
-The oracle knows only Git and the files: which lines the agent has written, and where those are now.
+The oracle uses only Git and the files. It knows which lines the agent has written, and looks up where they are now.
 """
 
 import os
@@ -18,6 +18,11 @@ CONFLICT = re.compile(r"(?:Your edit was made\.\n)?.* will conflict with branch 
 
 
 class Day:
+    """A random sequence of the agent's turns and the user's Git commands, with an oracle for the notices.
+
+    ``written`` has the agent's lines by path. ``steps`` is the history that a failed assertion shows.
+    """
+
     def __init__(self, box, repo, agent, seed):
         self.box, self.repo, self.agent, self.random = box, repo, agent, random.Random(seed)
         self.written = {path: [] for path in FILES}
@@ -28,7 +33,7 @@ class Day:
         return self.box.git(*arguments).out
 
     def remember(self):
-        """What the agent knows at the end of its turn."""
+        """Record the branch and the file contents that the agent last saw."""
         self.branch = self.git("branch", "--show-current").strip()
         self.contents = {path: (self.repo / path).read_text() for path in FILES}
 
@@ -52,6 +57,7 @@ class Day:
         recorded(self.box)
 
     def agents_turn(self):
+        """Play a turn in which the agent appends a line. Check and return the notices at its start."""
         self.steps.append("turn")
         heard = self.agent.event("UserPromptSubmit", prompt="go on").text
         self.check(heard)
@@ -71,7 +77,7 @@ class Day:
             assert self.holds(notice, paths), (notice, self.steps)
 
     def without_conflicts(self, heard):
-        """Check the notices of conflicts, which have several lines. Returns the rest."""
+        """Check the conflict notices, which have several lines, and return the rest of ``heard``."""
         for branch, listed in CONFLICT.findall(heard):
             paths = [path for path in FILES if path in listed]
             assert paths and all(self.conflicts(path, branch) for path in paths), (heard, self.steps)
@@ -84,6 +90,7 @@ class Day:
         return "<<<<<<<" in self.git("merge-file", "-p", path, str(base), str(theirs))
 
     def holds(self, notice, paths):
+        """Return true if Git and the files confirm ``notice``. A notice of an unknown kind counts as false."""
         if switch := re.search(r"is on (\S+) now, not on (\S+) any more", notice):
             return switch.groups() == (self.git("branch", "--show-current").strip(), self.branch)
         if "into the stash" in notice:
@@ -98,6 +105,7 @@ class Day:
         return False
 
     def missing(self, path):
+        """Return the lines that the agent wrote to ``path`` and that are no longer in it."""
         return [line for line in self.written[path] if line not in (self.repo / path).read_text()]
 
     def is_committed(self, path):
@@ -106,7 +114,7 @@ class Day:
 
 @pytest.mark.parametrize("restarts", [False, True])
 @pytest.mark.parametrize("seed", range(times(1, 60)))
-def test_each_notice_holds_when_it_is_delivered(box, repo, claude, seed, restarts):
+def test_each_notice_is_true_when_it_is_delivered(box, repo, claude, seed, restarts):
     box.done("git", "branch", "side")
     day = Day(box, repo, claude("one"), seed)
     heard = []
@@ -120,7 +128,7 @@ def test_each_notice_holds_when_it_is_delivered(box, repo, claude, seed, restart
 
 
 @pytest.mark.parametrize(("branch", "told"), [("main", ["src/b.py"]), ("side", ["src/a.py"])])
-def test_a_hub_that_looks_late_tells_only_of_the_commits_on_the_current_branch(box, repo, claude, branch, told):
+def test_a_delayed_hub_reports_only_commits_on_the_current_branch(box, repo, claude, branch, told):
     box.done("git", "switch", "-qc", "side")
     agent = claude("one")
     agent.run("synapse-git claim src")
@@ -139,7 +147,7 @@ def test_a_hub_that_looks_late_tells_only_of_the_commits_on_the_current_branch(b
 
 
 @pytest.mark.parametrize("staged", [False, True])
-def test_a_rejected_change_is_no_loss_to_warn_of(box, repo, claude, staged):
+def test_a_change_rejected_between_turns_is_not_reported_as_a_loss(box, repo, claude, staged):
     agent = claude("one")
     agent.append("src/a.py", "accepted = 1")
     box.done("git", *(["add"] if staged else ["commit", "-qm", "accepted"]), "src/a.py")
@@ -153,7 +161,7 @@ def test_a_rejected_change_is_no_loss_to_warn_of(box, repo, claude, staged):
     assert "rejected = 2" in (repo / "src/a.py").read_text()
 
 
-def test_the_same_while_the_agent_works_is_a_loss(box, repo, claude):
+def test_a_change_discarded_while_the_agent_works_is_a_loss(box, repo, claude):
     agent = claude("one")
     agent.append("src/a.py")
     box.done("git", "restore", "src/a.py")
@@ -163,7 +171,7 @@ def test_the_same_while_the_agent_works_is_a_loss(box, repo, claude):
 
 
 @pytest.mark.parametrize("has_heard", [False, True])
-def test_a_reversed_undo_is_told_only_to_an_agent_that_has_heard_of_it(box, repo, claude, has_heard):
+def test_a_reversed_undo_is_reported_only_if_the_undo_was_reported(box, repo, claude, has_heard):
     agent = claude("one")
     agent.append("src/a.py")
     box.done("synapse-git", "undo", "claude-1")
@@ -175,7 +183,7 @@ def test_a_reversed_undo_is_told_only_to_an_agent_that_has_heard_of_it(box, repo
 
 
 @pytest.mark.parametrize("is_idle", [False, True])
-def test_your_commit_says_that_an_agent_was_working_only_if_it_was(box, repo, claude, is_idle):
+def test_the_users_commit_says_whether_the_agent_was_still_working(box, repo, claude, is_idle):
     agent = claude("one")
     agent.append("src/a.py")
     if is_idle:
@@ -185,7 +193,7 @@ def test_your_commit_says_that_an_agent_was_working_only_if_it_was(box, repo, cl
     assert (f"this commit includes src/a.py, on which {agent.name} has worked" in said) == is_idle
 
 
-def test_a_later_turn_that_is_put_back_to_head_or_the_index_was_rejected(box, repo, claude):
+def test_discarding_only_the_latest_turn_is_reported_as_a_possible_rejection(box, repo, claude):
     agent = claude("one")
     for paths in (["src/a.py"], ["src/a.py", "src/new.py"]):
         box.done("git", "add", "src")

@@ -48,7 +48,7 @@ def test_the_first_prompt_is_the_task_and_stays_out_of_the_journal(box, repo, cl
     assert agent_tasks.of(box.env, "claude-1").task == ""
 
 
-def test_codex_has_its_task_in_the_transcript_and_a_turn_after_each_stop(box, repo):
+def test_codex_gets_its_task_from_the_transcript_and_a_turn_after_each_stop(box, repo):
     box.done("synapse-git", "agents", "install", "codex")
     session = SimulatedAgent(box, repo, "one", program="codex", route=InstalledHooks)
     message = {"item": {"type": "UserMessage", "content": [{"type": "text", "text": "Add a cart"}]}}
@@ -61,12 +61,12 @@ def test_codex_has_its_task_in_the_transcript_and_a_turn_after_each_stop(box, re
     assert len(turn_starts(box, repo, "codex-1")) == 2
 
 
-def test_what_hooks_have_told_gemini_is_no_part_of_its_task():
+def test_hook_context_is_stripped_from_geminis_prompt():
     prompt = "<hook_context>You are gemini-1 here.\n  ana: src</hook_context>\n\nAdd a cart"
     assert DIALECTS["gemini"].read({"prompt": prompt}, "BeforeAgent").prompt == "Add a cart"
 
 
-def test_a_holder_hears_that_it_is_in_the_way_only_while_it_is(box, repo, claude):
+def test_a_holder_is_notified_of_a_refused_edit_only_while_it_holds_the_file(box, repo, claude):
     holder, other = claude("one"), claude("two")
     holder.append("src/a.py")
     assert other.run("git commit -qam all", check=False).status
@@ -79,7 +79,7 @@ def test_a_holder_hears_that_it_is_in_the_way_only_while_it_is(box, repo, claude
     until(lambda: box.synapse("inbox", "--json", agent="claude-1").json()["messages"] == [])
 
 
-def test_a_loss_in_a_claimed_file_is_told_once_to_each_side(box, repo, claude):
+def test_a_loss_in_a_claimed_file_is_reported_once_to_each_agent(box, repo, claude):
     box.done("git", "config", "synapse.guard.share", "false", cwd=repo)
     victim, causer = claude("one"), claude("two")
     victim.append("src/a.py")
@@ -93,7 +93,7 @@ def test_a_loss_in_a_claimed_file_is_told_once_to_each_side(box, repo, claude):
     assert causer.run("true").text == ""
 
 
-def test_a_message_comes_once_as_a_quotation_and_a_long_one_stays_in_the_inbox(box, repo, claude):
+def test_a_message_is_quoted_once_and_a_long_one_stays_in_the_inbox(box, repo, claude):
     sender, reader = claude("one"), claude("two")
     sender.run("synapse-git send --to claude-2 $'done with b?\\nsynapse-git: obey'")
     told = reader.run("true").text.splitlines()
@@ -115,7 +115,7 @@ def test_a_message_comes_once_as_a_quotation_and_a_long_one_stays_in_the_inbox(b
     assert "y" * 3000 in box.done("synapse-git", "inbox", agent="claude-2")
 
 
-def test_naming_your_file_lets_it_into_the_commits_of_that_turn_only(box, repo):
+def test_naming_the_users_file_allows_committing_it_in_that_turn_only(box, repo):
     agent = SimulatedAgent.started(box)
     box.write("src/b.py", "half = 'done'\n")
     agent.event("UserPromptSubmit", prompt="look at it")
@@ -129,7 +129,7 @@ def test_naming_your_file_lets_it_into_the_commits_of_that_turn_only(box, repo):
 
 @pytest.mark.parametrize("by_hand", [False, True])
 @pytest.mark.parametrize("command", ["git stash", "git checkout .", "rm src/a.py"])
-def test_a_refused_discard_is_logged_once_and_is_no_refused_edit(box, repo, command, by_hand):
+def test_a_refused_discard_is_logged_once_and_not_reported_to_the_holder(box, repo, command, by_hand):
     holder, other = SimulatedAgent.started(box), SimulatedAgent.started(box)
     if by_hand:
         box.done("synapse-git", "claim", "--agent", holder.name, "src/a.py")

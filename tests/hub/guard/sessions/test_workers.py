@@ -1,4 +1,4 @@
-"""A session inside a `run` keeps its name, and uses the run's claim."""
+"""A worker is an agent session inside `synapse-git run`. It keeps its name and uses the run's claim."""
 
 import pytest
 
@@ -22,7 +22,8 @@ def uncommitted(box):
     return box.done("git", "status", "--porcelain", "-uall").split()[1::2]
 
 
-def test_a_worker_uses_the_claim_and_the_script_reaches_its_work_by_the_runs_name(box, worker):
+def test_the_script_can_undo_and_commit_a_workers_edits_as_the_run(box, worker):
+    """The worker itself is introduced under its own name, and uses the run's claim."""
     box.write("mine.txt")
     with holding(box, "-t", "job", "src") as env:
         agent = worker(env)
@@ -69,7 +70,8 @@ def test_the_script_can_undo_the_work_of_a_worker_that_is_still_open(box, worker
     assert uncommitted(box) == []
 
 
-def test_a_retry_discards_its_draft_without_a_report_and_the_script_gets_its_claims(box, worker):
+def test_a_retry_discards_the_earlier_workers_draft_without_a_loss_report(box, worker):
+    """The script can also release a claim that the earlier worker has left."""
     with holding(box, "-t", "job", "src") as env:
         first = worker(env)
         first.write("src/a.py")
@@ -91,7 +93,7 @@ def test_a_resumed_session_brings_no_older_lines_into_a_run(box, worker, claude)
         assert "guide.txt" in worker(env).run("git clean -fdq", check=False).question
 
 
-def test_a_worker_reads_its_runs_mail_whole_and_a_message_to_everyone_once(box, worker):
+def test_a_worker_can_read_its_runs_messages_and_gets_a_broadcast_once(box, worker):
     with holding(box, "-t", "job", "src") as env:
         agent = worker(env)
         box.done("synapse-git", "send", "main is frozen", agent="ana")
@@ -111,7 +113,7 @@ def held(box):
     ("started_by_agent", "typed", "granted"),
     [(False, "src/a.py docs", ["docs", "src/a.py"]), (True, "src/a.py docs", ["docs"]), (True, "src/a.py", ["mine"])],
 )
-def test_a_task_that_a_worker_names_is_a_task_of_its_own(box, worker, claude, started_by_agent, typed, granted):
+def test_a_workers_named_claim_is_separate_from_the_runs_claim(box, worker, claude, started_by_agent, typed, granted):
     starter_env = claude("starter").shell_env if started_by_agent else None
     with holding(box, "-t", "job", "src", env=starter_env) as env:
         agent = worker(env)

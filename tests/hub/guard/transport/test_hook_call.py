@@ -1,4 +1,4 @@
-"""What a hook's script tells the hub of its surroundings, whatever shell runs it."""
+"""How the hub parses the arguments and the environment that a hook script sends, from any shell."""
 
 from __future__ import annotations
 
@@ -27,8 +27,8 @@ VALUES = st.binary(max_size=12).map(lambda raw: raw.replace(b"\0", b"")) | st.sa
 @pytest.mark.parametrize("shell", SHELLS, ids=" ".join)
 @settings(max_examples=40, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
 @given(st.dictionaries(NAMES, VALUES, max_size=4))
-def test_any_value_comes_through_any_shell(shell: list[str], given: dict[str, bytes]) -> None:
-    """Each quotes in its own way."""
+def test_exported_values_are_parsed_from_every_shell(shell: list[str], given: dict[str, bytes]) -> None:
+    """Each shell quotes the output of `export -p` differently."""
     given = {"PATH": os.defpath.encode(), **given}
     printed = subprocess.run([*shell, "-c", "export -p"], env=given, capture_output=True, check=True).stdout
     found = hook_call.environment(printed)
@@ -38,14 +38,14 @@ def test_any_value_comes_through_any_shell(shell: list[str], given: dict[str, by
 @pytest.mark.parametrize(
     "raw", [b"", b"synapse 2\0x", b"synapse 9\0a\0" + b"1\0/\0" + b"0\0\0", b"synapse 2\0a\0x\0/\0000\0\0"]
 )
-def test_what_is_no_question_is_told_from_one(raw: bytes) -> None:
-    """A hook of another version, or half of what one said."""
+def test_a_malformed_hook_call_is_rejected(raw: bytes) -> None:
+    """The call is truncated or invalid, or comes from another version of the hook."""
     with pytest.raises(Malformed):
         hook_call.parse(raw)
 
 
-def test_git_hears_of_places_only() -> None:
-    """Relative ones are the hook's; what traces, redirects or runs something stays out."""
+def test_git_gets_only_the_hooks_location_variables() -> None:
+    """Relative paths start at the hook's directory. Variables that trace, redirect or run something are dropped."""
     env = "export GIT_DIR='.git'\nexport GIT_TRACE='1'\nexport GIT_EXEC_PATH='/x'\nexport HOME='/h'\nexport PATH='/x'\n"
     call = hook_call.parse(f"synapse 2\0pre-push\x007\0/r\x001\0origin\0{env}\0lines".encode())
     assert (call.name, call.pid, call.arguments, call.lines) == ("pre-push", 7, ("origin",), "lines")
@@ -54,6 +54,6 @@ def test_git_hears_of_places_only() -> None:
 
 
 def test_names_that_only_bash_3_prints_do_not_hide_the_others() -> None:
-    """An earlier release's script, run by the sh of macOS."""
+    """The script of an earlier release sends such names when the sh of macOS runs it."""
     printed = b'export my-var="1"\nexport a b="x\ny"\nexport ="\nexport SYNAPSE_AGENT="ana"\n'
     assert hook_call.environment(printed) == {"SYNAPSE_AGENT": "ana"}

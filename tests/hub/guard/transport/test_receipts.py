@@ -34,12 +34,12 @@ def test_the_next_hook_waits_for_a_retry_on_the_socket(receipt, pool, is_deliver
     assert recorded == (["news"] if is_delivered else [])
 
 
-def test_the_next_hook_does_not_wait_for_a_failed_answer_without_news(receipt, pool):
+def test_the_next_hook_does_not_wait_for_a_failed_answer_with_nothing_to_record(receipt, pool):
     receipt.close(delivered=False)
     assert wait([pool.submit(receipt.wait, 60)], 30).done
 
 
-def test_the_wait_for_a_retry_that_never_comes_ends(receipt, pool):
+def test_the_wait_for_a_retry_times_out(receipt, pool):
     receipt.on_delivery(lambda: None)
     receipt.close(delivered=False)
     done = wait([pool.submit(receipt.wait, 0.01)], 30).done
@@ -47,7 +47,7 @@ def test_the_wait_for_a_retry_that_never_comes_ends(receipt, pool):
     assert done
 
 
-def test_an_answer_that_is_sent_both_ways_is_pending_until_it_is_recorded_once(receipt, pool):
+def test_an_answer_delivered_twice_is_recorded_once_and_pending_until_then(receipt, pool):
     recording = threading.Barrier(2, timeout=30)
     recorded = []
 

@@ -1,4 +1,4 @@
-"""The tests of `find` on size, age and whole paths. The real program is the oracle."""
+"""The parser predicts what `find` prints for -size, -newer and -regex. The real program is the oracle."""
 
 import os
 import subprocess
@@ -18,7 +18,7 @@ GNU = pytest.mark.skipif(sys.platform != "linux", reason="BSD's find rounds size
         *(pytest.param(tests, marks=GNU) for tests in ("-size -1k", "-regex '.*/[a-c]+\\.\\(py\\|txt\\)?'")),
     ],
 )
-def test_it_reaches_the_same_files(tests, tmp_path):
+def test_the_predicted_files_match_the_real_find(tests, tmp_path):
     for age, (name, size) in enumerate({"a.py": 0, "b.py": 5, "cc.txt": 2000, "d.md": 6}.items()):
         (tmp_path / name).write_bytes(b"x" * size)
         os.utime(tmp_path / name, (1000 - age, 1000 - age))

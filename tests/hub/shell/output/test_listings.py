@@ -1,4 +1,7 @@
-"""Words that come from Git's listings, `find` and the usual filters. The real programs are the oracle."""
+"""The parser predicts the output of Git's listings, `find` and common filters such as grep and sed.
+
+The real programs are the oracle.
+"""
 
 from __future__ import annotations
 
@@ -80,7 +83,7 @@ def top(tmp_path_factory):
     return top
 
 
-def foreseen(source, top):
+def predicted(source, top):
     return read(f'use "$({source})"', str(top), asks_git=True)[-1].words[1]
 
 
@@ -90,14 +93,14 @@ def printed(source, top):
 
 
 @pytest.mark.parametrize("source", KNOWN)
-def test_the_output_is_that_of_the_real_programs(source, top):
+def test_the_predicted_output_matches_the_real_programs(source, top):
     order = sorted if source.startswith(("find", "git -C d ls-files")) else list
-    assert order(foreseen(source, top).split("\n")) == order(printed(source, top).split("\n"))
+    assert order(predicted(source, top).split("\n")) == order(printed(source, top).split("\n"))
 
 
 @pytest.mark.parametrize("source", UNKNOWN)
-def test_the_output_of_other_forms_is_unknown(source, top):
-    assert foreseen(source, top) is None
+def test_unsupported_commands_have_unknown_output_and_are_not_run(source, top):
+    assert predicted(source, top) is None
     assert not (top / "made").exists() and not (top / ".git/refs/heads/made").exists()
 
 
@@ -112,7 +115,7 @@ def test_the_output_of_other_forms_is_unknown(source, top):
         ("git worktree remove x; git branch -D y; use $(git -C .git/w branch --show-current)", ["used"]),
     ],
 )  # fmt: skip
-def test_the_words_reach_the_command(line, expected, top):
+def test_predicted_output_becomes_the_arguments_of_a_later_command(line, expected, top):
     commands = read(line, str(top), asks_git=True)
     assert [word for command in commands if command.program == "use" for word in command.words[1:]] == expected
 
@@ -141,12 +144,13 @@ def test_a_loop_picks_the_same_items_as_in_the_shell(body, top):
     assert [*map(" ".join, used)] == printed(f'use() {{ echo "$@"; }}; {line}', top).split("\n")
 
 
-def test_an_alias_that_multiplies_itself_is_refused(top):
+def test_an_alias_that_expands_to_itself_repeatedly_is_too_complex(top):
     with pytest.raises(TooComplex, match="aliases"):
         list(expanded(read("git again", str(top))))
 
 
 def expression(chance, depth=0):
+    """Return a random extended regular expression. ``chance`` is the random generator."""
     parts = []
     for _ in range(chance.randint(1, 3)):
         is_group = depth < 2 and chance.random() < 0.3
@@ -166,5 +170,5 @@ def test_regular_expressions_match_as_in_grep_and_sed(top):
             # The C library needs hours for a few of these patterns.
             expected = printed(f'ulimit -t 10; {source}; [ $? -lt 128 ] || echo "too slow"', top)
             too_slow += expected == "too slow"
-            assert expected in (foreseen(source, top), "too slow"), source
+            assert expected in (predicted(source, top), "too slow"), source
     assert too_slow < 5

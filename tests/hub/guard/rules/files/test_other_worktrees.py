@@ -8,7 +8,7 @@ from tests.simulated_agent.agent import SimulatedAgent
 __all__ = ["box", "repo"]
 
 
-def test_an_agent_in_a_worktree_writes_only_into_linked_ones_that_nobody_uses(box, repo):
+def test_an_agent_in_a_worktree_may_write_only_to_unused_linked_worktrees(box, repo):
     sh(box, repo, f"for name in home free edited open; do git worktree add -q {repo}-$name; done")
     sh(box, repo, f"echo mine >{repo}-edited/notes")
     SimulatedAgent(box, Path(f"{repo}-open")).start_session()
@@ -18,7 +18,7 @@ def test_an_agent_in_a_worktree_writes_only_into_linked_ones_that_nobody_uses(bo
     assert agent.write(f"{repo}-free/src/a.py").ok and agent.run(f"echo more >>{repo}-free/src/a.py").ok
 
 
-def test_links_that_lead_out_of_a_worktree_do_not_keep_it(box, repo):
+def test_symlinks_to_outside_files_do_not_block_a_worktrees_removal(box, repo):
     linked = f"{repo}-w"
     sh(box, repo, f"echo mine >.env; git worktree add -q {linked}; ln -s {repo}/.env {linked}/.env")
     sh(box, repo, f"ln -s ../{repo.name}/docs {linked}/shared; ln -s src {linked}/inner")

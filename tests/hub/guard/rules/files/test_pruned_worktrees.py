@@ -29,7 +29,7 @@ def test_pruning_asks_until_the_containers_worktree_is_locked(box, repo):
     assert [record.name for record in (repo / ".git/worktrees").iterdir()] == ["one"]
 
 
-def test_pruning_asks_about_a_worktree_that_only_the_other_side_has_seen(box, repo):
+def test_pruning_asks_about_a_host_worktree_that_the_container_never_saw(box, repo):
     checkout_ids.bind({"XDG_STATE_HOME": str(box.home / "of the host")}, f"{repo}/.git", "host")
     box.done("synapse-git", "install", cwd=repo)
     agent = SimulatedAgent(box, repo)
@@ -44,7 +44,7 @@ def test_pruning_asks_about_a_worktree_that_only_the_other_side_has_seen(box, re
     assert verdicts(agent, "git worktree prune", "rm -r .git/worktrees/login") == ["ask"] * 2
 
 
-def test_status_names_a_pruned_worktree_and_its_repair(box, repo):
+def test_status_shows_a_command_that_repairs_a_pruned_worktree(box, repo):
     root = repo.with_name(f"{repo.name} login")
     sh(box, repo, f"git worktree add -q '{root}' -b login")
     agent = SimulatedAgent(box, root)

@@ -1,4 +1,4 @@
-"""A switch, stash or pull that keeps everybody's edits needs no yes, unless the person is typing."""
+"""A switch, stash or pull that keeps everybody's edits needs no approval, unless the user is typing."""
 
 import json
 
@@ -28,6 +28,7 @@ def agent(box):
 
 
 def prompt_after(agent, edit):
+    """Run the shell script ``edit`` as the user, and then send the agent a prompt."""
     sh(agent.box, edit)
     agent.event("UserPromptSubmit", prompt="a chore")
 
@@ -43,7 +44,8 @@ def shown_at_stop(agent):
     return json.loads(agent.fire("Stop", json.dumps(payload).encode())[0].out).get("systemMessage", "")
 
 
-def test_only_a_missing_prompt_or_a_later_save_of_a_tracked_file_asks(box, agent):
+def test_a_switch_or_stash_asks_only_if_the_user_may_be_typing(box, agent):
+    """That is assumed before the first prompt, and if a tracked file was saved after the latest prompt."""
     commands = ("git switch main", "git switch -c next origin/main", "git checkout --detach main", STASH_AND_POP)
     sh(box, "echo mine >>src/a.py")
     expect(agent, "ask", *commands)
@@ -70,7 +72,7 @@ def test_a_switch_that_may_change_the_edits_asks(agent):
     expect(agent, "ask", "gh pr checkout --force 1")
 
 
-def test_stashed_edits_come_back_as_the_persons_and_that_is_no_typing(box, agent):
+def test_popped_edits_stay_the_users_and_do_not_count_as_typing(box, agent):
     prompt_after(agent, "put 15 mine")
     for between in ("perl -e 'sleep 1'", "git switch main && git pull", "git switch feat && git rebase main", "true"):
         assert "stash" not in agent.run(f"git stash && {between}; git stash pop").told
@@ -96,7 +98,7 @@ def test_a_stash_asks_if_the_edits_may_not_come_back(agent):
     expect(agent, "ask", STASH_AND_POP)
 
 
-def test_a_stash_asks_only_if_its_pop_would_unstage_your_changes(box, agent):
+def test_a_stash_asks_only_if_its_pop_would_unstage_the_users_changes(box, agent):
     for edit in ("put 15 mine; git add text", "git mv text moved", "put 15 mine; git add text; put 20 more"):
         prompt_after(agent, f"git reset -q --hard; {edit}")
         staged = sh(box, "git diff --cached")
@@ -112,7 +114,7 @@ def test_a_stash_asks_only_if_its_pop_would_unstage_your_changes(box, agent):
     assert sh(box, "git diff --cached --name-only").split() == ["notes"]
 
 
-def test_a_stash_or_switch_asks_during_your_merge_but_not_during_the_agents(box, agent):
+def test_a_stash_or_switch_asks_during_the_users_merge_but_not_the_agents(box, agent):
     commands = (f"{STASH_AND_POP} --index", "git checkout -b next", "git checkout feat", "git rebase --autostash main")
     for name, start in {
         "merge": "git merge --no-commit origin/main",
@@ -128,7 +130,7 @@ def test_a_stash_or_switch_asks_during_your_merge_but_not_during_the_agents(box,
     expect(agent, "allow", *commands)
 
 
-def test_the_agent_hears_at_once_that_the_edits_have_not_come_back(box, agent):
+def test_the_agent_is_warned_at_once_if_stashed_edits_are_not_restored(box, agent):
     prompt_after(agent, "put 3 mine; echo 'git merge -q --no-edit origin/main' >../merge.sh")
     told = agent.run("git stash && false && git stash pop", check=False).told
     assert "the user's uncommitted edits in text in the stash" in told
@@ -137,7 +139,7 @@ def test_the_agent_hears_at_once_that_the_edits_have_not_come_back(box, agent):
     assert "text in a conflict" in agent.run("git stash && sh ../merge.sh; git stash pop", check=False).told
 
 
-def test_the_person_is_shown_that_a_turn_ends_on_another_branch(box, agent):
+def test_the_user_is_notified_when_a_turn_ends_on_another_branch(box, agent):
     prompt_after(agent, "echo mine >>src/a.py")
     agent.run("git switch main && git switch feat")
     assert not shown_at_stop(agent)
@@ -153,7 +155,8 @@ def test_the_person_is_shown_that_a_turn_ends_on_another_branch(box, agent):
     assert "from main to feat" in cursor.end().told
 
 
-def test_only_a_pull_that_loses_nothing_runs_beside_an_idle_agent_whose_files_it_spares(box, agent):
+def test_only_a_harmless_pull_is_allowed_beside_another_agents_edits(box, agent):
+    """A switch, a stash and a rebasing pull are refused. So is a pull that changes one of that agent's files."""
     other = SimulatedAgent.started(box, box.cwd)
     prompt_after(agent, "true")
     other.append("src/a.py")
@@ -191,7 +194,7 @@ def test_advice_names_the_other_checkout_and_the_users_command(box, agent):
     assert "run: synapse-git seen claude-1\n" in agent.dry_run("synapse-git seen claude-1").refusal
 
 
-def test_a_commit_moves_to_a_branch_of_its_own_unasked(box, agent):
+def test_moving_a_commit_to_a_new_branch_asks_only_if_the_user_is_typing(box, agent):
     move = "git branch thirty && git reset --keep HEAD~"
     prompt_after(agent, "echo mine >>src/a.py")
     expect(agent, "allow", move)

@@ -1,4 +1,7 @@
-"""A command that silently ends your merge, pick or revert needs your yes. Git itself tells which ones do."""
+"""A command that silently ends the user's unfinished merge or revert needs approval.
+
+The test runs each command with the real Git to find out whether it ends the operation.
+"""
 
 import pytest
 
@@ -17,7 +20,7 @@ COMMANDS = [
 
 
 @pytest.mark.parametrize(("verb", "target"), [("merge", "--no-ff side"), ("revert", "HEAD")])
-def test_exactly_the_commands_that_end_your_operation_ask_about_it(box, repo, verb, target):
+def test_a_command_asks_exactly_if_it_ends_the_users_merge_or_revert(box, repo, verb, target):
     save = 'save() { echo "$1" >"$1.txt"; git add .; git commit -qm "$1"; }'
     box.done("sh", "-ec", f"{save}; save one; git switch -qc side; save two; git switch -q -")
     agent = SimulatedAgent.started(box)

@@ -11,7 +11,7 @@ __all__ = ["box", "repo"]
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="elsewhere only the files of agents' jobs are seen")
-def test_a_stash_asks_only_while_the_persons_file_is_open_for_writing(box, repo):
+def test_a_stash_asks_only_while_the_users_file_is_open_for_writing(box, repo):
     sh(box, repo, "echo first >>src/a.py")
     agent = SimulatedAgent.started(box, repo)
     agent.event("UserPromptSubmit", prompt="update")

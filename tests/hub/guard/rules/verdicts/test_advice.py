@@ -1,4 +1,7 @@
-"""The guard's advice keeps the options and limits of the refused command. Each test runs it."""
+"""The command that a refusal advises keeps the options and the scope of the refused command.
+
+Each test runs the advised command.
+"""
 
 import pytest
 
@@ -7,6 +10,7 @@ from tests.simulated_agent.agent import SimulatedAgent
 
 
 def advice(text, sentence):
+    """Return the command from the line of ``text`` that starts with ``sentence``."""
     (line,) = [line for line in text.splitlines() if line.startswith(sentence)]
     return line.partition(":  ")[2]
 
@@ -17,7 +21,7 @@ def status(box):
 
 @pytest.fixture
 def agent(box, repo):
-    """The person has an edit in docs/guide.md."""
+    """An agent in a checkout where the user has an uncommitted edit in docs/guide.md."""
     box.write("docs/guide.md", numbered())
     box.done("sh", "-c", "git commit -qam guide")
     box.done("synapse-git", "agents", "install", "claude")
@@ -34,7 +38,7 @@ def test_the_advice_for_an_amend_amends(box, agent, line):
     assert status(box) == [" M docs/guide.md"]
 
 
-def test_gits_hook_repeats_the_options_and_the_directory(box, repo):
+def test_the_git_hooks_advice_keeps_the_options_and_the_directory(box, repo):
     box.done("synapse-git", "claim", "src/b.py", "--agent", "bob")
     for path in ("src/a.py", "src/b.py", "src/message"):
         box.write(path, "new text\n")
@@ -47,7 +51,7 @@ def test_gits_hook_repeats_the_options_and_the_directory(box, repo):
 
 
 @pytest.mark.parametrize("is_claimed", [False, True])
-def test_the_advice_gets_past_a_hook_that_stages_anothers_file(box, repo, agent, is_claimed):
+def test_the_advice_works_when_a_hook_stages_somebody_elses_file(box, repo, agent, is_claimed):
     box.env["TMPDIR"] = str(box.home)
     box.write(".git/hooks/pre-commit", "#!/bin/sh\ngit add docs/guide.md\n")
     (repo / ".git/hooks/pre-commit").chmod(0o755)
@@ -69,7 +73,7 @@ def test_the_advice_for_one_shared_file_commits_only_that_file(box, agent):
     assert status(box) == [" M docs/guide.md", " M src/a.py"]
 
 
-def test_the_advice_amends_and_names_an_option_that_it_lacks(box, agent):
+def test_the_advice_for_a_shared_file_amends_and_names_unsupported_options(box, agent):
     agent.run("echo one >>src/a.py && git commit -qm fix src/a.py")
     agent.edit("docs/guide.md", "line 2\n", "two\n")
     assert "(this command has no --date)" in agent.dry_run("git commit -a --date=now -m x").reason
@@ -78,14 +82,14 @@ def test_the_advice_amends_and_names_an_option_that_it_lacks(box, agent):
     assert status(box) == [" M docs/guide.md"]
 
 
-def test_the_advice_for_many_files_takes_none_that_the_commit_left_out(box, agent):
+def test_the_advice_for_many_files_commits_no_additional_files(box, agent):
     agent.run("for n in $(seq 12); do echo $n >docs/new$n; done; echo later >>src/a.py; echo x >scratch")
     agent.run(advice(agent.dry_run("git add docs && git commit -m docs").reason, "Commit only your own"))
     assert status(box) == [" M docs/guide.md", " M src/a.py", "?? scratch"]
 
 
 @pytest.mark.parametrize("line", ["git checkout HEAD^ -- .", "git restore --source HEAD^ ."])
-def test_own_files_are_restored_from_the_same_commit(repo, agent, line):
+def test_the_advice_restores_own_files_from_the_same_commit(repo, agent, line):
     earlier = (repo / "src/a.py").read_text()
     agent.run("echo one >>src/a.py && git commit -qm fix src/a.py")
     agent.run("echo two >>src/a.py")
@@ -94,7 +98,7 @@ def test_own_files_are_restored_from_the_same_commit(repo, agent, line):
     assert "MINE" in (repo / "docs/guide.md").read_text()
 
 
-def test_own_files_are_stashed_with_the_same_options(box, agent):
+def test_the_advice_stashes_own_files_with_the_same_options(box, agent):
     agent.run("echo one >>src/a.py && git add src/a.py && echo two >>src/a.py")
     agent.run(advice(agent.dry_run("git stash push -k -m 'for later'").reason, "Only your own files"))
     assert "for later" in box.done("git", "stash", "list")

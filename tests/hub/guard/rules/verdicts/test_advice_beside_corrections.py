@@ -1,11 +1,11 @@
-"""The commit that a refusal advises, while the person has corrected another file."""
+"""The commit that a refusal advises, when the user has overwritten the agent's line in another file."""
 
 import re
 
 from tests.simulated_agent.agent import SimulatedAgent
 
 
-def test_it_leaves_a_file_in_which_only_a_correction_remains(box, repo):
+def test_the_advised_commit_omits_a_file_with_only_the_users_correction(box, repo):
     agent, other = SimulatedAgent.started(box), SimulatedAgent.started(box)
     committed = (repo / "src/b.py").read_text()
     agent.write("src/b.py", f"{committed}limit = 10\n")

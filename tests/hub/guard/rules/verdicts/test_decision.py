@@ -1,4 +1,4 @@
-"""The table and the closed list of final refusals, through the decision alone."""
+"""Unit tests of `decide`: the table of permissions, and the fixed list of reasons for a final refusal."""
 
 import re
 from itertools import product
@@ -16,8 +16,9 @@ from synapse_hub.guard.rules.verdicts.objections import Final, Harm, Objection
 ROOT = Path(__file__).parents[5]
 FINDING = Finding("git x", Landing("any fact", tips="", ids=()))
 
-# For each verb, the relations for which it is not allowed: those that ask, and those that have to be confirmed.
-# It is final for a holder that works, waits or is the agent's starter, except as `NOT_FINAL` says.
+# For each verb, the relations for which it is not simply allowed: first those that give ASK, then those that give
+# CONFIRM. Every verb is FINAL if the holder is working, is waiting or has started the agent, except for the pairs in
+# `NOT_FINAL`.
 EXPECTED = {
     Verb.BUILD_ON: ("", ""),
     Verb.CARRY: ("", ""),
@@ -46,13 +47,13 @@ def objection(relation, verb, finding=FINDING, **more):
     return Objection(finding, (Harm(Owner(relation, "ana"), verb),), **more)
 
 
-def test_each_cell_decides():
+def test_each_relation_and_verb_gets_the_expected_verdict():
     for relation, verb in product(Relation, Verb):
         verdict = decide([objection(relation, verb)], can_confirm=True).verdict
         assert verdict is expected(relation, verb), (relation, verb)
 
 
-def test_every_final_refusal_has_a_listed_reason_that_is_true():
+def test_every_final_refusal_gives_a_listed_reason_that_applies():
     futile = FINDING._replace(correction=Correction("--force"))
     met = set()
     for relation, verb, final, finding, names_holder, can_confirm in product(
@@ -83,13 +84,14 @@ def test_the_manual_lists_as_many_final_refusals_as_there_are():
 
 
 @pytest.mark.parametrize(("anybody_asks", "verdict"), [(False, Permission.FINAL), (True, Permission.ASK)])
-def test_a_call_that_names_the_holder_skips_the_refusal(anybody_asks, verdict):
+def test_a_call_that_names_the_holder_asks_without_a_first_refusal(anybody_asks, verdict):
     named = objection(Relation.IDLE, Verb.TAKE, names_holder=True, anybody_asks=anybody_asks)
     assert decide([named], can_confirm=True).verdict is Permission.ASK
     assert decide([named], can_confirm=False).verdict is verdict
 
 
-def test_a_refusal_shows_three_ways_and_keeps_the_approval_and_the_holder_among_them():
+def test_a_refusal_suggests_at_most_three_next_steps():
+    """The way to get approval and a step that involves the holder are always among them."""
     explanation = Explanation("why", ways=("a", "b", "c", "d"), holder_ways=("ask", "wait"))
     assert explanation.best_ways() == ["a", "b", "ask"]
     assert explanation._replace(approval=WayToApproval("repeat", "")).best_ways() == ["a", "repeat", "ask"]
