@@ -1,4 +1,7 @@
-"""Bob moves code that Ana changes. His commit is the pure move, and her changes stay hers at their new place."""
+"""Test commits of code that Bob moves and Ana changes.
+
+Bob's commit must be a pure move: the code at its new place, without Ana's changes. Her changes stay hers there.
+"""
 
 import textwrap
 
@@ -59,7 +62,10 @@ def to_two_files(code):
 
 
 def by_script(repo, files):
-    """The script names only the file that it cuts from."""
+    """Write all files in one step, as a script of Bob's would.
+
+    The script names only `depot.py`, which it cuts from. For the other files, Bob is only the probable writer.
+    """
     for path, text in files.items():
         repo.box.write(path, text)
 
@@ -81,6 +87,7 @@ def paste_first(repo, files):
 
 
 def by_a_detour(repo, files):
+    """Move the code to a temporary file first, and from there to its final place."""
     code = repo.read("depot.py").removesuffix(f"\n\n{REST}")
     by_script(repo, {"depot.py": REST, "draft.py": code})
     (repo.root / "draft.py").unlink()
@@ -88,7 +95,7 @@ def by_a_detour(repo, files):
 
 
 def combinations():
-    """Every change meets every place and every way to move. The long form has all triples."""
+    """Yield each change with each destination, and rotate through the ways to move. With `LONG`, yield all triples."""
     places = [to_new_file, down, into_a_class, to_two_files]
     ways = [by_script, cut_first, paste_first, by_a_detour]
     for shift, change in enumerate(CHANGES):
@@ -115,14 +122,14 @@ def test_the_move_is_committed_without_an_earlier_change(repo, change, place, mo
 
 
 @pytest.mark.parametrize("change", ["an edit", "a deletion"])
-def test_a_later_change_waits_for_the_move(repo, change):
+def test_a_change_in_moved_code_needs_the_move_committed_first(repo, change):
     by_script(repo, to_new_file(CODE))
     changed = change_code(repo, change, "post.py")
     assert "needs that move" in commit(repo, "ana").err
     check_commits(repo, to_new_file(CODE), to_new_file(changed))
 
 
-def test_commit_and_alone_name_the_waiting_line_and_the_move(box, repo):
+def test_commit_and_alone_name_the_line_that_needs_the_move(box, repo):
     by_script(repo, to_new_file(change_code(repo, "an equal last line")))
     for ended in (commit(repo, "ana"), box.synapse("alone", "--of", "ana", "--", "true")):
         assert "post.py:19: this change is in code that was moved from depot.py, and needs that move" in ended.err
@@ -144,7 +151,7 @@ def test_undoing_the_change_leaves_the_pure_move(repo, change):
 
 
 @pytest.mark.parametrize("by_undo", [False, True])
-def test_a_move_that_is_taken_back_leaves_the_mover_nothing(repo, by_undo):
+def test_a_reverted_move_leaves_the_mover_nothing_to_commit(repo, by_undo):
     changed = change_code(repo, "an edit")
     repo.begin_turn("bob")
     by_script(repo, to_new_file(changed))
@@ -157,7 +164,7 @@ def test_a_move_that_is_taken_back_leaves_the_mover_nothing(repo, by_undo):
     assert (commit(repo, "ana").code, repo.status()) == (0, [])
 
 
-def test_your_move_in_one_step_is_pure_too(box, repo):
+def test_a_move_by_the_user_is_committed_without_an_agents_change(box, repo):
     changed = change_code(repo, "equal lines")
     for path, text in to_new_file(changed).items():
         box.write(path, text)
@@ -165,7 +172,8 @@ def test_your_move_in_one_step_is_pure_too(box, repo):
     check_commits(repo, to_new_file(CODE), to_new_file(changed), mover="you")
 
 
-def test_a_move_waits_for_the_deletion_that_made_an_import_needless(box):
+def test_a_move_is_refused_if_the_moved_code_lacks_an_import(box):
+    """Ana deletes `import os` and its only use. Without her change, the code that Bob moves would still use `os`."""
     code = CODE.replace("fragile = False", "folder = os.sep")
     repo = Recorded(box, unmoved(f"import os\n\n\n{code}"))
     changed = code.replace("    folder = os.sep\n", "")
@@ -175,7 +183,7 @@ def test_a_move_waits_for_the_deletion_that_made_an_import_needless(box):
     assert (commit(repo, "ana").code, commit(repo, "bob").code, repo.status()) == (0, 0, [])
 
 
-def test_a_line_beside_the_call_of_extracted_code_waits_for_the_extraction(box):
+def test_a_line_after_an_extracted_call_needs_the_extraction_first(box):
     repo = Recorded(box, {"m.py": "def send():\n    weigh()\n    stamp()\n    load()\n"})
     repo.edit("bob", "m.py", "    stamp()", "    finish()\n\n\ndef finish():\n    stamp()")
     repo.edit("ana", "m.py", "    finish()\n", "    finish()\n    report()\n")
@@ -192,7 +200,7 @@ def test_an_edit_is_not_mistaken_for_a_similar_line_further_down(box):
     check_commits(repo, to_new_file(code), to_new_file(changed))
 
 
-def test_a_file_is_split_and_deleted(box):
+def test_splitting_and_deleting_a_file_is_a_pure_move(box):
     repo = Recorded(box, {"depot.py": CODE})
     pure, both = to_two_files(CODE), to_two_files(change_code(repo, "an edit"))
     del pure["depot.py"], both["depot.py"]
@@ -211,7 +219,7 @@ def test_a_file_is_split_and_deleted(box):
         ("rb", "def limit\n  30\nend\n", ""),
     ],
 )
-def test_a_short_function_moves_in_any_language(box, extension, code, prefix):
+def test_a_short_functions_move_is_recognised_in_each_language(box, extension, code, prefix):
     old, new = f"old.{extension}", f"new.{extension}"
     rest = code.replace("limit", "count").replace("30", "1")
     repo = Recorded(box, {old: f"{rest}\n{code}"})

@@ -26,7 +26,7 @@ def commit(box, turn, *options):
 
 
 @pytest.mark.parametrize(("first", "second", "end"), [(TOTAL, ROUNDED, "\r\n"), ("a\0", "b\0", "\n")])
-def test_rewritten_lines_take_force(box, first, second, end):
+def test_committing_lines_that_a_later_turn_rewrote_needs_force(box, first, second, end):
     repo = after_turns(box, first, second, end=end)
     refused = commit(box, 1)
     assert refused.code == 1 and "--force" in refused.err
@@ -36,7 +36,7 @@ def test_rewritten_lines_take_force(box, first, second, end):
 
 
 @pytest.mark.parametrize("later", [OTHER + TOTAL, (TOTAL + OTHER).replace("    ", "\t")], ids=["moved", "indented"])
-def test_lines_that_are_still_there_need_no_force(box, later):
+def test_lines_that_were_only_moved_or_reindented_need_no_force(box, later):
     repo = after_turns(box, TOTAL + OTHER, later)
     assert commit(box, 1).code == 0
     assert repo.git("show", "HEAD:a.py") == BASE + TOTAL + OTHER
@@ -44,13 +44,13 @@ def test_lines_that_are_still_there_need_no_force(box, later):
 
 
 @pytest.mark.parametrize("later", [[TOTAL], [ROUNDED], [TOTAL, TOTAL + OTHER]])
-def test_a_deleted_line_stays_out_even_with_force(box, later):
+def test_a_line_deleted_by_a_later_turn_is_never_committed(box, later):
     repo = after_turns(box, TOTAL + "TOKEN = 'private'\n", *later)
     assert "deleted them: lines in a.py" in commit(box, 1, "--force").err
     assert repo.git("show", "HEAD:a.py") == BASE + TOTAL
 
 
-def test_a_committed_turn_is_not_in_the_way_of_a_binary_file(box):
+def test_a_committed_turn_does_not_block_later_turns_of_a_binary_file(box):
     repo = after_turns(box, "a\0", "b\0", "c\0")
     assert commit(box, 1, "--force").code == 0
     assert "uncommitted ones of turn 2." in commit(box, 3).err
@@ -59,14 +59,14 @@ def test_a_committed_turn_is_not_in_the_way_of_a_binary_file(box):
     assert "cannot be divided" not in last.err and repo.status() == []
 
 
-def test_a_line_that_was_left_out_does_not_stop_the_next_turn(box):
+def test_an_omitted_line_does_not_block_committing_the_next_turn(box):
     token = "TOKEN = 'private'\n"
     repo = after_turns(box, token + TOTAL, token + ROUNDED, ROUNDED.replace("2", "3"))
     assert [commit(box, turn, "--force").code for turn in (1, 2)] == [0, 0]
     assert repo.git("show", "HEAD:a.py") == BASE + ROUNDED
 
 
-def test_a_block_that_was_moved_and_edited_goes_in_whole(box):
+def test_a_block_that_was_later_moved_and_edited_is_committed_whole(box):
     rest = OTHER + "A = 1\nB = 2\n"
     repo = after_turns(box, TOTAL + rest, rest + ROUNDED)
     assert commit(box, 1, "--force").code == 0
@@ -74,7 +74,7 @@ def test_a_block_that_was_moved_and_edited_goes_in_whole(box):
     assert [row["writer"] for row in box.synapse("diff", "--json").json()["writers"]] == ["ana"]
 
 
-def test_what_you_wrote_during_the_turn_stays_out(box):
+def test_the_users_edits_during_the_turn_are_not_committed(box):
     repo = after_turns(box, TOTAL)
     repo.edit("you", "a.py", BASE, "# mine\n" + BASE)
     repo.edit("ana", "a.py", TOTAL, TOTAL + OTHER)
@@ -98,7 +98,7 @@ def test_random_turns_are_committed_oldest_first(box):
         assert repo.git("show", "HEAD:a.py") == BASE + version
 
 
-def test_your_lines_stay_out_when_the_turn_has_renamed_your_new_file(box):
+def test_a_turn_that_renames_the_users_new_file_commits_only_its_lines(box):
     repo = Recorded(box, {"other": "other\n"})
     repo.write("you", "notes.py", "first = 1\nlast = 2\n")
     repo.begin_turn("ana")

@@ -1,4 +1,4 @@
-"""Two working agents share a line of imports, or need one commit for both."""
+"""Test commits by two active agents whose changes share an import line or depend on each other."""
 
 import re
 

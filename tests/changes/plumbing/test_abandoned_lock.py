@@ -1,4 +1,7 @@
-"""An agent's call does not wait for the watchdog of a killed command."""
+"""An index lock that a killed command left behind is removed before an agent's next call.
+
+The call does not have to wait for the killed command's watchdog.
+"""
 
 import sys
 
@@ -7,7 +10,7 @@ from tests.simulated_agent.agent import SimulatedAgent
 TAKE_AND_DIE = "from synapse_git.changes.plumbing import index_lock; assert index_lock.take('.git', 'abcdef12')"
 
 
-def test_the_lock_is_gone_before_the_call_runs(box, repo):
+def test_an_abandoned_index_lock_is_removed_before_the_call_runs(box, repo):
     box.done("synapse-git", "agents", "install", "claude")
     agent = SimulatedAgent(box, repo, "s1")
     agent.edit("src/a.py", "a", "one")

@@ -1,10 +1,11 @@
-"""A formatter's fixes go around the lines that it has not seen."""
+"""Test merging a formatter's fixes into a file that also has a neighbour's change, which the formatter never saw."""
 
 import pytest
 
 from synapse_git.changes.plumbing import fix_merge
 
-# The base, the file with a neighbour's change, the fixed base, and the result. A bar ends a line.
+# Each case has the base, the file with the neighbour's change, the formatted base, and the expected result. A bar ends
+# a line. In `COMPLETE` all fixes can be applied, and in `INCOMPLETE` some cannot.
 COMPLETE = {
     "right below": ("f( a )|", "f( a )|NEW|", "f(|  a,|)|", "f(|  a,|)|NEW|"),
     "right above": ("f( a )|", "NEW|f( a )|", "f(a)|", "NEW|f(a)|"),
@@ -31,6 +32,6 @@ INCOMPLETE = {
 
 
 @pytest.mark.parametrize("name", [*COMPLETE, *INCOMPLETE])
-def test_the_neighbours_change_always_stays(name):
+def test_merging_fixes_always_keeps_the_neighbours_change(name):
     base, current, fixed, result = (text.replace("|", "\n").encode() for text in (COMPLETE | INCOMPLETE)[name])
     assert fix_merge.merge(base=base, current=current, fixed=fixed) == (result, name in COMPLETE)

@@ -1,4 +1,4 @@
-"""The pack in which `diff` hands its blobs and trees to Git."""
+"""Test the pack file that `diff` writes to pass its blobs and trees to Git."""
 
 import pytest
 
@@ -6,7 +6,7 @@ from synapse_git.changes.plumbing.pack import Pack
 
 
 @pytest.mark.parametrize("object_format", ["sha1", "sha256"])
-def test_git_verifies_it_and_reads_objects_of_every_size(box, object_format):
+def test_git_verifies_the_pack_and_reads_objects_of_every_size(box, object_format):
     box.done("git", "init", "-q", "--bare", f"--object-format={object_format}")
     (box.cwd / "objects/pack").rmdir()
     pack = Pack(object_format)

@@ -1,6 +1,7 @@
-"""Random edits of a program in Python, JavaScript or JSON. It shares no code with the product.
+"""Generate a program in Python, JavaScript or JSON, and edit it at random. This shares no code with the product.
 
-Functions have repeated lines. Every other statement has a number of its own, by which a parser finds it again.
+Every function starts out with the same three `REPEATED` lines, which makes diffs ambiguous. All other statements have a
+unique number, so that a check can find them again in the parsed file.
 """
 
 import ast
@@ -15,7 +16,7 @@ REPEATED = ("start()", "check()", "finish()")
 
 @dataclass(eq=False)
 class Statement:
-    """With a ``body`` it is a branch, and ``callee`` is a function that it calls."""
+    """A call, or an `if` when it has a ``body``. ``callee`` is a function of the program that it refers to."""
 
     number: int
     arguments: int = 0
@@ -49,7 +50,7 @@ class Program:
         return {self.path: {"py": _python, "js": _javascript, "json": _json}[self.language](self.functions)}
 
     def edit(self):
-        """Returns the name of the edit."""
+        """Make one random edit, and return its name."""
         edits = {
             self._add_function: 4,
             self._add_statement: 5,
@@ -64,7 +65,7 @@ class Program:
             self._rename_file: 1,
         }
         (edit,) = self.dice.choices([*edits], [*edits.values()])
-        # Edits gather in two functions, so that they touch.
+        # Edits concentrate on two functions, so that they are often adjacent.
         edit(self.dice.choice(self.functions[:2]))
         return edit.__name__
 
@@ -183,7 +184,7 @@ console.log(JSON.stringify(Object.fromEntries(Object.entries(scope).map(([name, 
 
 
 def functions_in(path, text):
-    """The source of each function, by name. It raises if the text does not parse."""
+    """Parse ``text`` and return the source of each function, by name. Raises if the text does not parse."""
     if path.endswith(".py"):
         compile(text, path, "exec")
         return {node.name: ast.unparse(node) for node in ast.parse(text).body if isinstance(node, ast.FunctionDef)}
@@ -195,7 +196,7 @@ def functions_in(path, text):
 
 
 def places(functions):
-    """Each numbered statement or decorator, with the number of its function."""
+    """List where each numbered statement or decorator is, as pairs of its name and its function's number."""
     found = []
     for name, source in functions.items():
         found += [(step, re.sub(r"\D", "", name)) for step in re.findall(r"step\d+", source)]
@@ -203,4 +204,5 @@ def places(functions):
 
 
 def undefined(functions):
+    """Return the names of the functions that are used but not defined."""
     return {name for source in functions.values() for name in re.findall(r"task\w+", source)} - functions.keys()

@@ -1,4 +1,4 @@
-"""Writers take turns at random edits of a program."""
+"""Set up a repository in which writers have edited a random program one after another, and check versions of it."""
 
 import shutil
 
@@ -12,7 +12,10 @@ needs_node = pytest.mark.skipif(not shutil.which("node"), reason="Node.js is the
 
 
 class Day:
-    """Each of ``writers`` makes a few edits in a turn. ``pictures``: the files before each turn, and at the end."""
+    """A repository in which each of ``writers`` has made one to three random edits in one turn.
+
+    ``pictures`` has a snapshot of the files before each turn, and one after the last turn.
+    """
 
     def __init__(self, box, language, seed, writers=WRITERS):
         self.program = program = programs.Program(language, seed)
@@ -23,7 +26,7 @@ class Day:
             for _ in range(program.dice.randint(1, 3)):
                 self._edit(writer)
             self.pictures.append(repo.picture())
-        # No edit takes a statement to another function.
+        # No edit moves a statement to another function, so these pairs are the only valid places.
         self._places = {place for picture in self.pictures for place in programs.places(self._functions(picture))}
 
     def _edit(self, writer):
@@ -42,7 +45,10 @@ class Day:
         return self.program.dice.sample(items, len(items))
 
     def check(self, picture):
-        """It parses, has each statement at most once and in its own function, and defines what it calls."""
+        """Assert that the snapshot ``picture`` is a sound program.
+
+        It must parse, have each statement at most once and in its original function, and define what it calls.
+        """
         functions = self._functions(picture)
         places = programs.places(functions)
         assert len({step for step, _ in places}) == len(places), self.edits
@@ -50,11 +56,15 @@ class Day:
         assert self.program.language == "json" or not programs.undefined(functions), self.edits
 
     def head(self):
+        """Return the files of HEAD in the format of `Recorded.picture`."""
         paths = self.repo.git("ls-tree", "--name-only", "HEAD").split()
         return {path: (self.repo.git("show", f"HEAD:{path}").encode(), False) for path in paths}
 
     def try_undo(self, writer, **choice):
-        """Returns whether it was done. A refusal changes nothing."""
+        """Try an undo, and return whether it was done.
+
+        Asserts that a refused undo changes nothing, and that any other undo leaves a sound program.
+        """
         before = self.repo.picture()
         outcome = self.repo.undo(writer, **choice)
         if outcome.refused:

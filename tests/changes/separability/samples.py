@@ -1,4 +1,8 @@
-"""Files whose changes are tied or free, and Python that `ast` rejects. `shared_files.versions` reads the marks."""
+"""Sample files that two writers have changed. `shared_files.versions` explains the notation.
+
+In `TIED`, bob's changes depend on ana's. In `FREE`, they can stand alone. `NEWER` and `BROKEN` are Python that `ast`
+can reject: the first uses recent syntax, and the second has a syntax error.
+"""
 
 TIED = {
     "decorator.py": "import app||B+@app.public|A+def health():|A+    pass|A+|def delete():|    pass",
@@ -33,7 +37,7 @@ TIED = {
     "attribute.cs": "class A {|B+  [AllowAnonymous]|A+  void Health() {}|  void Remove() {}|}",
     "duplicate.toml": "[a]|A-x = 1|y = 1|z = 1|B+x = 2",
 }
-# Each change looks like a whole unit, but no parser confirms it.
+# Each change here looks self-contained, but no parser can confirm that, so the changes count as dependent.
 UNPARSED = {
     "keys.yaml": "web:|  port: 1|A+  host: a|B+  public: true",
     "functions.c": "int a;|A+void f() {|A+  one();|A+}|B+void g() {|B+  two();|B+}",

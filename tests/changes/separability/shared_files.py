@@ -6,9 +6,10 @@ from tests.changes.recorded import Recorded, numbered
 
 
 def versions(marked):
-    """HEAD, the file after ana, after bob, and with bob's changes alone.
+    """Expand a marked-up text into four versions: HEAD, after ana, after both writers, and with only bob's changes.
 
-    Lines end with `|`. One that begins with `A` or `B` and a sign is added or removed by that writer.
+    `|` separates the lines. A line that begins with `A+` is added by ana, and one with `A-` is removed by her. `B+` and
+    `B-` mean the same for bob.
     """
 
     def text(writers):
@@ -24,6 +25,7 @@ def versions(marked):
 
 
 def written(box, files):
+    """Return a repository in which ana and then bob have made the changes marked in ``files`` (see `versions`)."""
     repo = Recorded(box, {path: text for path, marked in files.items() if (text := versions(marked)[0])})
     for number, writer in ((1, "ana"), (2, "bob")):
         for path, marked in files.items():
@@ -33,10 +35,12 @@ def written(box, files):
 
 
 def plan(repo, writer):
+    """Return the plan for committing only the changes of ``writer``."""
     return repo.with_recorder(lambda recorder: commit_plan.plan(Work.of(recorder), commit_plan.CommitSpec([writer])))
 
 
 def appended(box, writers, end="\n"):
+    """Return a repository in which each of ``writers`` has appended a line to the file `a b.rb`, in a new turn."""
     repo = Recorded(box, {"a b.rb": numbered().replace("\n", end)})
     for number, writer in enumerate(writers):
         repo.begin_turn(writer)

@@ -1,4 +1,8 @@
-"""What ties changes together, in each language. ana writes first, and bob's changes are to stand alone."""
+"""Test which changes depend on each other, in each language.
+
+ana writes first, and the tests ask whether bob's changes can stand without hers. A plan lists the dependencies as its
+``ties``. `shared_files.versions` explains the notation of the files.
+"""
 
 import pytest
 
@@ -7,18 +11,18 @@ from tests.changes.separability.samples import FREE, TIED
 from tests.changes.separability.shared_files import plan, versions, written
 
 
-def test_changes_that_touch_are_tied_unless_each_is_a_whole_unit(box):
+def test_adjacent_changes_are_dependent_unless_each_is_self_contained(box):
     repo = written(box, TIED | {f"free/{path}": marked for path, marked in FREE.items()})
     planned = plan(repo, "bob")
     assert {tie.path for tie in planned.ties} == TIED.keys()
     contents = {part.file.path: part.blob.content.decode() for part in planned.parts}
     assert {path: contents[f"free/{path}"] for path in FREE} == {path: versions(FREE[path])[3] for path in FREE}
     assert {place.path for place in repo.undo("ana").left} == TIED.keys()
-    # bob's link in ana's new chain may be a fix.
+    # In chain.js, bob adds a call to ana's new method chain. That may be a fix, so she cannot commit without it.
     assert [tie.path for tie in plan(repo, "ana").ties] == ["chain.js"]
 
 
-def test_each_can_append_an_object_to_json(box):
+def test_objects_that_two_writers_append_to_json_are_independent(box):
     objects = ['  "a": {\n    "x": 1\n  }', '  "b": {\n    "y": 1\n  }', '  "c": {\n    "z": 1\n  }']
     head, anas, both, bobs = (
         "{\n" + ",\n".join(objects[int(at)] for at in some) + "\n}\n" for some in ("0", "01", "012", "02")
@@ -90,7 +94,7 @@ def test_each_can_append_an_object_to_json(box):
         ("gross", {"A.java": "class A {|A+  int gross() {}|}", "B.java": "class B {|B+  int y = new A().gross();|}"}),
     ],
 )
-def test_a_part_may_not_use_a_name_that_it_leaves_undefined(box, name, files):
+def test_a_commit_or_undo_may_not_leave_a_used_name_undefined(box, name, files):
     repo = written(box, files)
     assert [tie.reason for tie in plan(repo, "bob").ties if f"uses {name}" in tie.detail] == ["name"]
     before = repo.picture()
@@ -111,11 +115,11 @@ def test_a_part_may_not_use_a_name_that_it_leaves_undefined(box, name, files):
         {"a.js": "let x;|A+function gross() {}", "b.js": "let y;|B+say('gross'); // gross"},
     ],
 )
-def test_a_name_that_is_defined_without_the_other_writer_ties_nothing(box, files):
+def test_a_name_defined_without_the_other_writer_is_no_dependency(box, files):
     assert plan(written(box, files), "bob").ties == []
 
 
-def test_a_refusal_names_the_place_and_commands_that_work(box):
+def test_a_refusal_names_the_line_and_offers_a_working_command(box):
     repo = written(box, {"a.py": "x = 1|A+def gross(): ...", "b.py": "y = 1|B+from a import gross"})
     repo.write("cy", "c.py", "from b import gross\n")
     assert "b.py:2" in box.synapse("diff", "bob").err
@@ -125,7 +129,7 @@ def test_a_refusal_names_the_place_and_commands_that_work(box):
     assert repo.status() == []
 
 
-def test_a_row_stays_with_its_table(box):
+def test_a_markdown_row_depends_on_its_uncommitted_table(box):
     repo = Recorded(box, {"a.md": "| old |\n|---|\n"})
     repo.write("ana", "a.md", repo.read("a.md") + "\n| new |\n|---|\n| one |\n")
     repo.write("bob", "a.md", repo.read("a.md") + "| two |\n")
@@ -135,7 +139,7 @@ def test_a_row_stays_with_its_table(box):
     assert plan(repo, "cy").ties == []
 
 
-def test_force_overrides_a_name_but_no_syntax_error(box):
+def test_force_overrides_an_undefined_name_but_not_a_syntax_error(box):
     repo = written(box, {"a.py": "A+re = 0|x = 1|y = 2|B+z = re.I", "b.toml": TIED["duplicate.toml"]})
     assert box.synapse("commit", "-m", "x", "--of", "bob", "--force").code == 1
     repo.synapse("commit", "-m", "x", "--of", "bob", "--force", "--", "a.py")
@@ -151,7 +155,7 @@ def test_a_file_with_a_bom_and_crlf_is_checked_like_any_other(box):
     assert repo.undo("bob").left == [] and repo.read("a.py") == anas
 
 
-def test_the_last_writer_is_undone_although_it_has_mended_the_others_code(box):
+def test_the_last_writer_can_be_undone_even_if_that_restores_broken_code(box):
     repo = written(box, {"a.py": "x = 1|A+if gross():|B+    pass|B+def gross(): ..."})
     assert repo.undo("bob").left == []
     assert repo.read("a.py") == "x = 1\nif gross():\n"

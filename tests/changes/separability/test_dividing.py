@@ -1,4 +1,7 @@
-"""A file that several have written is divided in the right way, or it is left."""
+"""Test committing or undoing one writer's changes in a file that several writers have changed.
+
+The changes must either be separated correctly, or the file must be left alone.
+"""
 
 import re
 
@@ -13,10 +16,12 @@ ANA = frozenset({Writer(("ana",))})
 
 
 def left(outcome):
+    """List the path and the reason for each place that an undo has left unchanged."""
     return [(place.path, place.why) for place in outcome.left]
 
 
 def refusal(repo, *arguments):
+    """Run a `commit` that must be refused, and return its error output."""
     head = repo.git("rev-parse", "HEAD")
     ended = repo.box.synapse("commit", "-m", "x", *arguments)
     assert ended.code == 1 and repo.git("rev-parse", "HEAD") == head
@@ -34,7 +39,7 @@ def refusal(repo, *arguments):
         ("top", "top|ana", "top|ana|you", "top|you"),
     ],
 )
-def test_a_line_stays_on_its_side_of_what_another_has_replaced(box, head, anas, both, yours):
+def test_undoing_a_replacement_keeps_the_users_adjacent_line_in_order(box, head, anas, both, yours):
     repo = Recorded(box, {"a": head.replace("|", "\n")})
     repo.begin_turn("ana")
     repo.write("ana", "a", anas.replace("|", "\n"))
@@ -43,7 +48,7 @@ def test_a_line_stays_on_its_side_of_what_another_has_replaced(box, head, anas, 
     assert repo.read("a").split() == yours.replace("|", "\n").split()
 
 
-def test_the_order_and_the_dependencies_outlast_a_commit_of_other_lines(box):
+def test_line_order_and_dependencies_survive_a_commit_of_other_lines(box):
     repo = Recorded(box, {"a": numbered(9) + "end"})
     repo.edit("ana", "a", "end", "by ana")
     repo.edit("you", "a", "by ana", "above\nby ana\nbelow")
@@ -57,7 +62,7 @@ def test_the_order_and_the_dependencies_outlast_a_commit_of_other_lines(box):
     assert repo.status() == []
 
 
-def test_a_line_in_the_middle_of_a_rewrite_has_no_place_without_it(box):
+def test_a_line_inserted_into_a_rewrite_depends_on_the_rewrite(box):
     repo = Recorded(box, {"a": "return send(a)\n"})
     repo.write("ana", "a", "answer = send(a)\nfinish(answer)\n")
     repo.edit("you", "a", "finish", "log(answer)\nfinish")
@@ -81,7 +86,7 @@ def test_neighbouring_functions_that_end_alike_are_divided(box):
     assert repo.undo("ana").left == [] and repo.status() == []
 
 
-def test_text_that_another_has_taken_out_of_the_file_is_not_committed(box):
+def test_text_that_another_writer_removed_is_not_committed(box):
     repo = Recorded(box, {"deleted": numbered(), "rewritten": numbered()})
     for path in ("deleted", "rewritten"):
         repo.edit("you", path, "line 2\n", "line 2\nfine\ntoken = hunter2\n")
@@ -111,7 +116,10 @@ def test_line_owners_that_do_not_fit_head_are_not_used(box):
 
 @pytest.fixture
 def converted(box):
-    """ana and you have changed files whose content Git converts. No driver is set for `plain`."""
+    """A repository in which ana and then the user have changed files whose content Git converts.
+
+    The exception is `plain`: its filter has no driver, so Git does not convert it.
+    """
     attributes = "notebook filter=strip\nplain filter=unknown\nid ident\nlatin working-tree-encoding=ISO-8859-1\n"
     files = dict.fromkeys(("notebook", "plain", "latin"), numbered()) | {"id": "$Id$\n" + numbered()}
     repo = Recorded(box, files | {".gitattributes": attributes})
@@ -139,7 +147,7 @@ def test_a_converted_file_is_undone_one_writer_after_the_other(converted):
 
 
 @pytest.mark.parametrize("last", [False, True])
-def test_a_filtered_file_goes_back_to_the_others_version_with_what_it_hides(box, last):
+def test_undo_restores_the_users_version_including_lines_a_filter_hides(box, last):
     repo = Recorded(box, {".gitattributes": "*.nb filter=strip\n", "a.nb": numbered()})
     repo.git("config", "filter.strip.clean", "sed /^output/d")
     repo.run("you", "echo you >>a.nb; echo output >>a.nb")
@@ -152,7 +160,7 @@ def test_a_filtered_file_goes_back_to_the_others_version_with_what_it_hides(box,
 
 
 @pytest.mark.parametrize("last", [False, True])
-def test_undo_spares_what_a_clean_filter_hides(box, last):
+def test_undo_needs_force_to_discard_lines_a_clean_filter_hides(box, last):
     repo = Recorded(box, {".gitattributes": "*.nb filter=strip\n", "run.nb": numbered(), "fresh.nb": numbered()})
     repo.git("config", "filter.strip.clean", "sed /^output/d")
     repo.run("you", "echo output >>run.nb")

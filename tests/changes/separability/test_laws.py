@@ -1,4 +1,8 @@
-"""The three laws of dividing, on random programs with repeated lines, moves and renames. A parser is the oracle."""
+"""Test three laws of partial undos and commits on random programs with repeated lines, moves and renames.
+
+Undoing the last writer restores the previous version. Undoing everything restores HEAD. Committing everything puts the
+working file into HEAD. A parser checks the intermediate versions.
+"""
 
 import pytest
 
@@ -11,14 +15,14 @@ pytestmark = [
 ]
 
 
-def test_undoing_the_last_writer_gives_the_version_before_it(box, language, seed):
+def test_undoing_the_last_writer_restores_the_previous_version(box, language, seed):
     day = Day(box, language, seed)
     for writer, before in reversed([*zip(WRITERS, day.pictures, strict=False)]):
         assert day.repo.undo(writer).left == [], day.edits
         assert day.repo.picture() == before, day.edits
 
 
-def test_undoing_all_writers_in_any_order_that_is_allowed_gives_head(box, language, seed):
+def test_undoing_all_writers_in_any_allowed_order_restores_head(box, language, seed):
     day = Day(box, language, seed)
     waiting = list(WRITERS)
     while waiting:
@@ -26,7 +30,7 @@ def test_undoing_all_writers_in_any_order_that_is_allowed_gives_head(box, langua
     assert day.repo.picture() == day.pictures[0], day.edits
 
 
-def test_undoing_all_turns_in_any_order_that_is_allowed_gives_head(box, language, seed):
+def test_undoing_all_turns_in_any_allowed_order_restores_head(box, language, seed):
     day = Day(box, language, seed, ["ana"] * 3)
     waiting = [1, 2, 3]
     while waiting:
@@ -34,7 +38,7 @@ def test_undoing_all_turns_in_any_order_that_is_allowed_gives_head(box, language
     assert day.repo.picture() == day.pictures[0], day.edits
 
 
-def test_committing_all_writers_in_any_order_that_is_allowed_gives_the_file(box, language, seed):
+def test_committing_all_writers_in_any_allowed_order_commits_the_whole_file(box, language, seed):
     day = Day(box, language, seed)
     for writer in day.shuffled(WRITERS):
         head = day.head()

@@ -1,4 +1,8 @@
-"""Installs in one lock file: unrelated ones are divided, and the others go in in order, each as it left the file."""
+"""Test commits and undos after several writers have installed packages into the same lock file.
+
+Unrelated installs can be committed separately. Other installs are committed in their original order, and each commit
+has the file as that install left it.
+"""
 
 import hashlib
 import json
@@ -9,10 +13,10 @@ from synapse_git.history.lines.writers import PERSON, Cause, Writer
 from tests.changes.recorded import Recorded
 from tests.changes.separability.shared_files import plan
 
-# Committed packages lie between the new ones, so that no changes touch.
+# These committed packages sort between the new ones, so that no two changes are adjacent.
 COMMITTED = ["b", "d", "m", "z"]
 NEEDS = {"apple": ["core"], "plum": ["core"]}
-# The layout of an entry, and that of one of its dependencies.
+# For each lock file, the template of a package's entry and the template of one dependency in it.
 ENTRIES = {
     "pnpm-lock.yaml": ("  NAME@1.0.0:\n    dependencies:\nNEEDS\n", "      NAME: 1.0.0\n"),
     "yarn.lock": ('NAME@^1:\n  version "1.0.0"\n  dependencies:\nNEEDS\n', '    NAME "^1"\n'),
@@ -79,6 +83,7 @@ def contents(planned):
 
 
 def tied(repo, writer):
+    """Return the paths in which the changes of ``writer`` have a dependency of the kind "needs"."""
     return {tie.path for tie in plan(repo, writer).ties if tie.reason == "needs"}
 
 
@@ -89,14 +94,15 @@ def has_loss(repo, path):
     return repo.with_recorder(look)
 
 
-def test_unrelated_installs_are_divided_where_the_file_shows_that(box):
+def test_unrelated_installs_are_divided_if_the_dependency_graph_is_known(box):
     planned = plan(installed(box, ["apple"], ["apple", "pear"]), "bob")
     assert {tie.path for tie in planned.ties} == set(WITHOUT_GRAPH)
     for path in WITH_GRAPH:
         assert contents(planned)[path] == lock_text(path, "pear")
 
 
-def test_installs_with_a_common_dependency_go_in_in_order_as_each_left_the_file(box):
+def test_installs_with_a_shared_dependency_are_committed_in_order(box):
+    """Each commit has the lock file exactly as that install left it."""
     repo = installed(box, ["apple"], ["apple", "plum"])
     install(repo, "cy", locks("apple", "plum", "fig"))
     assert tied(repo, "bob") == locks().keys()
@@ -108,26 +114,27 @@ def test_installs_with_a_common_dependency_go_in_in_order_as_each_left_the_file(
         repo.record("you")
 
 
-def test_they_are_undone_in_the_reverse_order(box):
+def test_installs_with_a_shared_dependency_are_undone_in_reverse_order(box):
     repo = installed(box, ["apple"], ["apple", "plum"])
     assert {place.path for place in repo.undo("ana").left} == locks().keys()
     assert repo.undo("bob").left == []
     assert {path: repo.read(path) for path in locks()} == locks("apple")
 
 
-def test_an_uninstall_follows_the_one_that_let_it_prune_a_package(box):
+def test_an_uninstall_that_prunes_a_shared_package_needs_the_earlier_uninstall(box):
     repo = installed(box, ["plum"], [], committed=["apple", "plum"])
     assert tied(repo, "bob") == locks().keys()
     assert plan(repo, "ana").ties == []
 
 
-def test_an_install_between_two_of_another_writer_ties_both_by_the_hash(box):
+def test_interleaved_installs_need_each_other_without_a_dependency_graph(box):
+    """ana installs a package, then bob, then ana again. They depend on each other in `poetry.lock` and `go.sum`."""
     repo = installed(box, ["apple"], ["apple", "pear"])
     install(repo, "ana", locks("apple", "pear", "fig"))
     assert tied(repo, "ana") == tied(repo, "bob") == set(WITHOUT_GRAPH)
 
 
-def test_a_new_hash_is_no_loss_but_an_old_copy_of_the_file_is(box):
+def test_a_new_hash_is_no_loss_but_restoring_an_old_copy_is(box):
     repo = installed(box, ["apple"], ["apple", "pear"])
     install(repo, "you", locks("apple", "pear", "fig"))
     assert not has_loss(repo, "poetry.lock")
@@ -135,7 +142,7 @@ def test_a_new_hash_is_no_loss_but_an_old_copy_of_the_file_is(box):
     assert has_loss(repo, "poetry.lock")
 
 
-def test_a_declaration_and_anothers_install_of_it_need_each_other(box):
+def test_a_declaration_and_another_writers_install_need_each_other(box):
     repo = Recorded(box, node_project())
     repo.write("ana", "package.json", node_project("fig")["package.json"])
     install(repo, "bob", node_project("fig", "pear"))
@@ -143,7 +150,7 @@ def test_a_declaration_and_anothers_install_of_it_need_each_other(box):
     assert tied(repo, "bob") == {"package-lock.json"}
 
 
-def test_declaring_a_package_that_came_with_anothers_install_follows_it(box):
+def test_declaring_a_transitive_package_needs_the_install_that_added_it(box):
     repo = Recorded(box, node_project())
     install(repo, "ana", node_project("apple"))
     install(repo, "bob", node_project("apple", "core"))
@@ -174,7 +181,7 @@ def test_declaring_a_package_that_came_with_anothers_install_follows_it(box):
         ("Gemfile", "Gemfile.lock", "# OLD", False),
     ],
 )
-def test_an_install_needs_the_earlier_changes_that_it_may_have_locked(box, path, lock, text, is_tied):
+def test_an_install_needs_earlier_manifest_changes_that_may_affect_the_lock(box, path, lock, text, is_tied):
     repo = Recorded(box, {path: f"{text}\n", lock: lock_text(lock)})
     repo.edit("ana", path, "OLD", "NEW")
     install(repo, "bob", {lock: lock_text(lock, "pear")})
@@ -182,7 +189,7 @@ def test_an_install_needs_the_earlier_changes_that_it_may_have_locked(box, path,
 
 
 @pytest.mark.parametrize(("first", "second", "is_tied"), [("z", "test", True), ("test", "z", False)])
-def test_only_a_setting_from_before_the_install_counts(box, first, second, is_tied):
+def test_an_install_needs_only_settings_that_were_changed_before_it(box, first, second, is_tied):
     manifest = json.dumps({"overrides": {"z": "1"}, "scripts": {"test": "1"}}, indent=2)
     repo = Recorded(box, node_project() | {"package.json": manifest})
     repo.edit("ana", "package.json", f'"{first}": "1"', f'"{first}": "2"')
@@ -202,7 +209,7 @@ def test_an_override_needs_the_install_that_has_locked_it(box, has_locked_it):
     assert tied(repo, "ana") == ({"package.json"} if has_locked_it else set())
 
 
-def test_an_install_that_writes_its_packages_source_is_still_unrelated_to_the_next(box):
+def test_installs_that_add_their_own_source_entries_stay_independent(box):
     def project(*added):
         names = sorted([*COMMITTED, *added])
         listed = "".join(f'  "{name}",\n' for name in names)
@@ -218,7 +225,7 @@ def test_an_install_that_writes_its_packages_source_is_still_unrelated_to_the_ne
     assert contents(planned) == project("pear")
 
 
-def test_installs_that_extend_one_line_of_the_manifest_go_in_in_order(box):
+def test_the_first_install_on_a_shared_manifest_line_is_committed_alone(box):
     def project(*added):
         manifest = f"[project]\ndependencies = {json.dumps([*COMMITTED, *added])}\n"
         return {"pyproject.toml": manifest, "poetry.lock": lock_text("poetry.lock", *added)}
@@ -231,7 +238,7 @@ def test_installs_that_extend_one_line_of_the_manifest_go_in_in_order(box):
     assert contents(planned) == project("fig")
 
 
-def test_a_package_that_was_uninstalled_since_is_not_locked(box):
+def test_a_package_that_was_later_uninstalled_is_not_committed(box):
     repo = Recorded(box, node_project())
     install(repo, "ana", node_project("fig", "pear"))
     install(repo, "bob", node_project("pear"))
@@ -249,7 +256,7 @@ def test_an_install_whose_package_was_upgraded_since_is_not_committed_alone(box)
 
 
 @pytest.mark.parametrize("corrector", ["you", "bob"])
-def test_a_line_that_was_corrected_by_hand_stays_out(box, corrector):
+def test_an_install_whose_line_was_later_corrected_is_outdated(box, corrector):
     repo = Recorded(box, {"yarn.lock": "# lock\n"})
     install(repo, "ana", {"yarn.lock": '# lock\nfig@1:\n  resolved "https://secret@example.com/fig"\n'})
     repo.edit(corrector, "yarn.lock", "secret@", "")

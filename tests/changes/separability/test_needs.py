@@ -1,4 +1,7 @@
-"""A change needs the package, data file, parent migration or default export that it names. ana writes first."""
+"""A change depends on the package, data file, parent migration or default export that it refers to.
+
+ana writes first, then bob. `shared_files.versions` explains the notation of the files.
+"""
 
 from synapse_git.changes.separability import unchecked
 from tests.changes.recorded import Recorded
@@ -6,6 +9,7 @@ from tests.changes.separability.shared_files import plan, written
 
 
 def new(writer, *lines):
+    """Return the marked-up text of a file that ``writer``, "A" or "B", creates."""
     return "|".join(f"{writer}+{line}" for line in lines)
 
 
@@ -58,7 +62,7 @@ def in_directories(cases):
     return {f"case{number}/{path}": text for number, case in enumerate(cases) for path, text in case.items()}
 
 
-def test_what_a_change_names_is_committed_before_it_and_undone_after_it(box):
+def test_a_dependency_is_committed_before_its_use_and_undone_after_it(box):
     files = in_directories(NEEDED)
     repo = written(box, files)
     users = {path for path, marked in files.items() if "B+" in marked}
@@ -69,19 +73,19 @@ def test_what_a_change_names_is_committed_before_it_and_undone_after_it(box):
     assert {place.path for place in repo.undo("ana").left} == users
 
 
-def test_a_similar_name_ties_nothing(box):
+def test_a_similar_name_is_no_dependency(box):
     repo = written(box, in_directories(UNRELATED))
     assert plan(repo, "bob").ties == plan(repo, "ana").ties == []
     assert repo.undo("ana").left == []
 
 
-def test_a_file_that_your_run_of_the_code_has_left_ties_nothing(box):
+def test_an_output_file_from_the_users_run_is_no_dependency(box):
     repo = Recorded(box, {"a.py": "x = 1\n"})
     repo.write("bob", "a.py", "REPORT = 'report.csv'\n")
     repo.run("you", "sleep 0.05; echo 1 >report.csv")
     assert plan(repo, "bob").ties == []
 
 
-def test_a_name_from_another_file_without_a_parser_counts_as_unchecked(box):
+def test_unparsed_files_that_share_a_name_are_reported_as_unchecked(box):
     repo = written(box, {"Rates.cs": "A+class Tax {}", "a.rb": "A+Tax = 1", "Shop.cs": "class Shop {|B+Tax tax;|}"})
     assert unchecked.paths(plan(repo, "bob").cuts) == ["Rates.cs", "Shop.cs"]

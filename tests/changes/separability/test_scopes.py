@@ -1,11 +1,11 @@
-"""A word in another scope does not stand in for a definition that is left out.
+"""A name must be defined in a scope that its use can see. The same name in another scope does not count.
 
-The notation is that of `test_dependencies`.
+`shared_files.versions` explains the notation of the files.
 """
 
 from tests.changes.separability.shared_files import plan, written
 
-# `N` stands for the name, which differs for each file.
+# `N` is replaced with a different name in each file. In `TIED`, bob's changes need ana's. In `FREE`, they do not.
 TIED = {
     "parameter.py": "A+def N(): ...|def f(N): ...|B+N()",
     "local.py": "def f():|    N = 1|def g():|A+    N = 2|    pass|B+    print(N)",
@@ -49,7 +49,7 @@ def test_a_use_needs_the_definition_that_its_scope_sees(box):
     assert {tie.path: tie.reason for tie in ties} == dict.fromkeys(TIED, "name")
 
 
-def test_a_method_does_not_stand_in_for_a_function_of_its_module(box):
+def test_a_method_does_not_count_as_a_module_level_definition(box):
     modules = {
         "a.py": "A+def total(): ...|class A:|    def total(self): ...",
         "a.js": "A+exports.total = 1;|class A { total() {} }",

@@ -1,4 +1,4 @@
-"""The checks stay on beside a syntax error, and for Python that is newer than the interpreter."""
+"""Dependencies are still found in files with a syntax error, and in Python that is newer than the interpreter."""
 
 import re
 
@@ -30,7 +30,7 @@ def test_newer_python_is_valid():
     assert parsers.source("a.py", NEWER.replace("|", "\r\n").encode()).is_valid
 
 
-def test_names_are_checked_beside_an_error_in_each_language(box):
+def test_names_are_checked_despite_a_syntax_error_in_each_language(box):
     files = {
         "a.js": "function bad() { 1 +* 2; }|A+function gross() {}|let x;|B+gross();",
         "a.go": "package a|func bad() { x := }|A+func gross() {}|var x = 1|B+var y = gross()",
@@ -43,7 +43,7 @@ def test_names_are_checked_beside_an_error_in_each_language(box):
     assert {(tie.path, tie.reason) for tie in ties} == {(path, "name") for path in files}
 
 
-def test_a_new_error_is_found_beside_an_old_one(box):
+def test_a_new_syntax_error_is_found_despite_an_old_one(box):
     marked = "function bad() { 1 +* 2; }|let y;|x = [|A-  1|A+  1,|  // Then:|B+  2|];"
     assert [tie.reason for tie in plan(written(box, {"a.js": marked}), "bob").ties] == ["syntax"]
 
@@ -72,5 +72,5 @@ class Cart(Base):
 
 
 @pytest.mark.parametrize("content", [b"\0", b"x = '\xff'", b"a\rb\r(", b"class A[", b'"""', b"if x:\n", b"1 1\n" * 50])
-def test_any_broken_python_has_an_error(content):
+def test_any_broken_python_is_reported_as_an_error(content):
     assert parsers.source("a.py", content).errors

@@ -1,4 +1,4 @@
-"""What the commands say and allow where no parser has checked a division."""
+"""Test what `commit`, `undo` and `split` report and allow when they divide a file that no parser has checked."""
 
 import json
 
@@ -29,33 +29,33 @@ def guarded(box, files):
 
 
 @pytest.mark.parametrize("command", [COMMIT, UNDO, SPLIT])
-def test_one_line_names_the_files_without_a_check_of_names(box, command):
+def test_one_note_lists_the_files_not_checked_for_undefined_names(box, command):
     said = guarded(box, FILES).synapse(*command)
     (note,) = [line for line in said.splitlines() if "check for undefined names" in line]
     assert [path for path in FILES if path in note] == UNCHECKED
 
 
 @pytest.mark.parametrize("command", [COMMIT, [*UNDO, "--dry-run"]])
-def test_json_lists_them(box, command):
+def test_json_output_lists_the_unchecked_files(box, command):
     assert json.loads(guarded(box, FILES).synapse(*command, "--json"))["unchecked"] == UNCHECKED
 
 
 @pytest.mark.parametrize(("tests", "is_noted"), [("true", False), ("false", True)])
-def test_passed_tests_make_the_note_needless(box, tests, is_noted):
+def test_the_note_is_omitted_after_tests_pass_with_alone(box, tests, is_noted):
     box.env["TMPDIR"] = str(box.home)
     repo = guarded(box, {"a.rb": APART})
     box.synapse("alone", "--of", "bob", "--", tests)
     assert ("check for undefined names" in repo.synapse(*COMMIT)) == is_noted
 
 
-def test_nothing_is_said_where_nothing_is_divided(box):
+def test_there_is_no_note_if_no_file_is_divided(box):
     repo = guarded(box, {"a.rb": APART})
     assert "note" not in repo.synapse("undo", "bob")
     assert "note" not in repo.synapse("commit", "-m", "x", "--of", "ana")
 
 
 @pytest.mark.parametrize("command", [COMMIT, UNDO, SPLIT])
-def test_force_divides_changes_that_touch(box, command):
+def test_force_divides_adjacent_changes(box, command):
     repo = guarded(box, UNPARSED)
     refused = box.synapse(*command)
     assert refused.code == 1 and ("--force" in refused.text) == (command is not UNDO)
@@ -65,12 +65,12 @@ def test_force_divides_changes_that_touch(box, command):
         assert result == versions(marked)[3]
 
 
-def test_a_forced_commit_keeps_the_text_rules(box):
+def test_force_does_not_separate_an_elsif_from_its_if(box):
     guarded(box, {"a.rb": TIED["elsif.rb"]})
     assert box.synapse(*COMMIT, "--force").code == 1
 
 
-def test_a_refused_undo_names_the_later_writers_in_an_order_that_works(box):
+def test_a_refused_undo_advises_undoing_later_writers_in_a_working_order(box):
     repo = appended(box, ["ana", "bob", "cy"])
     repo.synapse("install")
     for _ in ("cy", "bob"):

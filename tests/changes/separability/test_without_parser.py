@@ -1,4 +1,4 @@
-"""In code without a parser, changes that touch are parted only in the order in which they were written."""
+"""In a language without a parser, adjacent changes can be committed separately only in their original order."""
 
 import re
 
@@ -9,13 +9,14 @@ from tests.changes.separability.shared_files import appended, plan
 
 
 def offered(box, *arguments):
+    """Run a `commit` that must be refused for lack of a parser, and return the commands that the refusal offers."""
     refused = box.synapse("commit", "-m", "x", *arguments)
     assert refused.code == 1 and "no parser" in refused.err
     return re.findall("`(.*?)`", refused.err)
 
 
 @pytest.mark.parametrize("end", ["\n", "\r\n"])
-def test_writers_commit_in_their_order_whatever_they_edit_elsewhere(box, end):
+def test_writers_commit_in_order_despite_later_edits_elsewhere(box, end):
     repo = appended(box, ["ana", "bob", "cy"], end)
     repo.edit("ana", "a b.rb", "line 2", "second")
     for writer in ("ana", "bob"):
@@ -30,7 +31,7 @@ def test_the_earlier_writer_commits_after_many_later_edits(box):
 
 
 @pytest.mark.parametrize("commands", [["git stash -q", "git stash pop -q"], ["mv 'a b.rb' c.rb"]])
-def test_the_order_outlasts_a_stash_and_a_rename(box, commands):
+def test_the_order_survives_a_stash_or_a_rename(box, commands):
     repo = appended(box, ["ana", "bob"])
     for command in commands:
         repo.run("ana", command)

@@ -1,4 +1,4 @@
-"""`commit --turn` never leaves out a part of the turn without a word."""
+"""`commit --turn` never silently omits a part of the turn."""
 
 import re
 
@@ -11,6 +11,7 @@ NEW = "printf 'apple pie\\nberry jam\\n' >new.txt"
 
 
 def after_turns(box, first, *later):
+    """Return a repository in which ana has run each script as one turn. " THEN " separates the calls of a turn."""
     repo = Recorded(box, {"a.txt": numbered(), "b.txt": "other\n", "code.txt": "old\n"})
     for script in (f"echo changed >code.txt; {first}", *later):
         repo.begin_turn("ana")
@@ -36,7 +37,7 @@ def after_turns(box, first, *later):
         ("mv a.txt moved.txt", "mv moved.txt again.txt"),
     ],
 )
-def test_a_turn_of_which_a_part_was_moved_goes_in_only_with_the_move(box, scripts):
+def test_a_partly_moved_turn_is_committed_only_together_with_the_move(box, scripts):
     repo = after_turns(box, *scripts)
     refused = box.synapse(*COMMIT)
     assert refused.code == 1, refused.text
@@ -44,7 +45,7 @@ def test_a_turn_of_which_a_part_was_moved_goes_in_only_with_the_move(box, script
     assert repo.status() == []
 
 
-def test_the_other_files_can_be_committed_after_the_person_has_moved_one(box):
+def test_the_other_files_can_be_committed_after_the_user_moves_one(box):
     repo = after_turns(box, NEW)
     repo.run("you", "mv new.txt moved.txt")
     assert "from new.txt to moved.txt" in box.synapse(*COMMIT).err
@@ -52,7 +53,7 @@ def test_the_other_files_can_be_committed_after_the_person_has_moved_one(box):
     assert repo.status() == ["?? moved.txt"]
 
 
-def test_a_file_that_a_later_turn_has_deleted_is_named(box):
+def test_commit_reports_a_file_that_a_later_turn_deleted(box):
     after_turns(box, NEW, "rm new.txt")
     ended = box.synapse(*COMMIT)
     assert ended.code == 0 and "new.txt" in ended.err
@@ -66,7 +67,7 @@ def test_a_file_that_a_later_turn_has_deleted_is_named(box):
         (f"{NEW} THEN git add new.txt; git commit -qm new", "mv new.txt moved.txt"),
     ],
 )
-def test_a_turn_that_is_whole_is_committed_without_a_remark(box, scripts):
+def test_a_complete_turn_is_committed_without_a_warning(box, scripts):
     after_turns(box, *scripts)
     ended = box.synapse(*COMMIT)
     assert (ended.code, ended.err) == (0, "")

@@ -1,11 +1,11 @@
-"""What `turns` and `recover` list of commits, undos and losses."""
+"""Test how `turns` and `recover` list commits, undos and losses."""
 
 import re
 
 from tests.changes.turns.clone import Clone, put
 
 
-def test_a_turn_names_its_own_commits_undos_and_recoveries(box, repo):
+def test_turns_lists_each_turns_commits_undos_and_recoveries(box, repo):
     clone = Clone(box)
     name = clone.agent.name
     clone.turn(put(50, "AGENT"))
@@ -39,14 +39,14 @@ def test_a_turn_is_partly_undone_until_its_last_change_is_gone(box, repo):
     assert after_undo("--", "long") == [(False, False), (True, False)]
 
 
-def test_recover_says_which_time_is_which(box, repo):
+def test_recover_labels_the_times_of_loss_and_of_saving(box, repo):
     clone = Clone(box)
     clone.turn("rm notes")
     (saved,) = re.findall(r"lost \S+  saved (\S+) .* notes", box.done("synapse-git", "recover"))
     assert f"{saved}, when it was saved" in box.done("synapse-git", "recover", "notes")
 
 
-def test_the_undo_of_one_change_is_not_listed_as_that_of_its_turn(box, repo):
+def test_undoing_one_change_is_listed_as_a_partial_undo(box, repo):
     clone = Clone(box)
     clone.turn(put(50, "AGENT1"), put(70, "AGENT2"))
     clone.turn("synapse-git undo 1 -- long:50")

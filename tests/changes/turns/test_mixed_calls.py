@@ -1,4 +1,4 @@
-"""One call both runs Git and writes, or writes what a stash entry has too."""
+"""Test who gets a line when one tool call both runs Git and edits files, or writes text that is also in the stash."""
 
 import pytest
 
@@ -13,7 +13,7 @@ def all_text(repo):
 
 @pytest.mark.parametrize("pop", ["pop", "apply"])
 @pytest.mark.parametrize("then", [RENAME, "git mv long moved", "mv notes moved"])
-def test_an_undo_keeps_your_lines_that_one_call_has_popped_and_changed(box, repo, pop, then):
+def test_undo_keeps_user_lines_that_one_call_popped_and_changed(box, repo, pop, then):
     clone = Clone(box)
     clone.turn("touch README.md")
     clone.sh("git stash -qu")
@@ -25,7 +25,7 @@ def test_an_undo_keeps_your_lines_that_one_call_has_popped_and_changed(box, repo
 
 
 @pytest.mark.parametrize("merge", ["merge -q --squash", "merge -q --no-commit", "cherry-pick -n"])
-def test_a_merge_and_an_edit_in_one_call_are_as_two_calls(box, row_agent, merge):
+def test_a_merge_and_an_edit_in_one_call_are_told_apart(box, row_agent, merge):
     clone = Clone(box, start_agent=row_agent)
     clone.sh("git checkout -q long")
     clone.turn(f"git {merge} main && {put(60, 'AGENT')} && {RENAME}")
@@ -34,7 +34,7 @@ def test_a_merge_and_an_edit_in_one_call_are_as_two_calls(box, row_agent, merge)
     assert box.done("git", "diff") == "" and "UPSTREAM\n" in (box.cwd / "long").read_text()
 
 
-def test_an_undo_keeps_a_colleagues_line_that_one_call_has_squashed_and_moved(box, repo):
+def test_undo_keeps_a_colleagues_line_that_one_call_squashed_and_moved(box, repo):
     clone = Clone(box)
     clone.sh("git checkout -q long")
     clone.turn("git merge -q --squash main && git mv long moved")
@@ -50,14 +50,14 @@ def test_an_undo_keeps_a_colleagues_line_that_one_call_has_squashed_and_moved(bo
         'python3 -c \'open("long", "a").write("AGENT1\\nAGENT2\\n")\'',
     ],
 )
-def test_lines_that_an_old_stash_entry_has_too_are_their_typists(box, row_agent, write):
+def test_written_lines_are_the_agents_even_if_a_stash_has_them(box, row_agent, write):
     clone = Clone(box, start_agent=row_agent)
     clone.sh(f"git checkout -q long; {write}; git stash -q")
     clone.turn(write)
     assert (clone.in_turn(), clone.shown("you")) == (["+AGENT1", "+AGENT2"], ["+NOTES"])
 
 
-def test_what_one_call_writes_and_stashes_is_the_agents_when_you_pop_it(box, repo):
+def test_lines_written_and_stashed_in_one_call_stay_the_agents(box, repo):
     clone = Clone(box)
     clone.turn(f"{put(60, 'AGENT')}; echo AGENT2 >new; git stash -qu")
     clone.sh("git stash pop -q")
@@ -65,7 +65,7 @@ def test_what_one_call_writes_and_stashes_is_the_agents_when_you_pop_it(box, rep
 
 
 @pytest.mark.parametrize("path", ["long", "notes"])
-def test_a_call_that_replaces_one_of_your_lines_and_stashes_has_not_removed_the_others(box, repo, path):
+def test_replacing_one_user_line_and_stashing_keeps_the_other_lines(box, repo, path):
     clone = Clone(box)
     clone.sh(f"printf 'KEPT_ONE\\nREPLACED\\nKEPT_TWO\\n' >>{path}; git add {path}")
     clone.turn(f"perl -pi -e 's/REPLACED/AGENT/' {path} && git stash -q")
@@ -83,7 +83,7 @@ def test_a_discard_and_its_recovery_cancel_out_around_an_edit(box, repo):
     assert clone.in_turn() == ["+AGENT"]
 
 
-def test_a_stash_and_a_pop_bring_no_line_of_an_earlier_turn_into_this_one(box, repo):
+def test_stash_and_pop_do_not_move_lines_into_a_later_turn(box, repo):
     clone = Clone(box)
     clone.sh("git checkout -q long")
     clone.turn("echo AGENT >>long")
@@ -91,7 +91,8 @@ def test_a_stash_and_a_pop_bring_no_line_of_an_earlier_turn_into_this_one(box, r
     assert (clone.in_turn(1), clone.in_turn(2)) == (["+AGENT"], [])
 
 
-def test_a_pop_onto_the_same_version_and_an_edit_are_as_two_calls(box, repo):
+def test_a_pop_and_an_edit_in_one_call_are_told_apart(box, repo):
+    """HEAD has not changed between the stash and the pop."""
     clone = Clone(box)
     before = (repo / "long").read_text()
     clone.turn("git stash -q", f"git stash pop -q && {RENAME}")
@@ -99,7 +100,7 @@ def test_a_pop_onto_the_same_version_and_an_edit_are_as_two_calls(box, repo):
     assert (repo / "long").read_text() == before
 
 
-def test_a_pop_that_is_recorded_before_the_same_calls_edit_leaves_that_edit_the_agents(box, repo):
+def test_an_edit_after_a_pop_in_a_slow_call_is_the_agents(box, repo):
     clone = Clone(box)
     before = (repo / "long").read_text()
     clone.turn("git stash -q")
@@ -108,7 +109,7 @@ def test_a_pop_that_is_recorded_before_the_same_calls_edit_leaves_that_edit_the_
     assert (repo / "long").read_text() == before
 
 
-def test_a_stash_that_is_recorded_before_the_same_call_drops_it_is_undone(box, repo):
+def test_undo_restores_work_that_a_slow_call_stashed_and_dropped(box, repo):
     clone = Clone(box)
     clone.slow_turn("git stash -q", "git stash drop -q")
     box.done("synapse-git", "undo", "--last")
@@ -123,7 +124,7 @@ def test_a_stash_that_is_recorded_before_the_same_call_drops_it_is_undone(box, r
         ("git stash -q", "git stash pop -q", put(60, "AGENT")),
     ],
 )
-def test_your_changes_stay_yours_when_a_slow_call_takes_them_out_and_brings_them_back(box, repo, steps):
+def test_the_user_keeps_changes_that_a_slow_call_removes_and_restores(box, repo, steps):
     clone = Clone(box)
     before = (repo / "long").read_text().replace("line 20\n", "")
     box.write("long", before)
@@ -134,7 +135,8 @@ def test_your_changes_stay_yours_when_a_slow_call_takes_them_out_and_brings_them
 
 
 @pytest.mark.parametrize("is_slow", [False, True])
-def test_a_script_after_a_reset_does_not_get_the_commits_deletion(box, repo, is_slow):
+def test_a_deletion_uncommitted_by_a_reset_is_not_the_agents(box, repo, is_slow):
+    """The agent commits the user's deletion of a line. In its next turn it resets that commit and runs a script."""
     clone = Clone(box)
     before = (repo / "long").read_text().replace("line 20\n", "")
     box.write("long", before)
@@ -155,14 +157,14 @@ def test_a_script_after_a_reset_does_not_get_the_commits_deletion(box, repo, is_
         ("git add notes && git commit -qm mine long notes", "git mv long moved; mv notes docs", "git reset -q HEAD~"),
     ],
 )
-def test_your_lines_that_come_back_in_a_renamed_file_outlast_the_undo_of_its_mover(box, repo, commands):
+def test_undo_keeps_user_lines_that_returned_in_a_renamed_file(box, repo, commands):
     clone = Clone(box)
     clone.turn(*commands)
     box.done("synapse-git", "undo", clone.agent.name)
     assert clone.shown("you") == ["+MINE", "+NOTES"]
 
 
-def test_a_doubtful_line_is_not_parted_from_the_line_that_it_replaces(box, repo):
+def test_a_line_of_uncertain_writer_stays_with_the_line_it_replaces(box, repo):
     clone = Clone(box)
     clone.turn("git stash -q", "git rebase -q main", f"git stash pop -q && {RENAME}")
     yours = box.synapse("diff", "you").out
@@ -171,7 +173,7 @@ def test_a_doubtful_line_is_not_parted_from_the_line_that_it_replaces(box, repo)
     assert "MINE" in (repo / "long").read_text()
 
 
-def test_an_agents_own_stash_gives_no_doubt(box, repo):
+def test_popping_and_editing_the_agents_own_stash_leaves_the_writer_certain(box, repo):
     clone = Clone(box)
     clone.sh("git checkout -q long")
     edit = "sed -i.bak s/AGENT/AGENT2/ long && rm long.bak"
@@ -180,7 +182,7 @@ def test_an_agents_own_stash_gives_no_doubt(box, repo):
 
 
 @pytest.mark.parametrize("is_seen_between", [False, True])
-def test_your_removal_is_in_the_stash_after_one_call_has_stashed_and_formatted(box, repo, is_seen_between):
+def test_a_users_deletion_stays_stashed_when_one_call_stashes_and_formats(box, repo, is_seen_between):
     clone = Clone(box)
     clone.sh("git show HEAD:long | grep -v FEATURE >long")
     rewrite = "perl -pi -e 's/^FEATURE/FEATURE /' long"
@@ -194,7 +196,7 @@ def test_your_removal_is_in_the_stash_after_one_call_has_stashed_and_formatted(b
 
 
 @pytest.mark.parametrize("then", ["mv long moved", "rm long"])
-def test_a_file_that_one_call_stashes_and_then_removes_comes_back_with_the_undo(box, repo, then):
+def test_undo_restores_a_file_that_one_call_stashed_and_removed(box, repo, then):
     clone = Clone(box)
     clone.turn(f"git stash -q && {then}")
     box.done("synapse-git", "undo", "--last")
@@ -203,7 +205,8 @@ def test_a_file_that_one_call_stashes_and_then_removes_comes_back_with_the_undo(
     assert clone.shown("you") == ["+MINE", "+NOTES"]
 
 
-def test_your_deletion_during_a_build_is_no_pop_of_an_equal_one_in_the_stash(box, repo):
+def test_a_users_deletion_during_a_build_is_not_mistaken_for_a_pop(box, repo):
+    """The agent has stashed a deletion. The user deletes the same line while the agent runs `cargo build`."""
     clone = Clone(box)
     clone.sh("git checkout -q long")
     delete = "sed -i.bak /FEATURE/d long; rm long.bak"

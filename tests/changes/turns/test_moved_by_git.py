@@ -1,6 +1,7 @@
-"""Lines that Git only moved keep their writer and are in no turn, in one clone with the person's uncommitted notes.
+"""Lines that Git only moved, as in a stash or a rebase, keep their writer and belong to no turn.
 
-Each line that somebody writes has a mark, so the test knows whose it is without any diff.
+The tests use one checkout that has the user's uncommitted work (see `clone`). Each line that somebody writes has a
+mark, so a test knows its writer without any diff.
 """
 
 import json
@@ -28,10 +29,10 @@ CHORES = {
 }
 
 
-# Where one call both commits and edits, a hub records between the two.
+# If one call both commits and edits, it takes a hub to record the files between those two steps.
 @pytest.mark.parametrize("edits", ["before", "after", pytest.param("in the same call", marks=pytest.mark.needs_hub)])
 @pytest.mark.parametrize("name", CHORES)
-def test_a_turn_has_only_the_agents_lines_and_its_undo_takes_only_those(box, row_agent, name, edits):
+def test_a_turn_and_its_undo_include_only_the_agents_lines(box, row_agent, name, edits):
     clone, edit = Clone(box, start_agent=row_agent), put(60, "AGENT")
     *first, last = CHORES[name]
     commands = {
@@ -49,7 +50,7 @@ def test_a_turn_has_only_the_agents_lines_and_its_undo_takes_only_those(box, row
     )
 
 
-def test_a_pop_and_an_edit_in_one_call_are_told_apart_where_git_converts_line_ends(box, repo):
+def test_a_pop_and_an_edit_are_told_apart_despite_crlf_conversion(box, repo):
     box.write(".gitattributes", "long text eol=crlf\n")
     clone = Clone(box, line_end="\r")
     clone.turn("git stash -q", f"git rebase -q main; git stash pop -q; {put(60, 'AGENT')}")
@@ -72,7 +73,7 @@ RESOLUTION = ["+AGENT", "-<<<<<<<", "-=======", "->>>>>>>", "-FEATURE", "-UPSTRE
         (["git rebase --abort"], []),
     ],
 )
-def test_of_a_rebase_with_an_autostash_and_a_conflict_a_turn_has_only_the_resolution(box, repo, then, expected):
+def test_a_conflicting_autostash_rebase_puts_only_the_resolution_in_the_turn(box, repo, then, expected):
     clone = Clone(box, upstream=put(30, "UPSTREAM2"))
     clone.turn("git rebase -q --autostash main", *then)
     assert (clone.in_turn(), clone.shown("you")) == (expected, ["+MINE", "+NOTES"])
@@ -81,7 +82,7 @@ def test_of_a_rebase_with_an_autostash_and_a_conflict_a_turn_has_only_the_resolu
     assert (repo / "long").read_text() == before and ("is committed" in said) == bool(expected)
 
 
-def test_the_markers_of_a_pop_that_conflicts_are_in_no_turn(box, repo):
+def test_conflict_markers_from_a_pop_belong_to_no_turn(box, repo):
     clone = Clone(box, upstream=put(15, "UPSTREAM2"))
     clone.turn("git stash -q", "git rebase -q main", "git stash pop -q")
     assert clone.in_turn() == [] and "+MINE" in clone.shown("you")
@@ -99,7 +100,7 @@ def test_the_undo_of_a_rename_that_was_stashed_never_deletes_the_file(box, row_a
     assert (box.cwd / ("src/renamed.py" if undone.code else "src/a.py")).read_text() == expected
 
 
-def test_removed_lines_stay_the_persons_through_an_autostash_across_a_rename(box, repo):
+def test_deletions_stay_the_users_through_an_autostash_across_a_rename(box, repo):
     clone = Clone(box, upstream="git mv long moved")
     clone.sh("sed -i.bak '/^line 8$/d' long; rm long.bak")
     clone.turn("git rebase -q --autostash main", "echo AGENT >new")
@@ -109,7 +110,7 @@ def test_removed_lines_stay_the_persons_through_an_autostash_across_a_rename(box
     assert (repo / "moved").read_text() == before
 
 
-def test_a_change_of_layout_in_the_call_of_a_pop_is_in_the_turn(box, repo):
+def test_reindenting_in_the_same_call_as_a_pop_belongs_to_the_turn(box, repo):
     clone = Clone(box)
     before = (repo / "long").read_text()
     clone.turn("git stash -q", f"git stash pop -q; {put(20, '    line 20')}")
@@ -123,13 +124,13 @@ def test_a_reset_to_other_commits_shows_only_what_it_discarded(box, repo):
     assert clone.in_turn() == ["-MINE"]
 
 
-def test_an_edit_after_a_switch_is_the_agents_also_if_the_last_branch_had_that_text(box, repo):
+def test_an_edit_is_the_agents_even_if_it_matches_the_previous_branch(box, repo):
     clone = Clone(box)
     clone.turn("git stash -q", f"git switch -q main; git checkout -q main^ long; {put(30, 'FEATURE')}")
     assert clone.in_turn() == clone.shown(clone.agent.name) == ["+FEATURE", "-UPSTREAM"]
 
 
-def test_what_is_discarded_after_an_apply_is_in_the_turn(box, repo):
+def test_discarding_an_applied_stash_belongs_to_the_discarding_turn(box, repo):
     clone = Clone(box)
     clone.turn("git stash -q", "git stash apply -q")
     clone.turn("git checkout -q long")
@@ -151,7 +152,7 @@ CARRIED = {
 
 
 @pytest.mark.parametrize("name", CARRIED)
-def test_lines_that_are_carried_to_another_worktree_stay_the_persons(box, repo, name):
+def test_lines_carried_to_another_worktree_stay_the_users(box, repo, name):
     clone = Clone(box)
     *first, last = CARRIED[name]
     clone.turn(*first, f"{last}; {put(60, 'AGENT', '../there/long')}")
@@ -161,14 +162,14 @@ def test_lines_that_are_carried_to_another_worktree_stay_the_persons(box, repo, 
 
 
 @pytest.mark.parametrize("path", ["long", "src/a.py"])
-def test_what_a_turn_writes_and_then_carries_to_another_worktree_is_undone_there(box, repo, path):
+def test_a_turns_lines_carried_to_another_worktree_are_undone_there(box, repo, path):
     clone, there = Clone(box), repo.parent / "there"
     clone.turn(f"echo AGENT >>{path}", ADD, "git stash -q; git -C ../there stash pop -q")
     box.done("synapse-git", "undo", "--last", cwd=there)
     assert (clone.shown(clone.agent.name, cwd=there), clone.shown("you", cwd=there)) == ([], ["+MINE"])
 
 
-def test_a_file_of_both_keeps_its_writers_if_its_arrival_is_recorded_first(box, repo):
+def test_a_carried_file_keeps_its_writers_if_its_arrival_is_recorded_first(box, repo):
     clone, there = Clone(box), repo.parent / "there"
     carry = "cp long ../there/long; synapse-git -C ../there diff; git checkout -q long"
     clone.turn("echo AGENT >>long", ADD, carry)
@@ -183,8 +184,8 @@ def test_lines_that_an_agent_recovers_are_in_no_turn(box, repo):
     assert [clone.in_turn(number) for number in (1, 2, 3)] == [["-MINE"], [], []]
 
 
-def test_an_undo_takes_no_line_that_diff_shows_as_the_persons_whatever_the_entries_say(box, repo):
-    """Earlier releases have recorded a pop as the agent's change."""
+def test_undo_keeps_the_users_lines_even_if_history_blames_the_agent(box, repo):
+    """Earlier releases recorded a pop as the agent's change. Undo must keep lines that `diff` shows as the user's."""
     clone = Clone(box)
     clone.turn("git stash -q")
     clone.turn("git stash pop -q")
@@ -206,7 +207,7 @@ LEFT = {
 
 
 @pytest.mark.parametrize("name", LEFT)
-def test_work_that_a_turn_leaves_in_the_stash_needs_the_person_until_it_is_back(box, repo, name):
+def test_status_reports_user_work_left_in_the_stash_until_it_is_restored(box, repo, name):
     clone = Clone(box, upstream=put(30, "UPSTREAM2"))
     clone.agent.event("UserPromptSubmit", prompt="a chore")
     for command in LEFT[name]:
@@ -220,7 +221,7 @@ def test_work_that_a_turn_leaves_in_the_stash_needs_the_person_until_it_is_back(
 
 
 @pytest.mark.parametrize("seed", variants([*range(60)], short=[*range(3)]))
-def test_random_turns_of_stashes_switches_and_edits_have_exactly_their_own_marks(box, repo, seed):
+def test_random_turns_with_stashes_and_switches_contain_only_their_own_edits(box, repo, seed):
     chance, clone = random.Random(seed), Clone(box)
     free, written = chance.sample(range(36, 90, 4), 12), []
     for _ in range(3):
@@ -258,7 +259,8 @@ def test_random_turns_of_stashes_switches_and_edits_have_exactly_their_own_marks
 
 
 @pytest.mark.parametrize(("write", "expected"), [(put(60, "AGENT"), "+AGENT"), ("rm long", "-line 60")])
-def test_a_turn_keeps_what_one_call_commits_on_another_branch_before_it_switches_back(box, write, expected):
+def test_a_turn_keeps_changes_that_it_committed_on_another_branch(box, write, expected):
+    """One call commits the changes and switches back, so that they are no longer in the working tree."""
     repo = Recorded(box, {"long": numbered(90)}, "-b", "main")
     repo.begin_turn("ana")
     repo.run("ana", f"git switch -qc fix; {write}")
@@ -266,7 +268,7 @@ def test_a_turn_keeps_what_one_call_commits_on_another_branch_before_it_switches
     assert expected in repo.synapse("diff", "--last").splitlines()
 
 
-def test_a_line_that_you_replaced_is_in_no_turn_when_a_pop_follows_an_older_rename(box):
+def test_popping_the_users_edit_across_a_merged_rename_leaves_the_turn_empty(box):
     repo = Recorded(box, {"long": numbered()}, "-b", "main")
     rename = "git mv long moved; GIT_COMMITTER_DATE='2020-01-01 12:00' git commit -qm move"
     repo.run("you", f"git switch -qc upstream; {rename}; git switch -q main")
@@ -277,7 +279,8 @@ def test_a_line_that_you_replaced_is_in_no_turn_when_a_pop_follows_an_older_rena
     assert json.loads(repo.synapse("recover", "--json"))["lost"] == []
 
 
-def test_a_reset_to_other_commits_does_not_show_a_line_that_never_came_back(box):
+def test_a_hard_reset_shows_the_discarded_line_but_not_its_predecessor(box):
+    """The user has replaced the line FEATURE. The reset goes to a commit without that line, so it never returns."""
     repo = Recorded(box, {"long": numbered()})
     repo.run("you", "echo FEATURE >>long; git commit -qam feature")
     repo.edit("you", "long", "FEATURE\n", "MINE\n")

@@ -1,4 +1,4 @@
-"""Play many generated cases, and count the wrong commits and the cases that no order can commit."""
+"""Run many generated cases of partial commits. Count the wrong commits, and the cases that no order can commit."""
 
 import argparse
 import sys

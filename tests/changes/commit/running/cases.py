@@ -1,4 +1,8 @@
-"""Let two or three writers change a program, commit them in every order, and run each commit that is accepted."""
+"""Check partial commits by running the committed code. Start with `Case.play`.
+
+Two or three writers change a generated program. Their changes are then committed in every order. Each accepted commit
+is run, and must compute what the model predicts for the writers who have committed so far.
+"""
 
 import difflib
 import random
@@ -25,11 +29,19 @@ def language_of(seed):
 
 
 class Case:
-    """One seed. ``run``: from `interpreters`.
+    """One generated program and its writers' changes, all derived from a seed. Call `play` to run the case.
 
-    Without ``by_command``, the plan of `commit` is written with libgit2, which is several times faster.
-    `play` fills in ``faults``, the ``orders`` that commit everything, the ``refusals``, and a ``log`` for people.
-    An order has the writers of each commit. Several commit together only if none can commit alone.
+    Args:
+        run: The function that runs a program's files, from `interpreters.started`.
+        by_command: Run the whole `commit` command. Otherwise only its plan is computed and then written with
+            libgit2, which is several times faster.
+
+    Attributes:
+        faults: A description of each commit that behaved wrongly.
+        orders: The orders that committed everything. An order lists the writers of each commit. Several writers
+            commit together only if none of them can commit alone.
+        refusals: The message of each refused commit.
+        log: The changes and the wrong commits, as text for a human reader.
     """
 
     def __init__(self, box, seed, run, *, by_command):
@@ -79,7 +91,10 @@ class Case:
                 self.repo.write(writer, path, self._files[path])
 
     def _write_by_script(self, writer, paths):
-        """The command names only the first file, so its writer is a guess for the others."""
+        """Write the files as one script would.
+
+        The script names only the first file, so for the other files the writer is only probable.
+        """
 
         def cause_of(reading):
             return Cause(Writer((writer,), "sure" if reading.path == paths[0] else "probably"))
@@ -89,7 +104,7 @@ class Case:
         self.repo.with_recorder(lambda recorder: recorder.record(paths, cause_of))
 
     def _commit_after(self, done):
-        """Try each writer who is in none of the commits ``done`` as the next one."""
+        """Try each writer who has not committed yet as the next one. ``done`` has the writers of each commit so far."""
         waiting = [writer for writer in self._writers if writer not in chain(*done)]
         if not waiting:
             if self._head() == self._files:
@@ -121,12 +136,16 @@ class Case:
         return self.repo.with_recorder(find)
 
     def _try(self, order):
-        """Make the last commit of ``order``, and go on from there. Return False if it is refused."""
+        """Make the last commit of ``order``, run it, and if it is right try the remaining writers.
+
+        Returns False if the commit is refused.
+        """
         before = self._head()
         refusal = self._commit(order[-1])
         after = self._head()
         expected, found = self._program.behaviours([*chain(*order)], self._writers), self._run(after)
-        # A change of layout in another's lines, for one, leaves its writer nothing to commit.
+        # "Nothing to commit" is no refusal if HEAD already behaves as expected. That happens, for example, to a writer
+        # who has only reformatted another writer's lines.
         if refusal and not (_NOTHING in refusal and found in expected):
             assert after == before
             self.refusals.append(f"{_named(order)}: {refusal}")
@@ -180,7 +199,7 @@ class Case:
 
 
 class FeatureCase(Case):
-    """A seed in which all writers change the same few lines."""
+    """A case in which all writers change the same few lines."""
 
     def _generate(self):
         program = Features(self._dice)

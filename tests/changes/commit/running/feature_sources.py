@@ -1,4 +1,4 @@
-"""Write the program of `features` in Python or JavaScript. Long lines are wrapped as Black does it."""
+"""Render the program of `features` as Python or JavaScript. Long lines are wrapped in the style of Black."""
 
 from tests.changes.commit.running.features import Block
 
@@ -34,7 +34,7 @@ export function price(value) {{
 
 
 def files(language, program):
-    """Return the text of the one file, by its path."""
+    """Return the program's only file as ``{path: text}``."""
 
     def listed(depth, start, items, end):
         outer, inner = language.indent * depth, language.indent * (depth + 1)

@@ -1,6 +1,7 @@
-"""Writers add features to one function at once. They extend and correct each other's lines, and take turns.
+"""Model several writers who add features to the same function, and predict the result of a partial commit.
 
-Like `model`, this shares no code with the product. It knows who wrote each number, and nothing of lines.
+The writers extend and correct each other's lines, and their edits may be interleaved. Like `model`, this module shares
+no code with the product. It tracks who wrote each number, and knows nothing about lines.
 """
 
 from dataclasses import dataclass, field
@@ -13,12 +14,15 @@ COMMITTED = ""
 
 
 class CannotStandAlone(Exception):
-    """These writers' changes need another's, or have a text that another has corrected."""
+    """The chosen writers' changes need another writer's change, or contain a value that another has corrected."""
 
 
 @dataclass
 class Value:
-    """An item of a list, or with a ``name`` an argument. A ``corrector`` has negated it or changed its number."""
+    """A number in a list, or a parameter or keyword argument if it has a ``name``.
+
+    ``corrector`` is the writer who later negated or replaced the number, if any.
+    """
 
     writer: str
     number: int
@@ -27,6 +31,10 @@ class Value:
     committed_number: int = 0
 
     def with_only(self, writers):
+        """Return the number as it is with only the changes of ``writers``, or None if the value is absent then.
+
+        Raises: CannotStandAlone
+        """
         if self.writer not in writers:
             if self.corrector and self.corrector in writers:
                 raise CannotStandAlone
@@ -40,7 +48,7 @@ class Value:
 
 @dataclass
 class Step:
-    """A statement that mixes ``values`` into the total, or else the parameter ``name``."""
+    """A statement that mixes numbers into the total: either ``values``, or the parameter called ``name``."""
 
     writer: str
     values: list = field(default_factory=list)
@@ -71,15 +79,16 @@ class Features:
     def edits(self, writers):
         """Make each writer's changes. Yield the writer and the kind after each edit."""
         running = {writer: self._task(writer) for writer in writers}
-        takes_turns = self._dice.random() < 0.5
+        is_interleaved = self._dice.random() < 0.5
         while running:
-            writer = self._dice.choice(list(running)) if takes_turns else next(iter(running))
+            writer = self._dice.choice(list(running)) if is_interleaved else next(iter(running))
             if kind := next(running[writer], None):
                 yield writer, kind
             else:
                 del running[writer]
 
     def behaviours(self, writers, _history):
+        """Predict the result with only the changes of ``writers``, in the format of `model.Program.behaviours`."""
         try:
             return [{"shop.price": self._result({COMMITTED, *writers})}]
         except CannotStandAlone:

@@ -1,4 +1,8 @@
-"""Run a program's files. The result is what each public function returns, by its full name, or an error's text."""
+"""Run a generated program, in Python or Node.js, to see how it behaves.
+
+The result maps the full name of each public function to its return value. If the program fails, the result is the text
+of the error.
+"""
 
 import builtins
 import json

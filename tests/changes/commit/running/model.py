@@ -1,18 +1,19 @@
-"""A small program that knows who changed what, and so what it computes with any writers' changes alone.
+"""Model a small program, to predict what it computes when only some writers' changes are committed.
 
-It shares no code with the product, and knows nothing of lines. Each function passes a number through its statements.
+The model tracks who changed what. It shares no code with the product, and knows nothing about lines. Each function of
+the program passes a number through its statements. Start with `Program.behaviour`.
 """
 
 from dataclasses import dataclass, field
 from itertools import product
 
 ARGUMENT = 3
-# A module imports only from earlier ones. `extra` has no file until something moves there.
+# A module imports only from modules earlier in this list. `extra` has no file until a function moves there.
 MODULES = ("rates", "extra", "shop")
 
 
 class MissingFunction(Exception):
-    """These writers' changes call a function that another writer has added."""
+    """The chosen writers' changes call a function that another writer has added."""
 
 
 @dataclass
@@ -32,12 +33,17 @@ class Changeable:
         self.changed = value
 
     def with_only(self, writers):
+        """Return the value as it is with only the changes of ``writers``."""
         return self.changed if self.writer in writers else self.committed
 
 
 @dataclass(eq=False)
 class Statement:
-    """``kind``: scale, double, branch, library or call. ``number``: its operand, or which library call it makes."""
+    """One step of a function's computation.
+
+    ``kind`` is scale, double, branch, library or call. ``number`` is the operand, or for the kind library the index of
+    the library call.
+    """
 
     kind: str
     number: Changeable
@@ -45,7 +51,7 @@ class Statement:
     callee: "Function | None" = None
 
     def meaning(self, writers):
-        """Equal for two statements with the same text."""
+        """Return a key that is equal for two statements with the same text."""
         if self.kind in ("double", "call"):
             return self.kind, self.callee
         return self.kind, self.number.with_only(writers)
@@ -67,7 +73,11 @@ class Statement:
 
 @dataclass(eq=False)
 class Function:
-    """A leaf calls no other function, which rules recursion out. A helper was extracted, and is private."""
+    """A function of the program.
+
+    A leaf calls no other function, which rules out recursion. A helper was extracted from another function, and is
+    private.
+    """
 
     name: Changeable
     module: Changeable
@@ -88,9 +98,11 @@ class Function:
         return [statement.callee for statement in self.statements if statement.callee]
 
     def equivalent_bodies(self, history):
-        """List the orders of its statements that give the same text after each writer of ``history``.
+        """List the orders of the statements that give the same text after each writer of ``history``.
 
-        No file shows on which side of a deleted statement a later one was added, or which of two equal ones went.
+        The files do not always show the real order. If one writer deletes a statement and the next adds one in its
+        place, no file shows which of the two stood first. Nor does a file show which of two equal statements was
+        deleted.
         """
         bodies = [self.body]
         for body in bodies:
@@ -110,6 +122,7 @@ class Function:
 
 
 def _versions(body, history):
+    """List the statements of ``body`` before any change, and after each writer of ``history``."""
     versions = []
     for done in range(len(history) + 1):
         writers = history[:done]
@@ -125,10 +138,13 @@ class Program:
         return [function for function in self.functions if function.module.now == module]
 
     def behaviours(self, writers, history):
-        """List the `behaviour` of each program that would have had the same files. Mostly there is only one."""
+        """List every acceptable result of committing only the changes of ``writers``.
+
+        There is one `behaviour` for each program that would have produced the same files. Usually there is only one.
+        """
         choices = [function.equivalent_bodies(history) for function in self.functions]
         found = []
-        # The real bodies come last, and so stay.
+        # The loop overwrites the functions' bodies. It is reversed so that the real bodies are assigned last.
         for bodies in reversed(list(product(*choices))):
             for function, body in zip(self.functions, bodies, strict=True):
                 function.body = body

@@ -1,4 +1,4 @@
-"""Write a program as Python or JavaScript files. Each file imports exactly what it uses."""
+"""Render a program of `model` as Python or JavaScript files. Each file imports exactly what it uses."""
 
 from collections import defaultdict
 
@@ -9,7 +9,8 @@ LIBRARY_CALLS = 5
 
 class Python:
     extension = "py"
-    # The module, the imported name if there is one, and an expression. The first is worth 1, the next 2, and so on.
+    # Each entry has a module, the name to import from it (if any), and an expression that uses it. The first expression
+    # evaluates to 1, the next to 2, and so on.
     libraries = (
         ("math", "floor", "floor(1.5)"),
         ("os", "", "len(os.pardir)"),
@@ -98,7 +99,7 @@ def _function(language, function):
 
 
 def _statement(language, function, statement):
-    """The formatter adds spaces, changes quotes, and joins the lines of a call."""
+    """Return the lines of a statement. Reformatting adds spaces, changes quotes, and joins the lines of a call."""
     total, number, end = function.variable, statement.number.now, language.end
     match statement.kind:
         case "scale":

@@ -1,4 +1,7 @@
-"""Make a random program, and ordinary changes to it. The changes gather in two functions, so that they meet."""
+"""Generate a random program, and everyday changes to it.
+
+The changes concentrate on two functions, so that different writers often edit the same code.
+"""
 
 from itertools import count
 
@@ -10,7 +13,10 @@ NAMES = ("price", "weight", "postage", "discount", "duty", "margin", "deposit", 
 
 
 class Tasks:
-    """Each change returns a description, or None if the program has no place for it."""
+    """A random program and the changes that writers can make to it.
+
+    Each method that makes a change returns its description, or None if the change is not possible there.
+    """
 
     def __init__(self, dice):
         self._dice = dice
@@ -20,7 +26,7 @@ class Tasks:
         callers = [self._function("shop") for _ in range(3)]
         for caller, leaf in zip(callers, dice.sample(leaves, 3), strict=True):
             self._insert(caller.body, self._statement("call", callee=leaf))
-        # The same word in another scope must not pass for the function.
+        # Sometimes give a parameter the name of a function. The product must not mistake it for that function.
         leaves[0].parameter = dice.choice(["value", self._names[-1], leaves[2].name.now])
         self.program = Program(dice.sample([*leaves, *callers], 6))
         self._busy = [leaves[2], callers[0]]
@@ -61,6 +67,7 @@ class Tasks:
         return self._dice.choice([leaf for leaf in leaves if _may_import(caller.module.now, leaf)])
 
     def _untouched(self, function, kinds):
+        """Pick a random statement of one of ``kinds`` that no writer has changed. Return None if there is none."""
         found = []
         for statement in function.statements:
             if statement.kind in kinds and not (statement.number.writer or statement.exists.writer):
@@ -135,7 +142,7 @@ class Tasks:
         return f"moves {function.name.now} within its file"
 
     def _extract(self, _, function):
-        """The behaviour stays the same, so the model need not know who did it."""
+        """Extract some statements into a helper. That keeps the behaviour, so the model does not track the writer."""
         start = self._dice.randrange(len(function.body))
         rows = slice(start, start + self._dice.randint(2, 3))
         name = Changeable(f"_{self._names[-1]}")
@@ -158,6 +165,7 @@ class Tasks:
 
 
 def _added_by(writer):
+    """Return the ``exists`` value of something that ``writer`` adds, or of committed code if ``writer`` is empty."""
     return Changeable(committed=not writer, changed=True, writer=writer)
 
 
