@@ -1,6 +1,7 @@
-"""Random turns of one agent among two other writers.
+"""Test `diff` and `undo` on random turns of one agent, while two other writers edit the same files.
 
-Every line is unique, and the model knows who added it and who removed it. It uses no diff and no line owners.
+Every line is unique, so a simple model can track who added it and who removed it. The model uses neither a diff nor the
+product's line owners.
 """
 
 import random
@@ -17,7 +18,11 @@ BASE = "base"
 
 
 class Session:
-    """A change is by a turn of ana, which is a number, or by a name. ``before``: the files at each turn's start."""
+    """A repository in which ana has taken random turns, together with the model of who wrote each line.
+
+    ``added`` and ``removed`` give the author of each change: the number of one of ana's turns, or another writer's
+    name. ``before`` has the files at the start of each turn.
+    """
 
     def __init__(self, box, seed):
         self.random = random.Random(seed)
@@ -47,12 +52,15 @@ class Session:
         return {path: self.repo.read(path).splitlines(keepends=True) for path in self.texts}
 
     def lines_without(self, path, turns):
-        """Those that the file would have if the turns had changed nothing."""
+        """Return the lines, sorted, that the file would have if ``turns`` had changed nothing."""
         written = (line for line, (where, by) in self.added.items() if where == path and by not in turns)
         return sorted(line for line in written if line not in self.removed or self.removed[line] in turns)
 
     def check(self, turns, **choice):
-        """Without force, an undo may be refused where somebody has built on the turns. With it, it is exact."""
+        """Undo ``turns``, compare the files with the model, and then restore them.
+
+        Without force, the undo may be refused where somebody has built on those turns. With force, it must be exact.
+        """
         for force in (False, True):
             outcome = self.repo.undo("ana", force=force, **choice)
             assert {place.why for place in outcome.left} <= (set() if force else {"built_on"})
@@ -73,7 +81,7 @@ class Session:
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_since_gives_the_lines_from_before_that_turn_and_keeps_the_others_in_order(box, seed):
+def test_undo_since_restores_earlier_lines_and_keeps_the_others_in_order(box, seed):
     session = Session(box, seed)
     first = session.random.randint(1, TURNS)
     session.check(range(first, TURNS + 1), since=first)

@@ -30,11 +30,12 @@ def new_answers(box, root):
 
 
 def run_advice(box, result):
+    """Run the command that ``result`` suggests for the other repository, and return its output."""
     (line,) = [line for line in result.err.splitlines() if "another repository" in line]
     return box.done("sh", "-c", line[line.index("synapse-git ") :])
 
 
-def test_a_session_above_two_repositories_has_turns_where_it_writes(box, projects):
+def test_a_session_above_two_repositories_has_turns_only_where_it_writes(box, projects):
     api, web = projects
     agent = SimulatedAgent.started(box, api.parent)
     take_turn(agent, "first", api / "first")

@@ -1,4 +1,4 @@
-"""A turn shows all of its agent's changes to a file, also those that the file had lost before the next write."""
+"""A turn shows all of its agent's changes to a file, even those that left the file before the agent's next write."""
 
 import json
 
@@ -48,7 +48,7 @@ def test_a_line_that_was_discarded_and_written_again_is_in_two_patches(repo):
     assert shown(repo) == ["-line 5", "+first", "-line 5", "+first"]
 
 
-def test_a_rename_stays_one_when_you_replace_a_line_before_the_agents_next_edit(repo):
+def test_a_rename_is_still_shown_as_one_after_the_users_edit(repo):
     repo.run("ana", "mv f g")
     repo.run("ana", "git add -A; git commit -qm move")
     repo.edit("you", "g", "line 3\n", "by hand\n")

@@ -15,7 +15,7 @@ from tests.simulated_agent.agent import SimulatedAgent
 
 @pytest.fixture
 def repo(box):
-    """Three turns of ana in one file. You have edited it during the second."""
+    """A repository with three turns of ana in the file `a`. The user has edited that file during the second."""
     repo = Recorded(box, {"a": numbered(), ".gitignore": ".env\n"})
     repo.begin_turn("ana", prompt="Add a cart")
     repo.edit("ana", "a", "line 2\n", "cart\n")
@@ -45,10 +45,11 @@ def listed(repo, *arguments):
 
 
 def left(outcome):
+    """List the path and the reason for each place that an undo has left unchanged."""
     return [(place.path, place.why) for place in outcome.left]
 
 
-def test_turns_are_listed_and_shown_also_after_they_were_committed(box, repo):
+def test_turns_are_listed_and_shown_even_after_they_are_committed(box, repo):
     repo.run("you", "git add . && git commit -qm all")
     repo.begin_turn("ana", prompt="Rename it")
     repo.run("ana", r"mv new renamed; printf '\0' >binary; echo KEY=secret >.env")
@@ -79,7 +80,7 @@ def test_turns_are_listed_and_shown_also_after_they_were_committed(box, repo):
     )
 
 
-def test_the_last_turns_of_all_agents_end_where_their_next_ones_begin(repo):
+def test_the_latest_turns_of_all_agents_list_only_their_own_files(repo):
     for agent, path in (("bob", "b"), ("ana", "c"), ("bob", "d")):
         repo.begin_turn(agent, prompt=f"Write {path}")
         repo.write(agent, path, "text\n")
@@ -131,7 +132,7 @@ def test_undoing_a_later_turn_does_not_bring_back_an_undone_one(repo):
     assert repo.read("a") == numbered().replace("line 7", "by hand")
 
 
-def test_a_turn_stays_where_a_later_one_has_built_on_it(repo):
+def test_a_turn_is_not_undone_if_a_later_one_builds_on_it(repo):
     repo.edit("ana", "a", "search\n", "a better way to find things\n")
     repo.write("ana", "new", "new\nmore\n")
     outcome = repo.undo("ana", turn=2)
@@ -144,7 +145,7 @@ def test_a_turn_stays_where_a_later_one_has_built_on_it(repo):
     assert shown(repo) == ["-line 2", "+cart"]
 
 
-def test_a_later_turns_rename_is_shown_and_undone_as_that_turns(repo):
+def test_renaming_a_variable_belongs_to_the_turn_that_did_it(repo):
     repo.write("ana", "new", "total = price * count\n")
     repo.begin_turn("ana")
     repo.edit("ana", "new", "price", "cost")
@@ -154,7 +155,7 @@ def test_a_later_turns_rename_is_shown_and_undone_as_that_turns(repo):
 
 
 @pytest.mark.parametrize(("rewritten", "earlier"), [("if a  and  b:", {"turn": 3}), ("raise Error(99)", {"since": 3})])
-def test_a_line_that_went_with_an_earlier_turn_does_not_come_back_with_a_later_one(repo, rewritten, earlier):
+def test_undoing_a_later_turn_does_not_restore_an_undone_line(repo, rewritten, earlier):
     repo.edit("ana", "a", "line 3\n", "line 3\nif a and b:\n")
     repo.begin_turn("ana")
     repo.edit("ana", "a", "if a and b:", rewritten)
@@ -166,7 +167,7 @@ def test_a_line_that_went_with_an_earlier_turn_does_not_come_back_with_a_later_o
 
 
 @pytest.mark.parametrize("line", ["mv fresh renamed", "rm fresh"])
-def test_a_new_file_goes_with_its_turn_whatever_name_it_has_by_now(repo, line):
+def test_undoing_a_turn_removes_its_new_file_under_any_later_name(repo, line):
     repo.begin_turn("ana")
     repo.write("ana", "fresh", "fresh\ntext\n")
     repo.begin_turn("ana")
@@ -191,7 +192,7 @@ def test_a_turn_is_undone_through_a_later_move_of_its_file(box, order):
 
 @pytest.mark.parametrize("added", ["note\n", "note\ncart\n"])
 @pytest.mark.parametrize("undos", [[("ana", 1), ("ana", 2)], [("ana", 0), ("bob", 0)]], ids=["turns", "writers"])
-def test_an_undone_line_stays_out_although_a_later_change_had_deleted_it(box, added, undos):
+def test_undoing_a_deletion_does_not_restore_an_already_undone_line(box, added, undos):
     repo = Recorded(box, {"a": numbered()})
     repo.begin_turn("ana")
     repo.edit("ana", "a", "line 2\n", f"line 2\n{added}")
@@ -203,7 +204,8 @@ def test_an_undone_line_stays_out_although_a_later_change_had_deleted_it(box, ad
     assert repo.status() == []
 
 
-def test_lines_that_a_turn_only_uncommitted_or_may_have_written_are_not_its_own(repo):
+def test_undo_of_a_turn_keeps_soft_reset_and_ambiguous_lines(repo):
+    """ana's turn only resets a commit, and runs a command that is attributed to her or to bob."""
     repo.run("you", "git add . && git commit -qm all")
     repo.begin_turn("ana")
     repo.run("ana", "git reset -q --soft HEAD~")
@@ -216,7 +218,7 @@ def test_lines_that_a_turn_only_uncommitted_or_may_have_written_are_not_its_own(
     assert "docs" not in repo.read("a") and "search" in repo.read("a")
 
 
-def test_since_undoes_what_is_uncommitted_and_names_the_rest(repo):
+def test_undo_since_reverts_uncommitted_changes_and_reports_committed_ones(repo):
     repo.synapse("commit", "-m", "x", "--of", "ana")
     committed = repo.picture()
     repo.begin_turn("ana")
@@ -238,7 +240,7 @@ def test_an_ignored_file_is_restored_only_if_no_later_turn_wrote_it(box):
         assert repo.read(".env") == f"KEY={number - 1}\n"
 
 
-def test_an_agent_undoes_a_turn_of_an_ended_session_only_by_name(box):
+def test_an_agent_must_name_the_file_to_undo_an_inherited_turn(box):
     repo = Recorded(box, {"a": "1\n"})
     repo.begin_turn("ana", session="ended")
     repo.write("ana", "a", "2\n")
@@ -262,7 +264,8 @@ def test_a_turn_shows_no_lines_of_a_converted_file_that_it_only_moved(box):
     assert shown(repo, "--last") == []
 
 
-def test_thinning_keeps_each_turn_whole_and_a_lack_of_room_is_shown(repo):
+def test_thinning_keeps_turns_complete_unless_it_runs_out_of_space(repo):
+    """When the history exceeds its size limit, `turns` marks the turns as incomplete."""
     for number in range(3):
         repo.edit("ana", "a", "docs\n", f"docs\nmore {number}\n")
     before = [shown(repo, "--turn", number) for number in "123"]
@@ -280,7 +283,7 @@ def test_thinning_keeps_each_turn_whole_and_a_lack_of_room_is_shown(repo):
     assert not any(row["complete"] for row in listed(repo))
 
 
-def test_the_turns_of_release_0_3_0_show_and_their_numbers_go_on(repo):
+def test_turns_from_release_0_3_0_are_shown_and_numbering_continues(repo):
     def as_then(recorder):
         store = recorder.store
         store.put_fact("turns", "ana", json.dumps(turns.starts(store, "ana")).encode())
@@ -336,7 +339,7 @@ def test_an_undone_turn_is_marked_until_something_is_recovered(box):
 
 
 def advance_main(repo):
-    """The branch ``upstream`` gets a change of the file's last line. The checkout stays as it is."""
+    """Commit a new last line of `a` on the new branch ``upstream``. This checkout stays as it is."""
     repo.git("worktree", "add", "-q", "-b", "upstream", "../upstream")
     repo.box.done("sh", "-c", "cd ../upstream && echo upstream >>a && git commit -qam upstream")
 
@@ -361,7 +364,7 @@ def test_a_turn_that_only_rebases_has_nothing_to_show_or_undo(repo, calls):
     assert repo.picture() == files and repo.read("a").endswith("upstream\n")
 
 
-def test_a_rebase_and_an_edit_in_one_call_are_undone_without_what_the_rebase_brought(repo):
+def test_undoing_a_rebase_and_edit_in_one_call_keeps_upstream_changes(repo):
     advance_main(repo)
     expected = repo.read("a") + "upstream\n"
     repo.begin_turn("ana")
@@ -370,7 +373,7 @@ def test_a_rebase_and_an_edit_in_one_call_are_undone_without_what_the_rebase_bro
     assert repo.read("a") == expected
 
 
-def test_what_a_call_has_written_and_committed_is_not_undone(repo):
+def test_changes_written_and_committed_in_one_call_are_not_undone(repo):
     repo.begin_turn("ana")
     repo.run("ana", "echo more >>a && git commit -qam all")
     files = repo.picture()
@@ -379,7 +382,7 @@ def test_what_a_call_has_written_and_committed_is_not_undone(repo):
     assert repo.picture() == files
 
 
-def test_a_directory_is_recovered_without_what_an_earlier_undo_took_out(repo):
+def test_recovering_a_directory_does_not_reverse_an_earlier_undo(repo):
     repo.undo("ana", turn=2)
     repo.undo("ana", turn=3)
     repo.synapse("recover", ".")
@@ -399,7 +402,7 @@ def test_one_turn_is_committed_and_then_another(repo):
 
 
 @pytest.mark.parametrize("turn, needed", [("4", "5"), ("5", "4")])
-def test_a_turn_is_not_committed_without_one_that_it_is_tied_to(repo, turn, needed):
+def test_dependent_turns_are_committed_only_together(repo, turn, needed):
     repo.begin_turn("ana")
     repo.edit("ana", "a", "line 4\n", "first try\n")
     repo.begin_turn("ana")
@@ -453,7 +456,7 @@ def test_a_mode_and_a_deletion_are_committed_with_the_turn_that_made_them(box):
     assert repo.git("show", "HEAD:run") == "one\n"
 
 
-def test_a_binary_file_of_two_turns_stops_only_a_commit_that_asks_for_it(box):
+def test_a_binary_file_from_two_turns_blocks_only_commits_that_include_it(box):
     repo = Recorded(box, {"a": "one\n"})
     repo.begin_turn("ana")
     repo.run("ana", r"echo more >>a; printf 'a\0' >image")
@@ -473,7 +476,7 @@ def test_the_undo_of_the_last_turn_fails_if_it_undoes_nothing(repo, before):
     assert repo.box.synapse("undo", "--last").code == 1
 
 
-def test_the_last_turn_is_undone_without_a_name_only_where_one_agent_has_turns(repo):
+def test_undo_last_needs_a_name_if_several_agents_have_turns(repo):
     repo.box.done("synapse-git", "install")
     repo.synapse("undo", "--last")
     assert "docs" not in repo.read("a") and "search" in repo.read("a")
@@ -483,7 +486,7 @@ def test_the_last_turn_is_undone_without_a_name_only_where_one_agent_has_turns(r
     assert (refused.code, "ana" in refused.err and "ben" in refused.err) == (2, True)
 
 
-def test_writers_that_have_built_on_each_other_are_told_to_undo_the_newest_turn(box):
+def test_mutually_dependent_writers_are_advised_to_undo_the_newest_turn(box):
     repo = Recorded(box, {"a": "send(body)\n"})
     for writer, parameters in (("ana", "body, a"), ("bob", "body, a, b"), ("ana", "body, a, b, c")):
         repo.begin_turn(writer)
@@ -506,7 +509,7 @@ def test_a_turn_is_followed_through_a_rename_that_is_committed_without_it(box):
     assert (left(repo.undo("ana", turn=1)), repo.status()) == ([], [])
 
 
-def test_a_turn_is_followed_through_a_rename_that_the_person_commits_at_once(box):
+def test_a_turn_is_followed_through_a_rename_that_the_user_commits(box):
     repo = Recorded(box, {"old": numbered()})
     repo.begin_turn("ana")
     repo.edit("ana", "old", "line 5\n", "five\n")
@@ -515,7 +518,7 @@ def test_a_turn_is_followed_through_a_rename_that_the_person_commits_at_once(box
     assert (repo.read("new"), repo.status()) == (numbered(), [])
 
 
-def test_the_persons_edit_stays_theirs_through_a_stash_a_pull_that_renames_and_a_pop(box):
+def test_the_user_keeps_an_edit_through_stash_renaming_merge_and_pop(box):
     repo = Recorded(box, {"old": numbered()})
     repo.run("you", "git switch -qc moved && git mv old new && git commit -qm move && git switch -q -")
     repo.edit("you", "old", "line 5\n", "by hand\n")
@@ -529,7 +532,7 @@ def test_the_persons_edit_stays_theirs_through_a_stash_a_pull_that_renames_and_a
     assert repo.status() == []
 
 
-def test_a_turn_leaves_the_persons_edit_that_its_pull_has_carried_to_a_new_name(box):
+def test_undo_keeps_a_user_edit_that_an_autostash_carried_across_a_rename(box):
     repo = Recorded(box, {"old": numbered()})
     repo.run("you", "git switch -qc moved && git mv old new && git commit -qm move && git switch -q -")
     repo.edit("you", "old", "line 5\n", "by hand\n")
@@ -541,7 +544,7 @@ def test_a_turn_leaves_the_persons_edit_that_its_pull_has_carried_to_a_new_name(
 
 @pytest.mark.parametrize("resetter", ["you", "ana"])
 @pytest.mark.parametrize("reset", ["--soft", "--mixed"])
-def test_a_rename_is_undone_whole_after_a_reset_has_taken_back_its_commit(box, reset, resetter):
+def test_a_rename_is_fully_undone_after_its_commit_is_reset(box, reset, resetter):
     repo = Recorded(box, {"a": numbered()})
     repo.begin_turn("ana")
     repo.run("ana", "mv a b")
@@ -551,7 +554,7 @@ def test_a_rename_is_undone_whole_after_a_reset_has_taken_back_its_commit(box, r
     assert (repo.status(), repo.read("a")) == ([], numbered())
 
 
-def test_a_new_file_that_its_agent_moves_does_not_show_your_lines(box):
+def test_a_turn_that_moves_its_new_file_omits_the_users_lines(box):
     repo = Recorded(box, {"f": numbered()})
     repo.begin_turn("ana")
     repo.write("ana", "new", "first = by(ana)\nlast = by(ana)\n")
@@ -564,7 +567,7 @@ def test_a_new_file_that_its_agent_moves_does_not_show_your_lines(box):
     assert added == ["+++ b/new", "+first = by(ana)", "+last = by(ana)", "+++ b/newest", "+later = too(ana)"]
 
 
-def test_a_turn_that_moves_a_file_and_later_deletes_it_shows_the_lines_that_went_with_it(box):
+def test_a_turn_that_moves_then_deletes_a_file_shows_the_deleted_lines(box):
     repo = Recorded(box, {"f": numbered()})
     repo.begin_turn("ana")
     repo.run("ana", "mv f g; git add -A; git commit -qm move")
@@ -575,7 +578,7 @@ def test_a_turn_that_moves_a_file_and_later_deletes_it_shows_the_lines_that_went
     assert "-mine = typed_by_hand()" in patch and "+mine" not in patch
 
 
-def test_a_stash_and_pop_of_your_edit_leaves_the_turn_as_it_was(box):
+def test_stashing_and_popping_a_user_edit_does_not_change_the_turn(box):
     repo = Recorded(box, {"f": numbered()})
     repo.begin_turn("ana")
     repo.write("ana", "new", "first = by(ana)\nlast = by(ana)\n")
@@ -588,7 +591,8 @@ def test_a_stash_and_pop_of_your_edit_leaves_the_turn_as_it_was(box):
 
 
 @pytest.mark.parametrize(("command", "is_own"), [("rm f", True), ("git stash apply -q", False)])
-def test_a_deletion_that_a_stash_has_too_is_the_agents_unless_git_made_it(box, command, is_own):
+def test_a_deletion_is_the_agents_unless_it_came_from_the_stash(box, command, is_own):
+    """The user has stashed the deletion of a file. The agent then either deletes the file or applies that stash."""
     repo = Recorded(box, {"f": numbered()})
     repo.begin_turn("ana")
     repo.run("you", "rm f")
@@ -599,7 +603,7 @@ def test_a_deletion_that_a_stash_has_too_is_the_agents_unless_git_made_it(box, c
 
 
 @pytest.mark.parametrize(("mover", "resetter"), [("ana", "you"), ("you", "bob")])
-def test_a_move_that_was_discarded_and_an_agent_repeats_is_in_its_turn(box, mover, resetter):
+def test_repeating_a_discarded_move_belongs_to_the_agents_turn(box, mover, resetter):
     repo = Recorded(box, {"f": numbered()})
     repo.begin_turn("ana")
     repo.run(mover, "git mv f first")

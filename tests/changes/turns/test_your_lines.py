@@ -1,4 +1,7 @@
-"""The person's lines stay theirs on any route through Git, and need them if a turn loses them."""
+"""The user's uncommitted lines stay theirs, whichever Git commands an agent passes them through.
+
+If a turn loses such lines, `status` reports that as needing the user's attention.
+"""
 
 import re
 
@@ -17,11 +20,12 @@ ROUTES = {
 
 
 def printed_recover(text):
+    """Return the `recover` or `redo` command that ``text`` suggests."""
     return re.search(r"synapse-git (recover|redo) .*", text)[0]
 
 
 @pytest.mark.parametrize("route", ROUTES)
-def test_your_line_is_yours_again_after_a_temporary_commit(box, repo, route):
+def test_a_line_is_the_users_again_after_a_temporary_commit(box, repo, route):
     clone = Clone(box)
     clone.turn(*ROUTES[route])
     assert (clone.shown("you"), clone.in_turn(), clone.needs("loss")) == (["+MINE", "+NOTES"], [], [])
@@ -36,7 +40,7 @@ LOSSES = {
 
 
 @pytest.mark.parametrize("route", LOSSES)
-def test_your_line_that_a_turn_commits_and_then_loses_needs_you(box, repo, route):
+def test_a_user_line_committed_and_then_dropped_is_reported_as_lost(box, repo, route):
     clone = Clone(box, upstream=put(15, "UPSTREAM2"))
     clone.turn(*LOSSES[route])
     assert "MINE" not in (repo / "long").read_text()
@@ -46,7 +50,7 @@ def test_your_line_that_a_turn_commits_and_then_loses_needs_you(box, repo, route
 
 
 @pytest.mark.parametrize("route", ["resolved away", "edited away", "by a strategy"])
-def test_a_rebase_onto_an_older_commit_reports_the_dropped_commit_with_your_line(box, repo, route):
+def test_a_rebase_onto_an_older_commit_reports_the_users_dropped_line(box, repo, route):
     clone = Clone(box, upstream=f"{put(15, 'UPSTREAM2')}; git commit -qam old --date=2020-01-01; echo new >>src/a.py")
     clone.turn(*LOSSES[route])
     assert "MINE" not in (repo / "long").read_text()
@@ -70,26 +74,26 @@ NO_LOSSES = {
 
 
 @pytest.mark.parametrize("route", NO_LOSSES)
-def test_your_committed_line_needs_nobody_if_it_is_kept_or_was_meant_to_go(box, repo, route):
+def test_a_committed_line_that_is_kept_or_deliberately_removed_is_no_loss(box, repo, route):
     clone = Clone(box)
     clone.turn(*NO_LOSSES[route])
     assert clone.needs("loss") == []
 
 
-def test_your_line_that_is_resolved_away_after_an_autostash_needs_you(box, repo):
+def test_a_user_line_dropped_in_an_autostash_conflict_is_reported(box, repo):
     clone = Clone(box, upstream=put(15, "UPSTREAM2"))
     clone.turn("git rebase -q --autostash main", "git checkout -q --ours long; git reset -q")
     assert len(clone.needs("stashed")) == 1
 
 
-def test_an_autostash_that_goes_with_the_rebases_directory_is_a_loss(box, repo):
+def test_an_autostash_deleted_with_the_rebase_directory_is_a_loss(box, repo):
     clone = Clone(box, upstream=put(30, "UPSTREAM2"))
     clone.turn("git rebase --autostash main", "rm -fr .git/rebase-merge", "git checkout -qf feat")
     clone.sh(printed_recover(box.synapse("status").out))
     assert clone.shown("you") == ["+MINE", "+NOTES"]
 
 
-def test_what_you_discarded_and_your_agent_recovers_is_in_no_turn(box, repo):
+def test_user_lines_that_an_agent_recovers_belong_to_no_turn(box, repo):
     clone = Clone(box)
     clone.turn("touch README.md")
     clone.sh("git checkout -q long; rm notes")
@@ -98,7 +102,7 @@ def test_what_you_discarded_and_your_agent_recovers_is_in_no_turn(box, repo):
 
 
 @pytest.mark.parametrize("reset", ["git checkout -- long", "git reset -q --hard", "git show HEAD:long >long"])
-def test_an_agent_hears_that_its_reset_took_an_earlier_turn(box, repo, reset):
+def test_an_agent_is_warned_when_its_reset_discards_an_earlier_turn(box, repo, reset):
     clone = Clone(box)
     clone.sh("git checkout -q long")
     clone.turn(put(50, "AGENT1"))
@@ -107,7 +111,7 @@ def test_an_agent_hears_that_its_reset_took_an_earlier_turn(box, repo, reset):
     assert clone.shown(clone.agent.name) == ["+AGENT1", "+AGENT2"]
 
 
-def test_an_agent_hears_nothing_of_its_own_rewrite_or_of_a_reset_within_the_turn(box, repo):
+def test_an_agent_is_not_warned_about_a_rewrite_or_same_turn_reset(box, repo):
     clone = Clone(box)
     clone.sh("git checkout -q long")
     clone.turn(put(50, "AGENT1"), "git checkout -- long", put(60, "AGENT2"))
@@ -115,7 +119,7 @@ def test_an_agent_hears_nothing_of_its_own_rewrite_or_of_a_reset_within_the_turn
     assert "recover" not in clone.agent.heard()
 
 
-def test_your_discarded_line_is_yours_after_an_undo_that_was_reversed_and_repeated(box, repo):
+def test_a_restored_line_stays_the_users_after_undo_redo_and_undo(box, repo):
     box.write(".gitattributes", "long filter=trim\n")
     box.done("git", "config", "filter.trim.clean", "sed 's/ *$//'")
     clone = Clone(box)
@@ -136,7 +140,7 @@ def test_the_advice_for_many_lost_files_does_not_bring_back_a_later_removal(box,
 
 
 @pytest.mark.parametrize("then", ["true", "git commit -qa --amend --no-edit"])
-def test_your_line_that_the_agent_edits_while_it_is_committed_comes_back(box, repo, then):
+def test_undo_restores_a_user_line_edited_while_temporarily_committed(box, repo, then):
     clone = Clone(box)
     before = (repo / "long").read_text()
     clone.turn(PARK, "sed -i.bak s/MINE/MINE2/ long; rm long.bak", then, "git reset -q HEAD~1")
@@ -145,7 +149,7 @@ def test_your_line_that_the_agent_edits_while_it_is_committed_comes_back(box, re
     assert (repo / "long").read_text() == before
 
 
-def test_your_line_needs_you_if_the_next_turn_resolves_it_away(box, repo):
+def test_a_user_line_dropped_by_the_next_turns_resolution_is_a_loss(box, repo):
     clone = Clone(box, upstream=put(15, "UPSTREAM2"))
     clone.turn(PARK, "git rebase main")
     clone.turn("git checkout -q --ours long", CONTINUE)

@@ -1,11 +1,14 @@
-"""An uncommitted line that another writer has deleted."""
+"""Test an uncommitted line that another writer has deleted.
+
+A deleted line disappears from its writer's diff, while a line that was replaced stays in it.
+"""
 
 import pytest
 
 from tests.changes.recorded import Recorded
 
 
-def test_a_line_of_the_deleter_further_down_is_no_replacement(box):
+def test_a_line_added_further_down_does_not_count_as_a_replacement(box):
     repo = Recorded(box, {"f": "old\n"})
     repo.write("ana", "new.py", "print(debug)\nkept = 1\n")
     repo.edit("ben", "new.py", "kept = 1\n", "kept = 1\nmore = 2\n")
@@ -16,7 +19,7 @@ def test_a_line_of_the_deleter_further_down_is_no_replacement(box):
 
 @pytest.mark.parametrize("neighbour", ["top = 1\n", "end = 3\n"])
 @pytest.mark.parametrize("deletes_first", [True, False])
-def test_another_edit_of_the_deleter_beside_it_is_no_replacement(box, neighbour, deletes_first):
+def test_a_separate_adjacent_edit_does_not_count_as_a_replacement(box, neighbour, deletes_first):
     repo = Recorded(box, {"f.py": "top = 1\nend = 3\n"})
     repo.write("ana", "f.py", "import os\ntop = 1\nprint(debug)\nend = 3\n")
     written = repo.read("f.py")

@@ -11,7 +11,7 @@ from tests.support.box import PROGRAMS
 
 
 @pytest.mark.parametrize("object_format", ["sha1", "sha256"])
-def test_a_patch_has_every_kind_of_change_of_its_writer_and_no_other(box, object_format):
+def test_a_writers_patch_has_all_their_changes_and_nobody_elses(box, object_format):
     files = {"a.txt": numbered(), "old.txt": numbered(30), "gone.txt": "x\n", "run.sh": "true\n", "d": "file\n"}
     repo = Recorded(box, files, f"--object-format={object_format}")
     repo.edit("you", "a.txt", "line 5\n", "by hand\n")
@@ -30,7 +30,7 @@ def test_a_patch_has_every_kind_of_change_of_its_writer_and_no_other(box, object
     assert [line for line in repo.status() if line[1] != " "] == ["MM a.txt", "?? bob.txt"]
 
 
-def test_without_a_writer_it_groups_everybody(box):
+def test_diff_without_a_writer_groups_changes_by_writer(box):
     repo = Recorded(box, {"a.txt": numbered(), "src/b.txt": "1\n2\n"})
     repo.edit("you", "a.txt", "line 1\n", "")
     repo.edit("claude-1/abc", "a.txt", "line 9\n", "x\ny\n")
@@ -52,7 +52,7 @@ def test_without_a_writer_it_groups_everybody(box):
     assert mistyped.code == 2 and "Writers with changes: claude-1, you" in mistyped.err
 
 
-def test_ignored_and_hidden_files_stay_out_of_all_three_commands(box):
+def test_diff_commit_and_undo_skip_ignored_and_hidden_files(box):
     repo = Recorded(box, {".gitignore": ".env\n", "a": "1\n", "assumed": "1\n", "skipped": "1\n"})
     repo.git("update-index", "--assume-unchanged", "assumed")
     repo.git("update-index", "--skip-worktree", "skipped")

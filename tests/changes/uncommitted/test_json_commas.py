@@ -13,7 +13,7 @@ def manifest(names):
 
 
 @pytest.mark.parametrize(("writer", "own", "other"), [("ana", "ab", "ac"), ("bob", "ac", "ab")])
-def test_each_writer_s_part_and_the_rest_are_valid(box, writer, own, other):
+def test_json_stays_valid_when_either_writer_is_committed_or_undone(box, writer, own, other):
     repo = Recorded(box, {"package.json": manifest("a")})
     repo.write("ana", "package.json", manifest("ab"))
     repo.write("bob", "package.json", manifest("abc"))
@@ -35,5 +35,5 @@ def test_each_writer_s_part_and_the_rest_are_valid(box, writer, own, other):
         (b"1,\n", b"1", None),
     ],
 )
-def test_only_commas_of_a_file_that_was_valid_are_mended(part, whole, mended):
+def test_commas_are_fixed_only_if_the_whole_file_was_valid(part, whole, mended):
     assert b"".join(json_commas.mended(part.splitlines(keepends=True), whole)) == (mended or part)

@@ -7,7 +7,7 @@ from synapse_git.changes.uncommitted.checkout_work import REGULAR, Blob
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.repo.git_objects import GitObjects
 
-# Some are the beginning or the end of others.
+# Some of these lines are a prefix or a suffix of others.
 LINES = (b"a\n", b"ab\n", b"b\n", b"bab\n", b"\n", b"a\r\n")
 
 
@@ -28,7 +28,7 @@ def lines_in_common(old, new):
     return row[-1]
 
 
-def test_they_are_those_of_the_shortest_diff(box):
+def test_line_counts_match_the_shortest_diff(box):
     chance = random.Random(1)
 
     def some_lines():
@@ -47,5 +47,5 @@ def test_they_are_those_of_the_shortest_diff(box):
     assert counted(box, pairs) == expected
 
 
-def test_a_binary_file_has_none_also_if_the_changed_part_is_text(box):
+def test_a_binary_file_counts_no_lines_even_if_only_text_changed(box):
     assert counted(box, [(b"\0\nold\n", b"\0\nnew\n")]) == [("modified", 0, 0)]

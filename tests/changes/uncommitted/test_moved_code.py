@@ -45,7 +45,7 @@ def indent(load):
 
 @pytest.mark.parametrize("displace", [move_down, move_out])
 @pytest.mark.parametrize(("old", "new"), [("open(path)", "open(path, 'rb')"), ("return rows", "return sorted(rows)")])
-def test_a_changed_line_of_head_is_not_left_behind_at_its_old_place(box, repo, displace, old, new):
+def test_an_edited_line_is_not_left_behind_when_its_code_moves(box, repo, displace, old, new):
     repo.edit("ana", "m.py", old, new)
     for path, text in displace(LOAD.replace(old, new)).items():
         box.write(path, text)
@@ -63,7 +63,7 @@ def test_a_changed_line_of_head_is_not_left_behind_at_its_old_place(box, repo, d
 
 
 @pytest.mark.parametrize(("first", "second"), [("ana", "bob"), ("bob", "ana")])
-def test_a_changed_line_of_head_is_indented_with_the_code_around_it(repo, first, second):
+def test_an_edit_and_an_indentation_are_committed_in_either_order(repo, first, second):
     old, new = "return rows", "return sorted(rows)"
     repo.edit("ana", "m.py", old, new)
     repo.write("bob", "m.py", indent(LOAD.replace(old, new))["m.py"])
@@ -102,7 +102,7 @@ WRAPPED = "def load(\n    path,\n    mode,\n):\n"
     ("old", "new", "is_separable"),
     [("    mode,\n", "    mode,\n    limit,\n", False), ("):\n    data", "):\n    check(path)\n    data", True)],
 )
-def test_a_line_in_brackets_that_another_has_opened_builds_on_those(box, repo, old, new, is_separable):
+def test_a_line_inside_another_writers_brackets_depends_on_them(box, repo, old, new, is_separable):
     repo.edit("ana", "m.py", "def load(path):\n", WRAPPED)
     repo.edit("bob", "m.py", old, new)
     assert bool(repo.undo("ana", dry_run=True).left) != is_separable
@@ -142,7 +142,7 @@ def test_a_line_above_dedented_code_is_independent(box):
     assert repo.git("show", "HEAD:m.py") == NESTED.replace("        if", "        log(item)\n        if")
 
 
-def test_unrelated_equal_lines_and_a_sibling_at_the_top_level_build_on_nothing(box):
+def test_coincidentally_equal_lines_and_top_level_siblings_are_independent(box):
     code = (
         "def find(x):\n    if x:\n        return None\n    stop()\n\n\ndef get(x):\n    check(x)\n    raise KeyError\n"
     )
@@ -163,7 +163,7 @@ def test_unrelated_equal_lines_and_a_sibling_at_the_top_level_build_on_nothing(b
         ("app\n  .use(a);\n", "app\n  .use(a)\n  .use(b);\n", "app\n  .use(a)\n  .use(b)\n  .use(c);\n"),
     ],
 )
-def test_an_entry_builds_on_whoever_has_continued_its_list(box, versions):
+def test_a_list_entry_depends_on_the_writer_who_extended_the_list(box, versions):
     repo = Recorded(box, {"m.js": versions[0]})
     repo.write("ana", "m.js", versions[1])
     repo.write("bob", "m.js", versions[2])
@@ -187,7 +187,7 @@ def test_documented_functions_at_the_same_place_are_independent(box):
     assert repo.git("show", "HEAD:m.js") == second + old
 
 
-def test_a_call_in_a_new_chain_builds_on_it_after_a_closing_bracket_too(box):
+def test_a_chained_call_after_a_closing_bracket_depends_on_the_chain(box):
     repo = Recorded(box, {"m.js": "start()\n"})
     repo.write("ana", "m.js", "start()\nfetch(url, {\n  method: 'GET',\n})\n  .then(check)\n")
     repo.edit("bob", "m.js", "  .then", "  .then(refresh)\n  .then")

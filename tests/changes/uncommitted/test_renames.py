@@ -27,7 +27,7 @@ def changed_lines(patch):
     return [line for line in patch.splitlines() if line.startswith(("+", "-"))]
 
 
-def test_each_writer_s_patch_has_its_own_lines_and_the_rename_is_committed_first(repo):
+def test_each_writer_keeps_their_lines_and_the_rename_is_committed_first(repo):
     assert changed_lines(repo.synapse("diff", "you")) == ["--- a/old", "+++ b/old", "-line 2", "+by hand"]
     assert changed_lines(repo.synapse("diff", "ana")) == ["--- a/old", "+++ b/new", "-line 9", "+by ana"]
     assert "--of ana --of you" in repo.box.synapse("commit", "-m", "x").err
@@ -36,7 +36,7 @@ def test_each_writer_s_patch_has_its_own_lines_and_the_rename_is_committed_first
     assert changed_lines(repo.synapse("diff", "you")) == ["--- a/new", "+++ b/new", "-line 2", "+by hand"]
 
 
-def test_undoing_the_rename_takes_the_other_s_lines_back_to_the_old_name(repo):
+def test_undoing_the_rename_moves_the_users_lines_to_the_old_name(repo):
     files, owners = repo.picture(), repo.synapse("diff")
     assert repo.undo("ana").left == []
     assert repo.status() == [" M old"] and repo.read("old") == YOURS
@@ -56,7 +56,8 @@ def test_undoing_the_edit_brings_back_the_line_that_it_replaced(repo):
     "line",
     ["sed -i /^line.5/d new", "sed -i 's/line 5/other_name 5/' new", "sed -i 4,6d new", "sed -i 's/line 5/  &/' new"],
 )
-def test_a_command_that_changes_committed_lines_there_owns_that_and_loses_nothing(repo, line):
+def test_a_command_owns_its_changes_to_committed_lines_of_a_renamed_file(repo, line):
+    """The changes are not attributed to the writer of the rename, and do not count as a loss of anybody's work."""
     before = repo.read("new")
     repo.run("bob", line)
     assert "-line 5" in changed_lines(repo.synapse("diff", "bob"))
@@ -68,7 +69,7 @@ def test_a_command_that_changes_committed_lines_there_owns_that_and_loses_nothin
 
 
 @pytest.mark.parametrize("action", ["undo", "commit"])
-def test_such_a_removal_outlasts_the_undo_or_commit_of_the_rename(repo, action):
+def test_a_deleted_line_survives_undoing_or_committing_the_rename(repo, action):
     repo.run("bob", "sed -i /^line.5/d new")
     if action == "undo":
         assert repo.undo("ana").left == []
@@ -91,7 +92,7 @@ def test_the_summary_for_status_counts_the_edits_and_not_the_moved_lines(repo):
 
 
 @pytest.mark.parametrize("lines", [["mv old new"], ["mv old new; echo more >>new"], ["cp old new", "rm old"]])
-def test_a_removal_from_before_the_rename_stays_its_writers_after_the_rename_is_committed(box, lines):
+def test_an_earlier_deletion_keeps_its_writer_after_the_rename_is_committed(box, lines):
     repo = Recorded(box, {"old": HEAD})
     repo.edit("bob", "old", "line 5\n", "")
     for line in lines:
@@ -110,7 +111,7 @@ def test_a_rewritten_line_keeps_its_earlier_text_through_a_rename(box):
     assert repo.picture() == {"new": (HEAD.replace("line 5", "send(a)").encode(), False)}
 
 
-def test_an_edit_stays_whole_when_the_file_is_renamed_and_that_is_committed_at_once(box):
+def test_an_edit_can_be_undone_after_an_immediately_committed_rename(box):
     repo = Recorded(box, {"old": numbered()})
     repo.edit("ana", "old", "line 5\n", "five\n")
     repo.run("you", "git mv old new && git commit -qm move")
@@ -122,7 +123,7 @@ def test_an_edit_stays_whole_when_the_file_is_renamed_and_that_is_committed_at_o
     ("deleter", "deleted", "is_edited_before"),
     [("you", "line 5\n", False), ("you", "line 5\n", True), ("you", "}\n", False), ("bob", "line 5\n", False)],
 )
-def test_a_removal_between_two_renames_outlasts_their_undo(box, deleter, deleted, is_edited_before):
+def test_a_deletion_between_two_renames_survives_their_undo(box, deleter, deleted, is_edited_before):
     repo = Recorded(box, {"old": HEAD.replace("line 6\n", "}\n")})
     if is_edited_before:
         repo.edit("you", "old", "line 2\n", "by hand\n")
@@ -136,7 +137,7 @@ def test_a_removal_between_two_renames_outlasts_their_undo(box, deleter, deleted
 
 
 @pytest.mark.parametrize(("deleted", "name"), [("extra\n", "new"), ("extra\n", "old"), ("line 5\n", "old")])
-def test_a_removal_outlasts_two_renames_also_if_it_leaves_no_line_owner(box, deleted, name):
+def test_a_deletion_without_a_line_owner_survives_undoing_two_renames(box, deleted, name):
     repo = Recorded(box, {"old": HEAD})
     repo.write("you", "old", YOURS + "extra\n")
     expected = repo.read("old").replace(deleted, "")

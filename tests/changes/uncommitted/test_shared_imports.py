@@ -1,4 +1,8 @@
-"""Imports are divided by name, and go along with whoever needs them. Lines end with `|`."""
+"""Test imports that several writers have changed.
+
+An import statement is divided name by name. A commit includes the imports that its code needs, even if another writer
+added them. `|` separates lines, and `shared_files.versions` explains the rest of the notation.
+"""
 
 import ast
 import random
@@ -9,7 +13,7 @@ import pytest
 from tests.changes.recorded import Recorded
 from tests.changes.separability.shared_files import plan, versions, written
 
-# By file: the changes, in the notation of `test_dependencies`, and bob's part.
+# For each file: the marked-up changes, and the expected text if only bob commits.
 NEEDED = {
     "first.py": ("A+import os, re|A+|x = 1|B+z = re.I", "import re||x = 1|z = re.I"),
     "alias.py": ("A+from m import (|A+ a,  # b|A+ b as c,|A+)|x = 1|B+c()", "from m import (| b as c,|)|x = 1|c()"),
@@ -56,7 +60,7 @@ NEEDED = {
         'package a|import (|\t"fmt"|\t"os"|)|var x = 1|var y fmt.State',
     ),
 }
-# Bob's lines need these imports of ana's, although they have no plain use of the name.
+# bob's lines need these imports of ana's, although they contain no plain use of the imported name.
 IMPLIED = {
     "future.py": "A+from __future__ import annotations|x = 1|B+def f(a: Later): ...",
     "star.py": "A+from math import *|x = 1|B+print(ceil(x))",
@@ -83,7 +87,7 @@ for path, marked in IMPLIED.items():
     NEEDED[path] = (marked, re.sub(r"[AB]\+", "", marked))
 for path, marked in UNNEEDED.items():
     NEEDED[path] = (marked, re.sub(r"A\+.*?\||B\+", "", marked))
-# By file: HEAD, the file after ana, after bob, and with bob's name alone.
+# For each file: the text in HEAD, after ana, after bob, and with only the name that bob imports added.
 EXTENDED = {
     "a.py": ("from m import b", "from m import b, c", "from m import a, b, c", "from m import a, b"),
     "new.py": ("", "from date import c", "from date import c, date", "from date import date"),
@@ -135,7 +139,7 @@ def test_an_undo_leaves_the_imports_that_others_need(box):
 
 
 @pytest.mark.parametrize(("way", "end"), [("commit", "\r\n"), ("undo", "\n"), ("undo turn", "\n")])
-def test_each_name_of_a_line_keeps_its_writer(box, way, end):
+def test_each_name_in_an_import_line_keeps_its_writer(box, way, end):
     head, anas, both, bobs = ({path: text(row[at], end) + end for path, row in EXTENDED.items()} for at in range(4))
     repo = Recorded(box, head)
     for writer, files in (("ana", anas), ("bob", both)):
@@ -153,7 +157,7 @@ def test_each_name_of_a_line_keeps_its_writer(box, way, end):
     assert repo.status() == []
 
 
-def test_an_import_of_something_uncommitted_does_not_go_along(box):
+def test_an_import_of_uncommitted_code_is_a_dependency(box):
     origins = {
         "rates.py": "A+VAT = 1",
         "tools.py": "x = 1|A+def cut(): ...",
@@ -185,7 +189,7 @@ def test_an_import_of_something_uncommitted_does_not_go_along(box):
     assert {part.file.path for part in planned.parts if b"import" in part.blob.content} == free.keys()
 
 
-def test_your_import_and_other_lists_are_not_shared(box):
+def test_the_users_imports_and_ordinary_lists_are_not_shared(box):
     repo = Recorded(box, {"a.py": "x = 1\n", "b.py": "names = [a]\n"})
     repo.write("you", "a.py", "import re\nx = 1\n")
     repo.write("ana", "b.py", "names = [a, b]\n")
@@ -195,7 +199,7 @@ def test_your_import_and_other_lists_are_not_shared(box):
 
 
 @pytest.mark.parametrize("seed", range(6))
-def test_three_writers_of_the_same_imports_commit_or_are_undone_in_any_order(box, seed):
+def test_three_writers_of_shared_imports_commit_or_undo_in_any_order(box, seed):
     """The oracle is the set of names that each writer has added or used, and `ast` reads the results."""
     choose = random.Random(seed)
     imports = {"first": ["m_old"], "second": ["m_older"], "third": []}
@@ -239,7 +243,7 @@ def test_three_writers_of_the_same_imports_commit_or_are_undone_in_any_order(box
 
 
 @pytest.mark.parametrize("rest", ["", "from m import a", "from m import c"])
-def test_a_name_that_another_has_removed_is_committed_only_while_it_is_needed(box, rest):
+def test_an_import_that_another_writer_removed_is_committed_only_if_needed(box, rest):
     repo = Recorded(box, {"a.py": text("from m import a|x = 1|def b(): ...|y = 2|b()")})
     repo.write("ana", "a.py", text("from m import a, b, unused|x = 1|y = 2|b()"))
     repo.write("bob", "a.py", text(rest) + text("x = 1|y = 2"))
@@ -250,14 +254,14 @@ def test_a_name_that_another_has_removed_is_committed_only_while_it_is_needed(bo
     assert repo.status() == []
 
 
-def test_an_import_that_another_has_corrected_is_not_committed_as_it_was(box):
+def test_an_import_that_another_writer_corrected_is_outdated(box):
     repo = Recorded(box, {"a.py": "x = 1\n"})
     repo.write("ana", "a.py", text("from wrong import a|x = 1|a()"))
     repo.edit("bob", "a.py", "wrong", "right")
     assert [tie.reason for tie in plan(repo, "ana").ties] == ["outdated"]
 
 
-def test_a_commit_waits_if_its_imports_would_not_fit_its_code(box):
+def test_a_commit_is_refused_if_its_imports_would_not_fit_its_code(box):
     tied = {
         "class.py": "A-import datetime|A+from datetime import datetime|x = 1|B+datetime.today()",
         "shadow.py": "from os.path import join|A+from shlex import join|x = 1|B+join(x)",
@@ -290,7 +294,7 @@ def test_a_byte_order_mark_changes_nothing(box, way):
     assert repo.status() == []
 
 
-def test_a_commit_names_the_imports_for_side_effects_that_it_lacks(box):
+def test_a_commit_reports_the_side_effect_imports_that_it_omits(box):
     files = {
         "a.js": "A+import 'polyfill';|x;|B+y;",
         "a.go": 'package a|A+import _ "image/png"|var x = 1|B+var y = 2',

@@ -1,4 +1,7 @@
-"""What only the index has outlasts another writer's commit of that file, or is named."""
+"""A change that exists only in the index survives another writer's commit of that file.
+
+If it has to be overwritten, the commit prints a command that shows it.
+"""
 
 from tests.changes.recorded import Recorded, numbered
 
@@ -9,7 +12,7 @@ def with_staged_line(box):
     return repo
 
 
-def test_your_staged_line_stays_staged(box):
+def test_the_users_staged_line_stays_staged(box):
     repo = with_staged_line(box)
     repo.edit("ana", "a", "line 9", "by ana")
     repo.synapse("commit", "-m", "x", "--of", "ana")
@@ -18,7 +21,7 @@ def test_your_staged_line_stays_staged(box):
     assert repo.git("show", ":a").split() == committed.replace("line 2", "staged").split()
 
 
-def test_a_staged_line_that_has_to_give_way_is_named(box):
+def test_commit_reports_a_staged_line_that_it_overwrites(box):
     repo = with_staged_line(box)
     blob = repo.git("rev-parse", ":a").strip()
     repo.edit("ana", "a", "line 2", "by ana")
@@ -26,7 +29,7 @@ def test_a_staged_line_that_has_to_give_way_is_named(box):
     assert repo.status() == []
 
 
-def test_the_writers_own_earlier_version_is_replaced(box):
+def test_the_writers_own_staged_version_is_replaced_silently(box):
     repo = Recorded(box, {"a": numbered()})
     repo.edit("ana", "a", "line 2\n", "line 2\ndebug\n")
     repo.git("add", "a")

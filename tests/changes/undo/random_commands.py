@@ -1,4 +1,4 @@
-"""Random writes, moves and deletions, and the uncommitted work that they start from."""
+"""Generate random shell commands that write, move and delete files, and the uncommitted work that they start from."""
 
 import itertools
 
@@ -18,7 +18,10 @@ EARLIER_WORK = (
 
 
 class Player:
-    """Makes up commands. It tries each in a copy of the checkout, so that several can be joined in one call."""
+    """Generates random commands that are known to succeed.
+
+    Each command is first run in a copy of the checkout, so that several can be joined in one call.
+    """
 
     def __init__(self, checkout, choose):
         self.box, self.choose = checkout.box, choose
@@ -27,6 +30,7 @@ class Player:
         self.numbers = itertools.count()
 
     def call(self):
+        """Return one to three working commands, joined by `&&`."""
         return " && ".join(self.working_command() for _ in range(self.choose.choice((1, 1, 1, 2, 3))))
 
     def working_command(self):

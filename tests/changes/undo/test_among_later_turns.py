@@ -1,4 +1,4 @@
-"""Turns are undone in the same way whether or not they are committed."""
+"""Test undoing a turn that later turns follow. The result must be the same whether or not they are committed."""
 
 import random
 
@@ -34,7 +34,8 @@ def session(box, request):
     return Session(box, request.param)
 
 
-def test_a_conflict_names_the_later_turn_and_both_go_around_a_third(session):
+def test_conflicting_turns_are_undone_together_and_the_turn_between_stays(session):
+    """Undoing only the first turn is refused, and the conflict names the later turn that rewrote its line."""
     session.turn("f", "line 2", "size = 1")
     session.turn("f", "line 9", "stays")
     session.turn("f", "size = 1", "size = 2 * width")
@@ -50,7 +51,7 @@ def test_a_conflict_names_the_turn_that_uses_a_name_in_another_file(session):
     assert [(place.path, place.turns) for place in session.undo(1).left] == [("b.py", [2])]
 
 
-def test_a_definition_goes_although_an_earlier_turn_used_it(session):
+def test_a_definition_is_undone_although_an_earlier_turn_used_it(session):
     session.turn("b.py", "", "from a import area\n")
     session.turn("a.py", "x = 1\n", "x = 1\n" + FUNCTION)
     session.turn("b.py", "area\n", "area\narea(2)\n")
@@ -59,7 +60,7 @@ def test_a_definition_goes_although_an_earlier_turn_used_it(session):
     assert session.repo.read("a.py") == "x = 1\n"
 
 
-def test_names_within_a_file_that_goes_back_are_not_checked(session):
+def test_undefined_names_are_allowed_when_a_file_returns_to_an_earlier_version(session):
     session.turn("a.py", "x = 1\n", "print(area)\n")
     session.turn("a.py", "print(area)\n", FUNCTION)
     session.repo.edit("you", "f", "line 2", "mine")
@@ -68,7 +69,7 @@ def test_names_within_a_file_that_goes_back_are_not_checked(session):
 
 
 @pytest.mark.parametrize("remover", ["you", "ana"])
-def test_a_line_stays_that_a_later_turn_wrote_again(session, remover):
+def test_undo_keeps_a_line_that_a_later_turn_wrote_again(session, remover):
     session.turn("f", "line 2\n", "line 2\nthe rule\n")
     session.repo.edit("ana", "f", "line 9", "other")
     session.repo.begin_turn("ana")
@@ -88,7 +89,7 @@ def test_force_names_the_conflict_and_the_broken_file(session):
 
 
 @pytest.mark.parametrize("end", ["\n", "\r\n"])
-def test_your_correction_goes_on_request_and_your_other_edit_stays(session, end):
+def test_with_corrections_undoes_the_users_correction_and_keeps_their_other_edit(session, end):
     repo = session.repo
     repo.write("you", "a.py", f"x = 1{end}y = 2{end}")
     session.turn("a.py", f"y = 2{end}", f"y = 2\n{FUNCTION}".replace("\n", end))
@@ -102,7 +103,8 @@ def test_your_correction_goes_on_request_and_your_other_edit_stays(session, end)
     assert repo.picture() == corrected
 
 
-def test_a_turn_is_undone_until_its_own_lines_return_and_can_then_go_again(session):
+def test_a_turn_counts_as_undone_until_its_own_lines_are_recovered(session):
+    """Recovering an unrelated file does not change that. Once its lines are back, the turn can be undone again."""
     repo = session.repo
     session.turn("f", "line 2", "changed")
     outcome = session.undo(1)
@@ -117,7 +119,7 @@ def test_a_turn_is_undone_until_its_own_lines_return_and_can_then_go_again(sessi
     assert repo.read("f") == numbered().replace("line 9", "mine")
 
 
-def test_a_turn_goes_after_work_on_another_branch_and_a_merge(box):
+def test_a_turn_is_undone_after_its_branch_is_merged(box):
     session = Session(box, commits=True)
     repo = session.repo
     repo.run("you", "git switch -qc topic")
@@ -130,7 +132,7 @@ def test_a_turn_goes_after_work_on_another_branch_and_a_merge(box):
 
 
 @pytest.mark.parametrize("seed", range(times(3, 100)))
-def test_walking_back_through_renames_and_commits_gives_each_earlier_snapshot(box, seed):
+def test_undoing_random_turns_in_reverse_restores_each_snapshot(box, seed):
     choose = random.Random(seed)
     repo = Recorded(box, {"a": numbered(), "b": numbered(4)})
     snapshots = []
@@ -154,7 +156,7 @@ def test_walking_back_through_renames_and_commits_gives_each_earlier_snapshot(bo
         assert repo.picture() == snapshots.pop(), outcome.turns
 
 
-def test_your_line_between_two_turns_comes_back_if_the_second_deleted_it(session):
+def test_undoing_two_turns_restores_a_user_line_that_the_second_deleted(session):
     session.turn("f", "line 2", "changed")
     session.repo.edit("you", "f", "line 9\n", "line 9\nmine\n")
     session.turn("f", "mine\n", "")
@@ -168,7 +170,7 @@ def test_a_turn_whose_only_line_was_rewritten_has_a_conflict(session):
     assert [place.turns for place in session.undo(1).left] == [[2]]
 
 
-def test_an_earlier_turn_that_was_undone_and_brought_back_stays(session):
+def test_an_earlier_turn_that_was_undone_and_recovered_is_kept(session):
     session.turn("new", "", "value 1\n")
     session.turn("new", "", "value 2\n")
     for outcome in reversed([session.undo(2), session.undo(1)]):

@@ -1,4 +1,7 @@
-"""What changes beside an agent's server may be yours. What its generator writes is its own."""
+"""Test who gets the files that change while an agent's background job runs.
+
+If the job is a server, such a change may be the user's. The output of a code generator belongs to the agent.
+"""
 
 import subprocess
 from contextlib import contextmanager
@@ -25,6 +28,10 @@ def agent(box, repo):
 
 @contextmanager
 def turn_beside(box, agent, command, edited_first=""):
+    """Run the block inside a turn in which the agent has started ``command`` as a background job.
+
+    The command is only reported to the hooks. An idle process stands in for it.
+    """
     agent.event("UserPromptSubmit", prompt="change it")
     if edited_first:
         agent.write(edited_first, "run();\n")
@@ -37,7 +44,7 @@ def turn_beside(box, agent, command, edited_first=""):
 
 
 def finish(box, agent, action):
-    """Returns the paths that still differ from HEAD."""
+    """Let the agent run `synapse-git ACTION` in a new turn. Return the paths that still differ from HEAD."""
     agent.event("UserPromptSubmit", prompt="finish")
     agent.run(f"synapse-git {action}")
     return {row[3:] for row in box.done("git", "status", "--porcelain", "-uall").splitlines()}
@@ -51,7 +58,7 @@ def finish(box, agent, action):
         ("npm install && npm run generate && npm run dev", "undo --turn 1"),
     ],
 )
-def test_your_files_stay_beside_a_server(box, agent, command, action):
+def test_user_edits_made_while_a_server_runs_are_left_alone(box, agent, command, action):
     yours = {"style.css", "package.json", "yarn.lock", "cache/new.js"}
     with turn_beside(box, agent, command):
         agent.write("app.js", "run();\n")
@@ -62,14 +69,14 @@ def test_your_files_stay_beside_a_server(box, agent, command, action):
 
 
 @pytest.mark.parametrize("command", ["python3 generate.py && python3 app.py", "docker compose up"])
-def test_your_files_stay_if_the_job_starts_after_the_edit(box, agent, command):
+def test_user_edits_are_kept_if_the_job_starts_after_the_agents_edit(box, agent, command):
     with turn_beside(box, agent, command, edited_first="app.js"):
         box.write("plan.md", "mine\n")
         box.write("table.js", "mine\n")
     assert finish(box, agent, "undo --turn 1") == {"plan.md", "table.js"}
 
 
-def test_a_file_that_you_create_as_the_server_starts_stays(box, agent):
+def test_a_file_the_user_creates_as_the_server_starts_is_kept(box, agent):
     with turn_beside(box, agent, "npm run dev"):
         box.write("plan.md", "mine\n")
     assert finish(box, agent, "undo --turn 1") == {"plan.md"}
@@ -77,7 +84,7 @@ def test_a_file_that_you_create_as_the_server_starts_stays(box, agent):
 
 @pytest.mark.parametrize("action", ["commit -m app", "undo --turn 1"])
 @pytest.mark.parametrize(("command", "table"), [("vite", "routeTree.gen.ts"), ("python3 generate.py", "table.js")])
-def test_generated_files_go_with_the_agents_edit(box, agent, command, table, action):
+def test_generated_files_are_committed_or_undone_with_the_agents_edit(box, agent, command, table, action):
     with turn_beside(box, agent, command):
         agent.write("about.js", "export const About = 1;\n")
         box.write(table, 'import { About } from "./about";\nexport const routes = [About];\n')

@@ -3,7 +3,7 @@
 from tests.changes.recorded import Recorded, numbered
 
 
-def test_the_file_stays_if_its_old_name_is_taken(box):
+def test_a_rename_is_not_undone_if_the_old_name_is_taken(box):
     repo = Recorded(box, {"old": numbered()})
     repo.run("ana", "git mv old new")
     repo.edit("you", "new", "line 2", "yours")

@@ -1,4 +1,7 @@
-"""A turn names the ignored database that it changed, and its undo gives the way back."""
+"""Test turns that change an ignored SQLite database.
+
+`turns` lists the database. `undo` leaves it alone, but gives a `recover` command that restores its earlier state.
+"""
 
 import re
 import shlex
@@ -24,11 +27,13 @@ def by_script(repo, script, *, killed=False):
 
 
 def named(repo):
+    """Return the ignored files that `turns` lists for the last turn."""
     turn = repo.box.synapse("turns", "--json").json()["turns"][-1]
     return [file["path"] for file in turn["ignored"]]
 
 
 def filled(box, *, mode="wal", killed=False, padding=0, ignored="dev.db*"):
+    """Return a repository with an ignored database, into which the user has inserted the rows 1 and 2."""
     repo = Recorded(box, {".gitignore": ignored})
     sql(repo, "you", f"pragma journal_mode={mode}; create table t(x); create table pad as select zeroblob({padding})")
     sql(repo, "you", "insert into t values(1)")
@@ -47,7 +52,7 @@ def filled(box, *, mode="wal", killed=False, padding=0, ignored="dev.db*"):
         ("wal", True, False, "*.db"),
     ],
 )
-def test_the_way_back_gives_the_rows_from_before_the_turn(box, mode, log_before, log_after, ignored):
+def test_the_advised_recover_restores_the_rows_from_before_the_turn(box, mode, log_before, log_after, ignored):
     repo = filled(box, mode=mode, killed=log_before, ignored=ignored)
     repo.begin_turn("ana")
     by_script(repo, "delete from t", killed=log_after)
@@ -56,7 +61,8 @@ def test_the_way_back_gives_the_rows_from_before_the_turn(box, mode, log_before,
     outcome = repo.undo("ana", last=True)
     (database,) = outcome.ignored
     assert not (outcome.done or outcome.left or database.outdated) and rows(repo) == [9]
-    for _ in range(2):  # pasting it again must not go further back
+    # Running the command a second time must not go further back.
+    for _ in range(2):
         box.synapse("recover", "dev.db", "--at", exact_moment(database.at))
         assert rows(repo) == [1, 2]
     assert not repo.undo("ana", last=True).ignored
@@ -65,7 +71,7 @@ def test_the_way_back_gives_the_rows_from_before_the_turn(box, mode, log_before,
 @pytest.mark.parametrize(
     ("mode", "in_log", "ignored"), [("delete", False, "*.db"), ("wal", True, "dev.db*"), ("wal", True, "*.db")]
 )
-def test_thinning_keeps_the_way_back(box, mode, in_log, ignored):
+def test_thinning_keeps_the_copy_from_before_the_turn(box, mode, in_log, ignored):
     repo = filled(box, mode=mode, killed=in_log, ignored=ignored)
     repo.begin_turn("ana")
     by_script(repo, "delete from t", killed=in_log)
@@ -85,7 +91,7 @@ def test_thinning_keeps_the_way_back(box, mode, in_log, ignored):
     assert rows(repo) == [1, 2] and not database.outdated
 
 
-def test_the_printed_command_works_after_a_turn_beside_a_running_server(box):
+def test_the_printed_command_works_if_a_server_had_the_database_open(box):
     repo = filled(box)
     repo.synapse("install")
     agent = SimulatedAgent.started(box, repo.root)
@@ -100,7 +106,7 @@ def test_the_printed_command_works_after_a_turn_beside_a_running_server(box):
     assert rows(repo) == [1, 2, 3]
 
 
-def test_a_database_that_is_only_sampled_is_named(box):
+def test_a_database_with_only_occasional_copies_is_listed(box):
     repo = filled(box, mode="delete", padding=100_000)
     for value in range(3, 14):
         sql(repo, "you", f"insert into t values({value})")
@@ -113,7 +119,7 @@ def test_a_database_that_is_only_sampled_is_named(box):
 
 
 @pytest.mark.parametrize("ignored", ["dev.db*", "*.db"])
-def test_a_change_of_the_log_is_still_named_after_the_database_is_deleted(box, ignored):
+def test_a_change_in_the_wal_is_listed_after_the_database_is_deleted(box, ignored):
     repo = filled(box, killed=True, ignored=ignored)
     repo.begin_turn("ana")
     by_script(repo, "delete from t", killed=True)
@@ -132,7 +138,7 @@ def test_reading_is_no_change(box):
     assert named(repo) == []
 
 
-def test_a_database_over_the_limit_is_named_without_a_copy(box):
+def test_a_database_over_the_size_limit_is_listed_without_a_copy(box):
     repo = filled(box, padding=HISTORY_MAX_FILE_BYTES)
     repo.begin_turn("ana")
     by_script(repo, "delete from t")
@@ -142,7 +148,7 @@ def test_a_database_over_the_limit_is_named_without_a_copy(box):
 
 
 @pytest.mark.parametrize("in_log", [False, True])
-def test_a_copy_that_is_older_than_the_turn_is_marked(box, in_log):
+def test_a_copy_that_lacks_changes_from_before_the_turn_is_marked_outdated(box, in_log):
     repo = filled(box, killed=in_log)
     grow = f"insert into pad values(zeroblob({HISTORY_MAX_FILE_BYTES}))"
     sql(repo, "you", f"pragma wal_autocheckpoint=0; insert into t values(3); {grow}", killed=in_log)

@@ -1,4 +1,4 @@
-"""What a commit's hooks rewrite in a turn's lines goes with that turn."""
+"""If a pre-commit hook rewrites a turn's lines, undoing the turn removes the rewritten lines."""
 
 import pytest
 
@@ -8,7 +8,7 @@ COMMIT = "git add -A && git commit -qm work"
 
 
 @pytest.mark.parametrize(("committer", "rewrite"), [("agent", "s/var (.*)/const $1 as Fixed/"), ("you", "s/=/ = /")])
-def test_the_rewritten_lines_go_and_those_of_another_turn_stay(box, repo, committer, rewrite):
+def test_undo_removes_hook_rewritten_lines_and_keeps_another_turns(box, repo, committer, rewrite):
     checkout = Watched(box, ["a"])
     earlier = checkout.files()["a"][0]
     box.write(".git/hooks/pre-commit", f"#!/bin/sh\nperl -pi -e '{rewrite}' a new; git add a new\n")

@@ -7,7 +7,7 @@ import pytest
 from tests.changes.recorded import Recorded, numbered
 
 
-def test_a_later_edit_goes_back_to_the_old_name_with_its_file(box):
+def test_undoing_a_rename_keeps_the_users_later_edit(box):
     repo = Recorded(box, {"f": numbered(), ".gitattributes": "[fg] text eol=crlf\n"})
     repo.run("you", "rm f; git checkout -q f")
     repo.begin_turn("ana")
@@ -29,7 +29,7 @@ def test_both_halves_of_a_rename_in_lfs_are_one_change(box):
 
 
 @pytest.mark.skipif(not shutil.which("git-lfs"), reason="git-lfs is not installed")
-def test_a_file_in_lfs_is_still_the_persons_too_after_the_undo_of_a_later_turn(box):
+def test_the_users_edit_of_an_lfs_file_stays_theirs_after_an_undo(box):
     repo = Recorded(box, {"f": numbered()})
     repo.run("you", "git lfs install --skip-repo; git lfs track f; git add --renormalize .; git add .")
     repo.run("you", "git commit -qm lfs")

@@ -1,4 +1,8 @@
-"""What you save while a program runs that is not meant to write is never removed without your word."""
+"""Test doubtful changes, which may be either the user's or an agent's.
+
+A change is doubtful if it appears while an agent runs a program that is not meant to write that file. For example, the
+user saves a file during the agent's `go build`. Such a change is never removed without the user's approval.
+"""
 
 import os
 import pty
@@ -25,7 +29,10 @@ def clone(box, repo):
 
 
 def play(clone, command="go build ./...", save=SAVE):
-    """In one turn the agent edits `long`, and then you save during its command."""
+    """Play a turn in which the agent edits `long` and then runs ``command``. Meanwhile the user runs ``save``.
+
+    The agent's command is only reported to the hooks, and does not really run.
+    """
     agent = clone.agent
     agent.event("UserPromptSubmit", prompt="fix it")
     agent.edit("long", "line 60", "AGENT = compute(1)")
@@ -42,7 +49,7 @@ def read(clone, path):
 
 @pytest.mark.parametrize("choice", [["--last"], ["claude-1"], ["--last", "--force", "--", "long", "notes", "docs"]])
 @pytest.mark.parametrize("path", ["docs/guide.md", "long", "notes"])
-def test_an_undo_leaves_it_and_prints_the_command_that_takes_it(box, clone, path, choice):
+def test_undo_keeps_a_doubtful_change_and_prints_how_to_remove_it(box, clone, path, choice):
     before = read(clone, path)
     play(clone, save=f"echo MINE >>{path}")
     said = box.done("synapse-git", "undo", *choice)
@@ -55,7 +62,7 @@ def test_an_undo_leaves_it_and_prints_the_command_that_takes_it(box, clone, path
 @pytest.mark.parametrize(
     "command", ["git pull", "git commit -m fix long", "git switch -c x && make", "./gradlew build", "cc docs/guide.md"]
 )
-def test_gits_commands_and_wrapper_scripts_are_no_evidence(box, clone, command):
+def test_changes_during_git_commands_and_wrapper_scripts_are_doubtful(box, clone, command):
     box.write("gradlew", "#!/bin/sh\necho building >build/log.txt\n")
     play(clone, command)
     left = box.synapse("undo", "--last", "--json").json()["left"]
@@ -66,7 +73,7 @@ def test_gits_commands_and_wrapper_scripts_are_no_evidence(box, clone, command):
 @pytest.mark.parametrize(
     ("command", "path"), [("go generate ./...", "docs/guide.md"), ("go build", "go.sum"), ("go build", "binary")]
 )
-def test_what_a_program_is_meant_to_write_is_undone(box, clone, command, path):
+def test_a_programs_expected_output_is_undone(box, clone, command, path):
     clone.sh("echo sums >go.sum; git add go.sum; git commit -qm sums")
     play(clone, command, f"echo output >>{path}")
     box.done("synapse-git", "undo", "--last")
@@ -74,7 +81,7 @@ def test_what_a_program_is_meant_to_write_is_undone(box, clone, command, path):
 
 
 @pytest.mark.parametrize("command", ["go build", "npm test"])
-def test_a_file_that_you_rename_meanwhile_is_not_deleted(box, clone, command):
+def test_a_file_the_user_renames_during_the_command_is_not_deleted(box, clone, command):
     before = read(clone, "docs/guide.md")
     play(clone, command, "mv docs/guide.md docs/moved.md")
     box.done("synapse-git", "undo", "--last")
@@ -82,27 +89,27 @@ def test_a_file_that_you_rename_meanwhile_is_not_deleted(box, clone, command):
 
 
 @pytest.mark.parametrize("choice", ["--last", "claude-1"])
-def test_your_correction_of_the_agents_line_stops_the_undo(box, clone, choice):
+def test_a_doubtful_correction_of_the_agents_line_stops_the_undo(box, clone, choice):
     play(clone, save="perl -pi -e 's/compute.1/compute(2/' long")
     assert box.synapse("undo", choice).code == 1 and "compute(2)" in read(clone, "long")
 
 
 @pytest.mark.parametrize(("choice", "elsewhere"), [("--last", SAVE), ("claude-1", "true")])
-def test_a_refusal_offers_to_take_the_change_in_its_way(box, clone, choice, elsewhere):
+def test_a_refusal_offers_to_undo_only_the_blocking_doubtful_change(box, clone, choice, elsewhere):
     play(clone, save=f"perl -pi -e 's/compute.1/compute(2/' long; {elsewhere}")
     guide = read(clone, "docs/guide.md")
     clone.sh(re.search(r"synapse-git undo .*--with-doubtful.*", box.synapse("undo", choice).text)[0])
     assert clone.sh("git diff long") == "" and read(clone, "docs/guide.md") == guide
 
 
-def test_a_save_in_the_file_that_the_same_call_edits_is_left(box, clone):
+def test_a_save_is_kept_although_the_same_call_edits_that_file(box, clone):
     edit = "perl -pi -e 's/^line 30$|FEATURE/AGENT2/' long"
     play(clone, f"{edit} && go build", f"{edit}; echo MINE >>long")
     box.done("synapse-git", "undo", "--last")
     assert clone.shown() == ["+MINE", "+NOTES"]
 
 
-def test_the_turn_names_it_and_does_not_show_it(box, clone):
+def test_a_turn_lists_a_doubtful_file_but_omits_it_from_the_diff(box, clone):
     play(clone)
     assert clone.in_turn() == ["+AGENT"] and "may be your edit: docs/guide.md" in box.synapse("diff", "--last").err
     (turn,) = box.synapse("turns", "--json").json()["turns"]
@@ -119,19 +126,19 @@ def test_the_turn_names_it_and_does_not_show_it(box, clone):
         "synapse-git adopt 'claude-1 or you' && synapse-git undo claude-1 -- docs/guide.md",
     ],
 )
-def test_the_agent_cannot_discard_it_without_you(clone, command):
+def test_the_agent_cannot_discard_a_doubtful_change_without_approval(clone, command):
     play(clone)
     clone.agent.run(command, check=False)
     assert "MINE" in read(clone, "docs/guide.md")
 
 
-def test_a_script_that_discards_it_has_lost_your_work(clone):
+def test_a_script_that_discards_a_doubtful_change_causes_a_loss(clone):
     play(clone)
     assert "work of the user: docs/guide.md" in clone.agent.run_script("git checkout -q docs").told
     assert len(clone.needs("loss")) == 1
 
 
-def test_you_may_discard_it_or_make_it_yours(box, clone):
+def test_the_user_may_discard_or_adopt_a_doubtful_change(box, clone):
     play(clone, save=f"{SAVE}; echo NOTES >>src/a.py")
     clone.sh("git checkout -q src/a.py")
     box.done("synapse-git", "adopt", "claude-1 or you")
@@ -139,14 +146,14 @@ def test_you_may_discard_it_or_make_it_yours(box, clone):
     assert box.synapse("undo", "--last", "--json").json()["left"] == []
 
 
-def test_your_commit_does_not_deny_that_it_may_be_yours(box, clone):
+def test_the_users_commit_explains_why_it_omits_a_doubtful_change(box, clone):
     play(clone)
     refused = box.synapse("commit", "-m", "guide", "--", "docs")
     assert refused.code == 1 and "is known to be by you" in refused.text
     assert "Left out: changes in docs/guide.md" in refused.text
 
 
-def test_commit_takes_it_only_by_name(clone):
+def test_an_agent_commits_a_doubtful_change_only_by_naming_its_file(clone):
     play(clone)
     assert "Left out: changes in docs/guide.md" in clone.agent.run("synapse-git commit -m fix").result.text
     clone.agent.run("synapse-git commit -m guide -- docs/guide.md")
@@ -154,20 +161,20 @@ def test_commit_takes_it_only_by_name(clone):
 
 
 @pytest.mark.parametrize("options", ["", "--turn 1"])
-def test_commit_takes_and_names_only_what_is_tied_to_the_agents_lines(clone, options):
+def test_commit_includes_and_reports_only_doubtful_changes_to_the_agents_lines(clone, options):
     play(clone, save=f"perl -pi -e 's/compute.1/compute(2/' long; echo MINE >>long; {SAVE}")
     said = clone.agent.run(f"synapse-git commit -m fix {options}").result.text
     assert "may be the user's: long" in said and "correction" not in said
     assert "compute(2)" in clone.sh("git show") and "MINE" not in clone.sh("git show")
 
 
-def test_a_sweep_commits_it_unasked_and_names_it(clone):
+def test_git_commit_all_includes_a_doubtful_change_and_reports_it(clone):
     play(clone)
     assert "docs/guide.md that may be the user's edits" in clone.agent.run("git commit -qam fix").result.text
 
 
 @pytest.mark.parametrize(("answer", "stays"), [(b"k\n", True), (b"y\n", False)])
-def test_a_terminal_is_asked(box, clone, answer, stays):
+def test_undo_in_a_terminal_asks_about_a_doubtful_change(box, clone, answer, stays):
     play(clone)
     outer, inner = pty.openpty()
     words = [PROGRAMS / "synapse-git", "undo", "--last"]
@@ -185,27 +192,27 @@ def test_a_terminal_is_asked(box, clone, answer, stays):
 @pytest.mark.parametrize(
     "first", ["git commit -m docs docs", "git checkout -- long", "synapse-git undo --dry-run --last"]
 )
-def test_a_command_before_the_build_does_not_make_your_save_the_agents(box, clone, first):
+def test_a_command_before_the_build_does_not_make_the_save_the_agents(box, clone, first):
     play(clone, f"{first}; go build", "echo MINE >>long")
     box.done("synapse-git", "undo", "--last")
     assert clone.shown() == ["+MINE", "+NOTES"]
 
 
-def test_what_you_give_to_the_agent_goes_with_its_turn(box, clone):
+def test_a_doubtful_change_given_to_the_agent_is_undone_with_its_turn(box, clone):
     play(clone)
     box.done("synapse-git", "adopt", "claude-1 or you", "--to", "claude-1")
     box.done("synapse-git", "undo", "--last")
     assert clone.shown() == ["+NOTES"]
 
 
-def test_dropping_the_commit_that_swept_it_up_needs_your_yes(clone):
+def test_dropping_a_commit_with_a_doubtful_change_needs_approval(clone):
     play(clone)
     clone.agent.run("git commit -qam wip")
     clone.agent.run("git reset --hard HEAD~1", check=False)
     assert "MINE" in read(clone, "docs/guide.md")
 
 
-def test_a_save_while_a_dev_server_runs_is_left(box, clone):
+def test_a_save_while_a_dev_server_runs_is_kept(box, clone):
     box.write("bin/serve", "#!/bin/sh\nsleep 8\n", cwd=box.home).chmod(0o755)
     clone.turn(f"{box.home}/bin/serve >/dev/null 2>&1 &", "echo AGENT >>long")
     clone.sh(SAVE)
@@ -214,7 +221,7 @@ def test_a_save_while_a_dev_server_runs_is_left(box, clone):
 
 
 @pytest.mark.parametrize(("command", "writer"), [("go build ./...", "claude-1 or you"), ("pytest", "you")])
-def test_a_save_in_a_file_that_git_has_moved_counts_as_under_its_old_name(box, clone, command, writer):
+def test_a_save_in_a_renamed_file_is_attributed_as_before_the_rename(box, clone, command, writer):
     clone.agent.event("UserPromptSubmit", prompt="move it")
     clone.agent.run("git mv docs/guide.md docs/moved.md")
     clone.agent.event("Stop")
@@ -236,7 +243,7 @@ def test_a_correction_during_another_agents_build_is_not_reversed(box, clone):
 
 
 @pytest.mark.parametrize(("step", "path"), [("git mv long moved", "moved"), ("chmod +x long", "long")])
-def test_a_save_during_the_tests_that_follow_a_move_or_chmod_stays(box, repo, step, path):
+def test_a_save_during_tests_after_a_move_or_chmod_is_kept(box, repo, step, path):
     clone = Clone(box)
     before = read(clone, "long")
     clone.agent.event("UserPromptSubmit", prompt="fix it")

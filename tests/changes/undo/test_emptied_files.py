@@ -1,4 +1,4 @@
-"""Undo the turns in a new file, its creator first."""
+"""Test undoing the turns that wrote a new file, beginning with the turn that created it."""
 
 import pytest
 
@@ -8,7 +8,7 @@ from tests.simulated_agent.agent import SimulatedAgent
 
 
 @pytest.mark.parametrize("was_empty", [False, True])
-def test_a_new_file_goes_with_its_last_turn_although_its_creator_was_undone_first(box, repo, was_empty):
+def test_a_new_file_is_removed_when_its_last_remaining_turn_is_undone(box, repo, was_empty):
     work = Watched(box, ["a"], "touch new.py" if was_empty else "true")
     before = work.files()
     work.turn("printf 'a = 1\\nb = 2\\n' >new.py")
@@ -19,7 +19,7 @@ def test_a_new_file_goes_with_its_last_turn_although_its_creator_was_undone_firs
     assert work.files() == before
 
 
-def test_an_undone_line_is_in_no_diff_after_its_neighbours_were_undone(box):
+def test_undo_lists_only_the_writers_whose_lines_remain(box):
     repo = Recorded(box, {"a": ""})
     for agent, text in (("ana", "a = 1\nb = 2\n"), ("bob", "a = 1\nc = 3\nb = 2\n")):
         repo.begin_turn(agent)

@@ -1,9 +1,9 @@
-"""An agent's `undo --force` needs the person's yes to remove their lines."""
+"""An agent's `undo --force` needs the user's approval to remove the user's lines."""
 
 from tests.changes.turns.clone import Clone, put
 
 
-def test_a_forced_undo_asks_only_where_it_removes_your_lines(box, repo):
+def test_a_forced_undo_asks_only_if_it_removes_the_users_lines(box, repo):
     clone = Clone(box)
     clone.turn(put(50, "AGENT"), "mv notes ideas")
     clone.turn("synapse-git undo --turn 1 --force -- long")
@@ -15,7 +15,7 @@ def test_a_forced_undo_asks_only_where_it_removes_your_lines(box, repo):
     clone.agent.event("UserPromptSubmit", prompt="take that back")
     refused = clone.agent.run(forced, check=False)
     assert "would discard the user's uncommitted edits in long" in str(refused.result).replace("\\'", "'")
-    assert clone.agent.run(forced, check=False).result is None  # the person is asked, and says no
+    assert clone.agent.run(forced, check=False).result is None  # the user is asked, and declines
     assert "second thought" in clone.sh("cat long")
 
     clone.turn(forced, forced)  # the first attempt finds the lines, and the second one asks

@@ -1,10 +1,13 @@
-"""Layout that a formatter added to undone lines goes with them. The layout of other lines stays."""
+"""Test undoing a turn after the user's editor has reformatted the file on save.
+
+Layout that the formatter added to the turn's lines is removed with them. Other lines keep their new layout.
+"""
 
 import pytest
 
 from tests.changes.recorded import Recorded
 
-# The file in HEAD, after the turn, after the person's save, and after the undo. None stands for no file.
+# The file in HEAD, after the turn, after the user's save, and after the undo. None stands for no file.
 FORMATTED = {
     "blank_line.py": (None, "import os\n\ndef f():\n    os.sep\n", "import os\n\n\ndef f():\n    os.sep\n", None),
     "blank_ends.txt": (None, "one\ntwo\n", "\none\ntwo\n\n", None),
@@ -70,7 +73,7 @@ def saved_after_a_turn(box, path, committed, written, saved):
 
 @pytest.mark.parametrize("last", [True, False], ids=["turn", "writer"])
 @pytest.mark.parametrize("path", FORMATTED)
-def test_layout_goes_with_the_undone_lines(box, path, last):
+def test_undo_removes_the_layout_added_to_the_undone_lines(box, path, last):
     *versions, expected = FORMATTED[path]
     repo = saved_after_a_turn(box, path, *versions)
     assert repo.undo("ana", last=last).left == []
@@ -83,14 +86,14 @@ def test_an_undo_that_would_change_the_nesting_is_refused(box, path):
 
 
 @pytest.mark.parametrize("path", JOINED)
-def test_lines_that_were_joined_with_a_turns_get_their_earlier_layout(box, path):
+def test_lines_joined_with_a_turns_lines_get_their_earlier_layout_back(box, path):
     *versions, expected = JOINED[path]
     repo = saved_after_a_turn(box, path, *versions)
     assert repo.undo("ana", last=True).left == []
     assert repo.read(path) == expected
 
 
-def test_a_line_that_joins_the_turns_text_with_yours_stays_and_is_named(box):
+def test_a_line_joining_the_turns_and_the_users_text_is_kept_and_reported(box):
     repo = saved_after_a_turn(box, "a.md", "old\n", "old\nnew\n", "old\nnew\nmine\n")
     repo.run("you", "echo old new mine >a.md")
     assert [place.why for place in repo.undo("ana", last=True).left] == ["shared"]

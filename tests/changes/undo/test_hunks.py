@@ -1,4 +1,4 @@
-"""Undo single changes, by their lines."""
+"""Test undoing single hunks, which are selected by a range of lines."""
 
 import random
 
@@ -23,7 +23,8 @@ def undo_at(repo, path, first, end=0, **options):
 
 @BOTH
 @pytest.mark.parametrize("seed", range(times(3, 20)))
-def test_hunks_go_in_any_order_and_the_rest_can_still_be_undone(box, choice, seed):
+def test_hunks_are_undone_in_any_order_and_the_rest_stays_usable(box, choice, seed):
+    """Afterwards the remaining hunks can still be committed or undone."""
     chance = random.Random(seed)
     end = chance.choice(["\n", "\r\n"])
     text = numbered(20)
@@ -56,7 +57,7 @@ def test_hunks_go_in_any_order_and_the_rest_can_still_be_undone(box, choice, see
         assert repo.read("f") == with_edits(yours)
 
 
-def test_a_deletion_touches_both_neighbours_and_no_other_line(box):
+def test_a_deletion_is_selected_only_by_its_two_neighbouring_lines(box):
     repo = started(box, {"f": numbered()})
     repo.edit("ana", "f", "line 5\n", "")
     refused = [undo_at(repo, "f", line, dry_run=True).refused for line in (3, 4, 5, 6)]
@@ -64,7 +65,7 @@ def test_a_deletion_touches_both_neighbours_and_no_other_line(box):
 
 
 @BOTH
-def test_a_new_file_goes_only_if_the_range_covers_it(box, choice):
+def test_a_new_file_is_undone_only_if_the_range_covers_it(box, choice):
     repo = started(box, {"f": ""})
     repo.write("ana", "new", numbered(3))
     assert undo_at(repo, "new", 1, 2, **choice).refused
@@ -96,7 +97,7 @@ def test_a_file_keeps_its_new_name_and_its_other_staged_changes(box, choice):
 
 
 @BOTH
-def test_only_that_hunk_leaves_a_partly_staged_file(box, choice):
+def test_only_the_chosen_hunk_is_removed_from_the_index(box, choice):
     repo = started(box, {"f": numbered()})
     repo.edit("ana", "f", "line 3", "GOOD")
     repo.edit("ana", "f", "line 9", "BAD")
@@ -107,7 +108,7 @@ def test_only_that_hunk_leaves_a_partly_staged_file(box, choice):
 
 
 @BOTH
-def test_your_line_that_the_hunk_replaced_is_yours_again(box, choice):
+def test_undoing_a_hunk_gives_the_replaced_line_back_to_the_user(box, choice):
     repo = started(box, {"f": numbered()})
     repo.edit("you", "f", "line 9", "MINE")
     repo.edit("ana", "f", "line 3", "GOOD")
@@ -117,7 +118,7 @@ def test_your_line_that_the_hunk_replaced_is_yours_again(box, choice):
 
 
 @BOTH
-def test_half_of_a_move_does_not_drop_your_line(box, choice):
+def test_undoing_half_of_a_move_of_the_users_line_is_refused(box, choice):
     repo = started(box, {"f": numbered()})
     repo.write("you", "f", "a line of mine\n" + numbered())
     repo.write("ana", "f", numbered() + "a line of mine\n")
@@ -126,7 +127,7 @@ def test_half_of_a_move_does_not_drop_your_line(box, choice):
 
 @BOTH
 @pytest.mark.parametrize("written", ["first try", "line 3\nfirst try"])
-def test_a_tie_holds_only_its_own_hunk(box, choice, written):
+def test_a_dependency_blocks_only_its_own_hunk(box, choice, written):
     repo = started(box, {"f": numbered()})
     repo.edit("ana", "f", "line 3", written)
     repo.edit("you", "f", "first try", "first try, mended")
@@ -148,7 +149,7 @@ def test_files_without_hunks_are_chosen_whole(box, choice):
 
 
 @BOTH
-def test_the_last_entry_of_a_json_file_goes_with_its_comma(box, choice):
+def test_undoing_the_last_json_entry_removes_its_comma(box, choice):
     repo = started(box, {"f.json": '{\n "a": 1,\n "b": 2,\n "c": 3\n}'})
     repo.write("ana", "f.json", '{\n "a": 0,\n "b": 2,\n "c": 3,\n "d": 4\n}')
     undo_at(repo, "f.json", 5, **choice)

@@ -1,4 +1,4 @@
-"""The undo of a turn that has rewritten many files parses only those that a later change can be tied to."""
+"""Undoing a turn that rewrote many files parses only those that a later change may depend on."""
 
 import pytest
 
