@@ -1,7 +1,7 @@
-"""Claims one after another on a bare hub, for a log of its writes.
+"""A workload for the power-cut tests: make claims one after another on a hub that has no server.
 
-``python -m tests.faults.steady DIRECTORY FIRST COUNT``.
-Each answer is printed the moment it is there. Ends without folding the journal, as a power cut would have it.
+Run it as ``python -m tests.faults.steady DIRECTORY FIRST COUNT``, so that its disk writes can be logged. Each answer is
+printed as soon as it arrives. The process exits without closing the journal, as in a power cut.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ _CHECKPOINT_PAGES = 24
 
 
 class Steps:
-    """A clock that goes on by a second at each look, so that every run is the same."""
+    """A clock that advances by one second each time it is read, so that every run is the same."""
 
     def __init__(self) -> None:
         self._at = 1_800_000_000.0

@@ -1,4 +1,7 @@
-"""Two hubs that share a journal in PostgreSQL, their clients, and the faults that make one take over."""
+"""Two hubs that share a PostgreSQL journal, their clients, and the faults that force a failover.
+
+Start with `play`, which injects one fault after another while clients send requests.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +34,10 @@ _OUTAGE_S = FULL_OUTAGE_S if LONG else 1.2
 
 
 class Owners:
-    """Two hubs, a primary database and its standby, and a way from each hub to each database."""
+    """Two hubs, a primary database, and a standby database if ``replicated``.
+
+    ``ways[hub][database]`` is the proxy through which that hub reaches that database.
+    """
 
     def __init__(self, directory: Path, root: Path, *, replicated: bool, outage_s: float = _OUTAGE_S) -> None:
         self._outage_s = outage_s
@@ -62,7 +68,7 @@ class Owners:
         self._stack.close()
 
     def leader(self) -> int:
-        """Which hub grants."""
+        """Wait until a hub grants claims, and return its index."""
         deadline = time.monotonic() + 20
         while time.monotonic() < deadline:
             for number, hub in enumerate(self.hubs):
@@ -75,7 +81,7 @@ class Owners:
             time.sleep(0.02)
         raise AssertionError("no hub leads")
 
-    # ---- what happens to them; each ends with everything whole again ----
+    # ---- the faults; each method repairs its fault before it returns ----
 
     def kill_hub(self, number: int) -> None:
         self.hubs[number].kill()
@@ -83,13 +89,13 @@ class Owners:
         self.hubs[number].start()
 
     def stop_hub(self, number: int) -> None:
-        """For long enough to be replaced."""
+        """Pause the hub for the length of an outage, so that the other hub can replace it."""
         self.hubs[number].signal(signal.SIGSTOP)
         time.sleep(self._outage_s)
         self.hubs[number].signal(signal.SIGCONT)
 
     def cut_hub_off(self, number: int) -> None:
-        """From the databases, and nobody is told."""
+        """Silence the hub's links to the databases for the length of an outage, without closing them."""
         for way in self.ways[number]:
             way.silent = True
         time.sleep(self._outage_s)
@@ -102,7 +108,7 @@ class Owners:
         self.databases[0].start()
 
     def promote(self, _: int) -> None:
-        """The primary is gone for good; its standby takes over, and gets a standby of its own."""
+        """Kill the primary and promote its standby. The old primary is then rebuilt as the new standby."""
         old, new = self.databases
         old.kill()
         new.promote()
@@ -111,7 +117,7 @@ class Owners:
 
 
 class Member(Client):
-    """Asks the hub that answered last, and the other one if it does not lead."""
+    """A client that asks the hub that answered last, and switches to the other hub if it gets no answer or a 503."""
 
     owners: Owners
 
@@ -141,7 +147,7 @@ class Member(Client):
 
 @contextmanager
 def asking(owners: Owners) -> Iterator[list[Call]]:
-    """Many clients ask until the block ends. All that they asked."""
+    """Keep many clients sending requests until the block ends. Yields the list of their calls."""
     crowd = Crowd(owners.hubs[0], 10**9, 0, CLIENTS, type("Asking", (Member,), {"owners": owners}))
     crowd.patience_s = 3600.0
     thread = threading.Thread(target=crowd.run)
@@ -154,7 +160,7 @@ def asking(owners: Owners) -> Iterator[list[Call]]:
 
 
 def play(owners: Owners, faults: int, seed: int) -> tuple[list[Call], list[float]]:
-    """All calls, and after each fault the longest time without a grant."""
+    """Inject ``faults`` faults. Return all calls, and for each fault the longest time without a grant."""
     kinds = [owners.kill_hub, owners.stop_hub, owners.cut_hub_off, owners.kill_database, owners.promote]
     chance = random.Random(seed)
     began = []
@@ -171,6 +177,6 @@ def play(owners: Owners, faults: int, seed: int) -> tuple[list[Call], list[float
 
 
 def _gap(granted: list[float], since: float, until: float) -> float:
-    """The longest pause in ``granted`` that a fault between the two instants has caused."""
+    """Return the longest pause between two times in ``granted`` that overlaps ``since`` to ``until``."""
     pairs = itertools.pairwise(granted)
     return max(after - before for before, after in pairs if since < after and before < until)

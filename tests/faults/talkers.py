@@ -1,7 +1,10 @@
-"""Agents that send, read and acknowledge all the time, and what must be true of all they saw. Spec: INV-DG-3, INV-CK-1.
+"""Agents that keep sending, reading and acknowledging messages, and the oracle for what they saw.
 
-Each remembers what it was told. At the end nothing acknowledged may be missing, nothing may be there that nobody said,
-no watermark may have fallen, and everyone must have seen one order: the hub's.
+Each agent records the hub's answers. At the end, `check` requires that no acknowledged message is missing, that no
+message exists which nobody sent, that no watermark has fallen, and that every agent saw the messages in the hub's
+order. A watermark is the number up to which an agent has acknowledged its messages.
+
+Spec: INV-DG-3, INV-CK-1.
 """
 
 from __future__ import annotations
@@ -23,7 +26,7 @@ AGENTS = 50
 
 
 class Talker(Client):
-    """One agent. It reads the oldest that waits, and acknowledges what it has read or, by mistake, less."""
+    """An agent that reads its oldest waiting messages, and acknowledges them or, by mistake, a lower number."""
 
     _read: int = 0
 
@@ -53,7 +56,7 @@ class Talker(Client):
 
 
 def check(calls: Sequence[Call], journal: Path) -> list[str]:
-    """What is wrong with a history that began on an empty hub; ``journal``: its file, at the end."""
+    """Return up to 20 violations in calls that began on an empty hub. ``journal`` is the hub's final journal."""
     kept = _kept(journal)
     return [*older(calls), *_lost(calls, kept), *_invented(calls, kept), *_fallen(calls), *_disordered(calls, kept)][
         :20
@@ -61,21 +64,21 @@ def check(calls: Sequence[Call], journal: Path) -> list[str]:
 
 
 def _kept(journal: Path) -> dict[int, dict[str, Any]]:
-    """Every message of the journal by its number."""
+    """Return every message in the journal, by its sequence number."""
     with closing(sqlite3.connect(f"file:{journal}?mode=ro", uri=True)) as connection:
         rows = connection.execute("SELECT seq, body FROM events WHERE kind = 'message_sent'").fetchall()
     return {seq: json.loads(body) for seq, body in rows}
 
 
 def _done(calls: Iterable[Call], verb: str) -> Iterator[tuple[Call, dict[str, Any]]]:
-    """The calls of ``verb`` that were answered with yes."""
+    """Yield each successful call of ``verb``, with its answer."""
     for call in calls:
         if call.verb == verb and call.answer is not None and call.answer["http"] == 200:
             yield call, dict(call.answer)
 
 
 def _lost(calls: Sequence[Call], kept: dict[int, dict[str, Any]]) -> Iterator[str]:
-    """Acknowledged messages that are not there, or that their recipient passed by without having seen them."""
+    """Report accepted messages that the journal lacks, or that the recipient's watermark passed unread."""
     marks: Counter[str] = Counter()
     seen: dict[str, set[int]] = {}
     for call, answer in _done(calls, "ack"):
@@ -92,7 +95,7 @@ def _lost(calls: Sequence[Call], kept: dict[int, dict[str, Any]]) -> Iterator[st
 
 
 def _invented(calls: Sequence[Call], kept: dict[int, dict[str, Any]]) -> Iterator[str]:
-    """Messages that nobody sent, or more copies than there were attempts."""
+    """Report messages that nobody sent, or that are stored more often than they were sent."""
     tried: Counter[tuple[Any, ...]] = Counter()
     for call in calls:
         if call.verb == "send" and (call.answer is None or call.answer["http"] == 200):
@@ -104,7 +107,7 @@ def _invented(calls: Sequence[Call], kept: dict[int, dict[str, Any]]) -> Iterato
 
 
 def _fallen(calls: Sequence[Call]) -> Iterator[str]:
-    """Watermarks below what their agent had been told before, and messages that came back from below one."""
+    """Report watermarks that have fallen, and messages that were shown although the watermark covers them."""
     marks: Counter[str] = Counter()
     for call in calls:
         if call.verb not in ("read", "ack") or call.answer is None or call.answer["http"] != 200:
@@ -119,7 +122,7 @@ def _fallen(calls: Sequence[Call]) -> Iterator[str]:
 
 
 def _disordered(calls: Sequence[Call], kept: dict[int, dict[str, Any]]) -> Iterator[str]:
-    """Reads out of the order of the journal, or that show something else than it does."""
+    """Report timestamps and reads that are out of order, and reads that differ from the journal."""
     stamps = [kept[seq]["at"] for seq in sorted(kept)]
     if stamps != sorted(stamps):
         yield "the hub's stamps do not rise with its numbers"

@@ -1,4 +1,4 @@
-"""Clocks that are set, machines that sleep and start again: no lease ends early, none more than a second late."""
+"""No lease ends early or over a second late when the clock is set, or the machine sleeps or reboots."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ SHIFTS = (HOUR, -HOUR, DAY, -DAY)
 
 
 class Machine:
-    """True time, and what the clocks of a machine make of it."""
+    """A simulated machine: the true time, and what its wall clock and its boot clock show."""
 
     def __init__(self) -> None:
         self.true = 1_800_000_000.0
@@ -46,7 +46,7 @@ class Machine:
 
 
 class Bench:
-    """A hub on a machine that things happen to."""
+    """A hub on a simulated machine."""
 
     def __init__(self, directory: Path, machine: Machine) -> None:
         self.directory = directory
@@ -61,7 +61,7 @@ class Bench:
         return hub
 
     def happen(self, what: str, seconds: float, chance: random.Random) -> None:
-        """``seconds`` pass in one of the ways in which they can."""
+        """Apply the event ``what`` (set, restart, reboot or suspend), and let ``seconds`` pass."""
         machine = self.machine
         match what:
             case "set":
@@ -70,7 +70,7 @@ class Bench:
                 self.hub.stop()
                 self.hub = self._started()
             case "reboot":
-                # The wall clock is right after a boot; what it was set to before is nobody's to know.
+                # A reboot corrects the wall clock. Nothing records how it was set before.
                 self.hub.stop()
                 machine.shift = 0.0
                 machine.boots += 1
@@ -78,7 +78,7 @@ class Bench:
                 machine.booted = machine.true - 20.0
                 self.hub = self._started()
                 return
-        # A suspended machine or a paused process: time passes, and nobody looked.
+        # Time passes without the hub reading its clock, as on a suspended machine or in a paused process.
         machine.true += seconds
 
     def refused(self, agent: str, number: int) -> bool:
@@ -88,7 +88,7 @@ class Bench:
 
 @pytest.fixture
 def machine(monkeypatch: pytest.MonkeyPatch) -> Machine:
-    """Its clocks are the ones that the hub reads."""
+    """A simulated machine whose clocks the hub reads in place of the real ones."""
     made = Machine()
     monkeypatch.setattr(clock, "boot_seconds", made.boot_seconds)
     monkeypatch.setattr(clock, "boot_id", made.boot_id)
@@ -97,7 +97,7 @@ def machine(monkeypatch: pytest.MonkeyPatch) -> Machine:
 
 
 def story(directory: Path, machine: Machine, seed: int) -> str:
-    """One lease, with something happening a few times before and at its end; what is wrong with how it ended."""
+    """Take a lease, and apply random events before and at its end. Return what went wrong, or ''."""
     chance = random.Random(seed)
     directory.mkdir()
     machine.shift = 0.0
@@ -106,36 +106,38 @@ def story(directory: Path, machine: Machine, seed: int) -> str:
         ttl = chance.choice([30.0, 600.0, DAY])
         bench.hub.transact(take("lease", "ana", ("src",), ttl_s=ttl))
         end = machine.true + ttl
-        told = []
+        events = []
         for _ in range(chance.randrange(1, 5)):
             what = chance.choice(["set", "restart", "reboot", "suspend"])
-            told.append(what)
+            events.append(what)
             bench.happen(what, (end - machine.true) * chance.uniform(0, 0.6), chance)
             if machine.true < end - 0.5 and not bench.refused("ben", 0):
-                return f"{seed} {told}: over {end - machine.true:.0f} s early"
+                return f"{seed} {events}: over {end - machine.true:.0f} s early"
         overslept = chance.choice([1.0, 1.0, 3 * ttl])
         bench.happen(chance.choice(["set", "suspend"]), end - machine.true + overslept, chance)
-        return f"{seed} {told}: still live {overslept:.0f} s late" if bench.refused("ben", 1) else ""
+        return f"{seed} {events}: still live {overslept:.0f} s late" if bench.refused("ben", 1) else ""
     finally:
         bench.hub.stop()
 
 
 def test_no_lease_ends_early_or_late(tmp_path: Path, machine: Machine) -> None:
-    """Whatever is done to the clocks."""
+    """The clock is set, the hub restarts, and the machine sleeps or reboots, in random order."""
     found = [story(tmp_path / str(seed), machine, seed) for seed in range(times(100, 2000))]
     assert [one for one in found if one] == []
 
 
 @long_only
-def test_leases_on_the_wall_clock_are_caught(tmp_path: Path, machine: Machine, monkeypatch: pytest.MonkeyPatch) -> None:
-    """They end with the hour that somebody set."""
+def test_the_check_catches_leases_that_use_the_wall_clock(
+    tmp_path: Path, machine: Machine, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Such leases end early or late when somebody sets the clock."""
     monkeypatch.setattr(LeaseClock, "now", lambda _: machine.wall())
     found = [story(tmp_path / str(seed), machine, seed) for seed in range(40)]
     assert any("early" in one for one in found) and any("late" in one for one in found)
 
 
 def _in_boot_time(seconds: int) -> list[str]:
-    """A command's beginning that puts it ``seconds`` further into the machine's life."""
+    """Return a command prefix that runs a program with its boot clock ``seconds`` ahead."""
     return [shutil.which("unshare") or "unshare", "-T", "--boottime", str(seconds), "--fork", "--kill-child"]
 
 
@@ -154,8 +156,8 @@ CLAIM: dict[str, Any] = {"task_id": "t1", "agent": "ana", "worktree": "wt:1", "p
 
 @pytest.mark.skipif(not _may_unshare(), reason="time namespaces cannot be made here")
 @pytest.mark.parametrize(("slept", "reason"), [(1800, "SCOPE_CONFLICT"), (3601, "")])
-def test_a_machine_that_slept_lets_leases_run_out(tmp_path: Path, slept: int, reason: str) -> None:
-    """By the kernel's own clock, which a time namespace moves on as a suspend does."""
+def test_leases_expire_while_the_machine_sleeps(tmp_path: Path, slept: int, reason: str) -> None:
+    """A time namespace advances the kernel's real boot clock, as a suspend does."""
     with Served(tmp_path) as hub:
         with hub.line(10.0) as line:
             assert ask(line, "/v2/claim", CLAIM)["http"] == 200
@@ -165,8 +167,8 @@ def test_a_machine_that_slept_lets_leases_run_out(tmp_path: Path, slept: int, re
 
 
 @long_only
-def test_a_process_that_was_paused_lets_leases_run_out(tmp_path: Path) -> None:
-    """SIGSTOP for longer than the lease: the first answer after it knows."""
+def test_leases_expire_while_the_hub_is_paused(tmp_path: Path) -> None:
+    """After a SIGSTOP that outlasts the lease, the very first request finds the lease expired."""
     with Served(tmp_path) as hub:
         with hub.line(10.0) as line:
             assert ask(line, "/v2/claim", CLAIM | {"ttl_s": 30})["http"] == 200

@@ -1,4 +1,7 @@
-"""Processes contend for one name, hang up, die, come back late: one has it at a time, and only with its secret."""
+"""Processes compete for one agent name, while they disconnect, die and reconnect late.
+
+Only one process may hold the name at a time, and only with the secret to which the name is bound.
+"""
 
 from __future__ import annotations
 
@@ -51,7 +54,7 @@ def contend(hub: Served, root: Path, processes: int, seconds: float) -> list[str
 
 
 def _round(hub: Served, root: Path, processes: int, seconds: float, seeds: Iterator[int]) -> list[str]:
-    """The contenders' output in that time. A contender that dies is replaced."""
+    """Run the contenders for ``seconds`` and return their output. A contender that dies is replaced."""
     deadline = time.monotonic() + seconds
     env = os.environ | {"PYTHONPATH": tree.python_path(root)}
 
@@ -72,7 +75,7 @@ def _round(hub: Served, root: Path, processes: int, seconds: float, seeds: Itera
 
 
 def taken_early(hub: Served) -> Iterator[str]:
-    """Bindings to another session while the name was somebody's, by the journal."""
+    """Report each time in the journal that the name was bound to a new secret while it was held or reserved."""
     owner, gone = "", -1e18
     with closing(sqlite3.connect(f"file:{hub.state / 'journal.db'}?mode=ro", uri=True)) as connection:
         for kind, body in connection.execute("SELECT kind, body FROM events ORDER BY seq"):
@@ -90,8 +93,8 @@ def taken_early(hub: Served) -> Iterator[str]:
 
 
 @long_only
-def test_one_at_a_time_has_the_name(tmp_path: Path) -> None:
-    """And the name comes back to whoever hung up, before anybody else can have it."""
+def test_only_one_process_holds_the_name_at_a_time(tmp_path: Path) -> None:
+    """A process that disconnects can get the name back before any other can take it."""
     processes, seconds = times(6, 100), float(times(3, 60))
     with tree.copy(BRIEF) as root, Served(tmp_path, root) as hub:
         said = contend(hub, root, processes, seconds)
@@ -101,8 +104,7 @@ def test_one_at_a_time_has_the_name(tmp_path: Path) -> None:
 
 @long_only
 @pytest.mark.parametrize("broken", [ANYBODY], ids=lambda one: one.name)
-def test_two_with_one_name_would_meet(tmp_path: Path, broken: Breakage) -> None:
-    """A hub that gives the name to whoever comes is found out."""
+def test_the_check_catches_a_hub_that_gives_the_name_to_anybody(tmp_path: Path, broken: Breakage) -> None:
     with tree.copy(BRIEF, broken) as root, Served(tmp_path, root) as hub:
         said = contend(hub, root, 5, 1.5)
         assert set(said) != {TURN} or list(taken_early(hub))

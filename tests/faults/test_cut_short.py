@@ -1,4 +1,4 @@
-"""Installing and uninstalling the guard, killed before any change to a file: hooks run, and the next run ends well."""
+"""Installing and uninstalling the Git hooks survive a kill before any one of their file changes."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from tests.faults.scale import LONG, variants
 from tests.support.box import Box
 from tests.support.hooking import act, log, picture, script
 
-# Quick runs take a step here and there, the long form every one.
+# The short form tries every 23rd step, and the long form every step.
 STRIDE = 1 if LONG else 23
 
 _KILLED = """
@@ -37,31 +37,32 @@ getattr(install, sys.argv[2])(sys.argv[3], os.environ)
 """
 
 
-def _cut(box: Box, verb: str, step: int) -> bool:
-    """Do ``verb``, and be killed before the change number ``step``; did it get as far?"""
+def _run_and_kill(box: Box, verb: str, step: int) -> bool:
+    """Run ``verb``, and kill it just before its file change number ``step``. True if it was killed."""
     ended = box.run(sys.executable, "-I", "-B", "-c", _KILLED, str(step), verb, box.cwd)
     assert ended.code in (0, -signal.SIGKILL), ended.text
-    (box.cwd / ".git/config.lock").unlink(missing_ok=True)  # Git's own lock, to be removed by hand as after Git itself
+    # A kill can leave Git's config lock behind. The user removes it by hand, as after a crash of Git itself.
+    (box.cwd / ".git/config.lock").unlink(missing_ok=True)
     return ended.code != 0
 
 
 def _hooks(repository: Path) -> dict[str, tuple[str, str]]:
-    """Without the random name that each installation gives its directory of stand-ins."""
+    """Return the state of the hooks and the config, with each installation's random directory name masked."""
     found = picture(repository / ".git")
     mode, config = found["config"]
     found["config"] = mode, re.sub(r"/repositories/\w+/", "/repositories/NAME/", config)
     return {path: entry for path, entry in found.items() if path.startswith(("hooks", "config", "synapse/made"))}
 
 
-def _theirs_runs_once(box: Box) -> None:
+def _assert_users_hook_runs_once(box: Box) -> None:
     log(box)
     box.done("git", "commit", "-q", "--allow-empty", "-m", "x")
     assert log(box) == ["theirs"]
 
 
 @pytest.mark.parametrize("mode", variants(["beside", "include"], short=["beside"]))
-def test_killed_between_any_two_steps_it_is_completed(box: Box, mode: str) -> None:
-    """Their hook runs once at every instant; installed again all is as it should be, uninstalled as it was."""
+def test_a_killed_install_or_uninstall_can_be_completed(box: Box, mode: str) -> None:
+    """After each kill the user's own hook runs exactly once, and a second run gives the same files as a clean run."""
     box.cwd = box.init()
     where = ".git/hooks" if mode == "beside" else ".githooks"
     script(box.cwd / where / "pre-commit", "echo theirs >>$HOME/log")
@@ -74,12 +75,12 @@ def test_killed_between_any_two_steps_it_is_completed(box: Box, mode: str) -> No
     assert _hooks(box.cwd) == bare
     steps = 0
     for step in count(1, STRIDE):
-        installing = _cut(box, "install", step)
-        _theirs_runs_once(box)
+        installing = _run_and_kill(box, "install", step)
+        _assert_users_hook_runs_once(box)
         act(box, "install")
         assert _hooks(box.cwd) == whole, step
-        uninstalling = _cut(box, "uninstall", step)
-        _theirs_runs_once(box)
+        uninstalling = _run_and_kill(box, "uninstall", step)
+        _assert_users_hook_runs_once(box)
         act(box, "uninstall")
         assert _hooks(box.cwd) == bare, step
         steps += installing + uninstalling

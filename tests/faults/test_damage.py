@@ -1,4 +1,8 @@
-"""Bits that flip, files that are cut, vanish or come back older: noticed or harmless, never a lower epoch."""
+"""Journal files with flipped bits, and files that are truncated, deleted or replaced by an older copy.
+
+The damage must be detected or harmless, so that the hub never continues from a lower epoch. `Copies.harmed` returns ''
+if the journal refuses to open or replays to the same state.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +22,7 @@ from tests.faults.scale import long_only, times
 
 @pytest.fixture(scope="module")
 def copies(tmp_path_factory: pytest.TempPathFactory) -> Copies:
-    """Made once: nothing writes to them."""
+    """The undamaged journals. They are made once, since no test writes to them."""
     return Copies(tmp_path_factory.mktemp("copies"))
 
 
@@ -31,14 +35,14 @@ def findings(copies: Copies, rounds: int) -> list[str]:
     return [one for one in found if one]
 
 
-def test_flipped_bits_and_cut_files_are_noticed_or_harmless(copies: Copies) -> None:
-    """Either the hub does not start, or it knows exactly what it knew."""
+def test_flipped_bits_and_truncated_files_are_detected_or_harmless(copies: Copies) -> None:
+    """Either the hub does not start, or its state is exactly what it was."""
     assert findings(copies, times(150, 3000)) == []
 
 
 @long_only
 def test_without_the_hash_chain_flipped_bits_go_unnoticed(copies: Copies, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The check above sees a hub that trusts its rows."""
+    """This shows that the test above would catch a hub that trusts its rows."""
 
     def trusting(records: Iterator[Record], *_: object) -> Iterator[Record]:
         yield from records
@@ -48,8 +52,8 @@ def test_without_the_hash_chain_flipped_bits_go_unnoticed(copies: Copies, monkey
 
 
 @pytest.mark.parametrize("gone", [(DB,), (WAL,), (MARK,), (DB, WAL), (DB, WAL, MARK)])
-def test_files_that_vanish_are_missed(copies: Copies, gone: tuple[str, ...]) -> None:
-    """No silent fresh start, except where nothing at all is left to tell of a past."""
+def test_deleted_files_are_detected(copies: Copies, gone: tuple[str, ...]) -> None:
+    """The hub silently starts afresh only if all three files are gone, which leaves no trace of a journal."""
 
     def remove(directory: Path, _: random.Random) -> str:
         for name in gone:
@@ -61,8 +65,8 @@ def test_files_that_vanish_are_missed(copies: Copies, gone: tuple[str, ...]) -> 
 
 
 @pytest.mark.parametrize("name", [DB, WAL])
-def test_an_emptied_file_is_missed(copies: Copies, name: str) -> None:
-    """Of length zero, as a full disk or a repair tool leaves them."""
+def test_an_emptied_file_is_detected(copies: Copies, name: str) -> None:
+    """A full disk or a repair tool can leave a file of length zero."""
 
     def empty(directory: Path, _: random.Random) -> str:
         (directory / name).write_bytes(b"")
@@ -71,8 +75,8 @@ def test_an_emptied_file_is_missed(copies: Copies, name: str) -> None:
     assert copies.harmed(copies.killed, empty, random.Random(0)) == ""
 
 
-def test_an_older_copy_put_back_is_told_from_its_mark(copies: Copies) -> None:
-    """Its epochs have all been given since. With its mark it is consistent, and then only the operator can know."""
+def test_the_mark_file_reveals_an_older_copy_of_the_database(copies: Copies) -> None:
+    """The older copy would repeat epochs. If its mark file were restored too, only the operator could know."""
 
     def put_back(directory: Path, _: random.Random) -> str:
         (directory / WAL).unlink(missing_ok=True)
@@ -83,8 +87,8 @@ def test_an_older_copy_put_back_is_told_from_its_mark(copies: Copies) -> None:
         assert copies.harmed(source, put_back, random.Random(0)) == ""
 
 
-def test_rows_that_sqlite_itself_was_told_to_drop_are_missed(copies: Copies) -> None:
-    """A well-formed file can still be a wrong one."""
+def test_rows_deleted_through_sqlite_are_detected(copies: Copies) -> None:
+    """The file is still a valid SQLite database, but its content is wrong."""
 
     def drop(directory: Path, chance: random.Random) -> str:
         seq = chance.randrange(1, 80)
@@ -97,8 +101,8 @@ def test_rows_that_sqlite_itself_was_told_to_drop_are_missed(copies: Copies) -> 
     assert [wrong for _ in range(20) if (wrong := copies.harmed(copies.stopped, drop, chance))] == []
 
 
-def test_a_value_of_another_type_is_noticed(copies: Copies) -> None:
-    """SQLite keeps a type beside each value; one flipped bit makes a hash NULL, or a text of what was none."""
+def test_a_value_of_the_wrong_type_is_detected(copies: Copies) -> None:
+    """SQLite stores a type with each value, so one flipped bit can turn a hash into NULL, or a value into text."""
 
     def retype(directory: Path, chance: random.Random) -> str:
         column, value = chance.choice([("hash", 7), ("kind", b"x"), ("body", b"{}"), ("batch", 1.5), ("hash", "x")])
@@ -111,8 +115,8 @@ def test_a_value_of_another_type_is_noticed(copies: Copies) -> None:
     assert [wrong for _ in range(12) if (wrong := copies.harmed(copies.stopped, retype, chance))] == []
 
 
-def test_an_error_that_cannot_be_told_is_noticed(copies: Copies) -> None:
-    """A damaged name in the schema, which SQLite quotes in an error that Python cannot decode."""
+def test_damage_with_an_undecodable_error_message_is_detected(copies: Copies) -> None:
+    """SQLite quotes a damaged name from the schema in its error, which Python then cannot decode."""
 
     def rename(directory: Path, _: random.Random) -> str:
         raw = (directory / DB).read_bytes()

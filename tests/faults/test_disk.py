@@ -1,4 +1,7 @@
-"""Every write and sync of a run fails once, for good, for want of space, or is the last thing the process does."""
+"""Disk faults, injected with strace at each write and sync of a short hub session.
+
+The system call fails once or from then on, with an I/O error or a full disk, or the process is killed there.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +28,7 @@ pytestmark = pytest.mark.skipif(not STRACE, reason="strace is not installed")
 
 
 class Fault(NamedTuple):
-    """The ``nth`` time a thread makes ``call``; with ``+`` in ``kind``, from then on."""
+    """A fault at the ``nth`` time that a thread makes ``call``. With ``+`` in ``kind``, all later calls fail too."""
 
     call: str
     nth: int
@@ -37,7 +40,7 @@ class Fault(NamedTuple):
 
 
 def traced(directory: Path, root: Path, extra: Sequence[str] = ()) -> subprocess.CompletedProcess[str]:
-    """A run of the script with its calls logged to ``DIRECTORY.log``."""
+    """Run the session under strace, which logs its system calls to ``DIRECTORY.log``."""
     directory.mkdir()
     calls = ",".join(CALLS)
     command = [STRACE, "-f", "--seccomp-bpf", "-qq", "-o", f"{directory}.log", "-e", f"trace={calls}"]
@@ -48,7 +51,7 @@ def traced(directory: Path, root: Path, extra: Sequence[str] = ()) -> subprocess
 
 
 def faults(log: str) -> Iterator[Fault]:
-    """One of each kind at every position that a thread of a run without faults reaches."""
+    """Yield a fault of each kind for every call that a thread reaches in the ``log`` of a fault-free run."""
     reached: Counter[tuple[str, str]] = Counter()
     for line in log.splitlines():
         thread, _, rest = line.partition(" ")
@@ -60,8 +63,8 @@ def faults(log: str) -> Iterator[Fault]:
                 yield Fault(call, nth, kind)
 
 
-def suffered(fault: Fault, directory: Path, root: Path = tree.ROOT) -> list[str]:
-    """What is wrong after a run with ``fault`` and a restart without."""
+def problems_after(fault: Fault, directory: Path, root: Path = tree.ROOT) -> list[str]:
+    """Run the session with ``fault``, restart it without, and return the problems found."""
     ended = traced(directory, root, [fault.injection()])
     if ended.returncode not in (0, 3, -9, 137):
         return [f"{fault}: ended with {ended.returncode}: {ended.stderr[-600:]}"]
@@ -82,21 +85,21 @@ def all_faults(tmp_path: Path) -> list[Fault]:
     return list(faults((tmp_path / "clean.log").read_text()))
 
 
-def test_a_fault_at_any_write_or_sync_loses_nothing_and_answers_unknown(tmp_path: Path) -> None:
-    """503, then what the disk says; granting again within two seconds of a restart."""
+def test_a_fault_at_any_write_or_sync_loses_nothing(tmp_path: Path) -> None:
+    """The hub answers 503 (outcome unknown), and later what is on disk. It grants within two seconds of a restart."""
     chosen = all_faults(tmp_path)
     assert len(chosen) > 150
     if not LONG:
         chosen = random.Random(3).sample(chosen, 10)
     with ThreadPoolExecutor(2) as pool:
-        found = pool.map(lambda one: suffered(one[1], tmp_path / str(one[0])), enumerate(chosen))
+        found = pool.map(lambda one: problems_after(one[1], tmp_path / str(one[0])), enumerate(chosen))
     assert [finding for findings in found for finding in findings] == []
 
 
 @long_only
-def test_a_hub_that_goes_on_after_an_error_is_caught(tmp_path: Path) -> None:
-    """It acknowledges what the disk never took."""
+def test_the_check_catches_a_hub_that_ignores_disk_errors(tmp_path: Path) -> None:
+    """Such a hub acknowledges changes that never reached the disk."""
     with tree.copy(broken.IGNORES_FAILED_APPENDS) as root:
         syncs = [Fault("fdatasync", nth, "EIO") for nth in (4, 5, 6)]
-        found = [suffered(fault, tmp_path / str(fault.nth), root) for fault in syncs]
+        found = [problems_after(fault, tmp_path / str(fault.nth), root) for fault in syncs]
     assert any(found)

@@ -1,4 +1,4 @@
-"""Copies of the manual's worker finish overlapping tasks, while some fail, one is killed and the owner restarts."""
+"""Several copies of `docs/worker.sh` finish overlapping tasks, despite failed tasks and killed processes."""
 
 import os
 import signal
@@ -95,7 +95,7 @@ def assert_quiet(host, names):
     assert [event for event in events if event["kind"] in ALARMS] == [], host.done("synapse-git", "log")
     for name in names:
         assert hub_client.query(host.env, "/v2/messages", agent=name).document["messages"] == []
-    # The branch of a failed attempt may conflict with main, and nothing else needs the person.
+    # The branch of a failed attempt may conflict with main. Nothing else may need the user's attention.
     until(lambda: all("task/" in item["text"] for item in host.synapse("status", "--json").json()["needs_you"]))
     for process in psutil.process_iter(["environ"]):
         env = process.info["environ"] or {}
@@ -132,7 +132,8 @@ def test_a_fleet_on_two_hubs_loses_no_update(box, tmp_path):
         assert owner.done("git", "log", "--format=%s", "--branches=task/task-1-*", "-1").strip() == "draft"
 
 
-def test_without_a_remote_workers_land_on_main_and_a_repeated_task_changes_nothing(box, repo):
+def test_workers_land_each_task_once_on_main_without_a_remote(box, repo):
+    """Repeating a finished task changes nothing."""
     workers = [Worker(box, "ana"), Worker(box, "bob")]
     with ThreadPoolExecutor() as pool:
         list(pool.map(Worker.finish, workers, [[0], [3]]))
@@ -142,7 +143,7 @@ def test_without_a_remote_workers_land_on_main_and_a_repeated_task_changes_nothi
     assert_quiet(box, ["ana", "bob"])
 
 
-def test_a_task_is_done_again_if_another_has_put_its_edit_aside(box, repo):
+def test_a_killed_task_is_redone_after_another_task_used_its_worktree(box, repo):
     worker = Worker(box, "ana")
     first = worker.start_and_hang(0)
     second = box.run(*worker.command(2), cwd=worker.root)
@@ -155,7 +156,8 @@ def test_a_task_is_done_again_if_another_has_put_its_edit_aside(box, repo):
     assert (repo / "src/z.py").exists()
 
 
-def test_a_worker_takes_the_worktree_of_one_whose_process_vanishes_during_the_check(box, repo):
+def test_a_worktree_is_reused_if_its_worker_exits_during_the_check(box, repo):
+    """The earlier worker's process disappears just as the new worker looks it up with `ps`."""
     worker = Worker(box, "ana")
     earlier = subprocess.Popen(["sleep", "120"])
     (repo / ".git/worktrees/ana/worker.pid").symlink_to(str(earlier.pid))

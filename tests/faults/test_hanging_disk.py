@@ -1,4 +1,4 @@
-"""A checkout whose disk does not answer, as on a network that is gone: whoever works elsewhere notices nothing."""
+"""A checkout whose disk hangs, as on a lost network mount, does not affect work in other checkouts."""
 
 from __future__ import annotations
 
@@ -23,19 +23,19 @@ from tests.support.hooking import allowed, claim, refused
 from tests.support.stopwatch import Stopwatch
 from tests.support.waiting import until
 
-# More than the hub has ways to answer at a time, were they shared by all.
+# More requests than the hub could handle at once if all checkouts shared its workers.
 _QUESTIONS = 12
 
 
 def _hang(checkout: Path) -> None:
-    """Whoever reads the log of ``HEAD`` from now on never hears of it again."""
+    """Replace the reflog of ``HEAD`` with a named pipe, so that reading it blocks forever."""
     log = checkout / ".git/logs/HEAD"
     log.unlink()
     os.mkfifo(log)
 
 
 def _edit(checkout: Path, number: int) -> bytes:
-    """What the hook of an agent asks that is about to edit a file there."""
+    """Build the request that an agent's hook sends before an edit in ``checkout``."""
     edit = {"tool_name": "Edit", "tool_input": {"file_path": f"{checkout}/src/a.py"}}
     payload = json.dumps({"session_id": f"s{number}", "cwd": str(checkout), "hook_event_name": "PreToolUse", **edit})
     arguments = ("claude", "PreToolUse")
@@ -45,7 +45,7 @@ def _edit(checkout: Path, number: int) -> bytes:
 
 
 def _ask_through_pipe(hooks: Path, number: int, question: bytes) -> int:
-    """As the script does; the pipe that the answer would come through."""
+    """Send a request as the hook script does, and return the descriptor of the pipe for the answer."""
     place = hooks / str(number)
     (place / "question").write_bytes(question)
     answer = os.open(place / "answer", os.O_RDONLY | os.O_NONBLOCK)
@@ -56,8 +56,8 @@ def _ask_through_pipe(hooks: Path, number: int, question: bytes) -> int:
 
 @long_only
 @pytest.mark.real_deadlines
-def test_a_disk_that_hangs_stops_the_hub_for_nobody_else(repo: Path, box: Box) -> None:
-    """However many ask about it: others commit, are refused, and lose their claims with the commit, as ever."""
+def test_a_hanging_disk_does_not_block_other_checkouts(repo: Path, box: Box) -> None:
+    """While many requests hang, commits elsewhere are still allowed or refused, and still release their claims."""
     elsewhere = box.copy(repo, "elsewhere")
     box.done("git", "config", "synapse.guard.releaseOn", "commit", cwd=elsewhere)
     claim(box, "bob", "src/b.py")
@@ -77,7 +77,7 @@ def test_a_disk_that_hangs_stops_the_hub_for_nobody_else(repo: Path, box: Box) -
         refused(box.git("commit", "-qam", "x", agent="ana", cwd=elsewhere), "src/b.py")
         box.done("git", "checkout", "-q", ".", cwd=elsewhere)
         box.write("docs/guide.md", cwd=elsewhere)
-        # No hook tells of this one.
+        # No hook reports this commit to the hub.
         allowed(box.git("-c", "core.hooksPath=/dev/null", "commit", "-qam", "x", agent="cyd", cwd=elsewhere))
         until(lambda: "t3" not in box.synapse("status", "--all").out)
         assert stopwatch.elapsed_s() < 10
@@ -90,7 +90,7 @@ def test_a_disk_that_hangs_stops_the_hub_for_nobody_else(repo: Path, box: Box) -
 
 @long_only
 @pytest.mark.real_deadlines
-def test_an_agent_whose_check_hangs_is_told_so_before_it_gives_up(repo: Path, box: Box) -> None:
+def test_a_hanging_check_is_refused_before_the_agent_gives_up(repo: Path, box: Box) -> None:
     box.done("synapse-git", "agents", "install", "claude", "--user")
     agent = SimulatedAgent.started(box, route=InstalledHooks)
     box.done("git", "switch", "-qc", "moved")

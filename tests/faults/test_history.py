@@ -1,4 +1,4 @@
-"""What many clients saw of a hub that was killed under them is what one that does one thing at a time would answer."""
+"""The answers that many clients get from a repeatedly killed hub match a sequential model."""
 
 from __future__ import annotations
 
@@ -14,8 +14,8 @@ from tests.faults.tree import Breakage
 
 
 @long_only
-def test_a_contended_history_with_kills_is_explained_by_the_model(tmp_path: Path) -> None:
-    """No stale answer, no double grant, no refusal that was not due, no key with two effects, nothing lost."""
+def test_concurrent_calls_with_kills_match_the_model(tmp_path: Path) -> None:
+    """No answer is stale, no grant is doubled or lost, no refusal is unjustified, and no key takes effect twice."""
     operations, kills = times(4000, 200_000), times(3, 300)
     with Served(tmp_path) as hub:
         crowd = Crowd(hub, operations, kills)
@@ -30,8 +30,8 @@ def test_a_contended_history_with_kills_is_explained_by_the_model(tmp_path: Path
 
 @long_only
 @pytest.mark.parametrize("one", [broken.LETS_STALE_EPOCHS_ACT, broken.GIVES_LIVE_TASKS_AWAY], ids=str)
-def test_a_hub_without_a_fence_is_caught(tmp_path: Path, one: Breakage) -> None:
-    """The check sees what such a hub grants."""
+def test_the_check_catches_a_hub_without_fencing(tmp_path: Path, one: Breakage) -> None:
+    """Such a hub accepts stale epochs, or gives away tasks whose lease is live."""
     with tree.copy(one) as root, Served(tmp_path, root) as hub:
         calls = Crowd(hub, 1500, 0, clients=20).run()
         assert history.check(calls, hub.state / "journal.db")

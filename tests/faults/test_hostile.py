@@ -1,4 +1,4 @@
-"""What no client of ours would send costs the others nothing, and the hub neither memory nor a row."""
+"""Malformed, huge and slow requests do not hurt other clients, use much memory, or write to the journal."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ SPINNING = breakage("spins", ("hub/synapse_hub/__main__.py", "= uvloop.new_event
 
 
 def memory(pid: int, what: str = "VmRSS") -> int:
-    """Resident, in KB, now or (VmHWM) at most so far."""
+    """Return the resident memory of a process in KB: the current amount, or the peak with ``VmHWM``."""
     (line,) = (line for line in Path(f"/proc/{pid}/status").read_text().splitlines() if line.startswith(what))
     return int(line.split()[1])
 
@@ -45,7 +45,7 @@ def seq(hub: Served) -> int:
 
 
 def sent(path: str, raw: bytes, patience_s: float = 10.0) -> bytes:
-    """What came back until the hub closed. A hub that cuts the connection meanwhile gives b''."""
+    """Send ``raw``, and return what arrives until the hub closes. The reply is b'' if the hub cuts the connection."""
     with socket.socket(socket.AF_UNIX) as line:
         line.settimeout(patience_s)
         line.connect(path)
@@ -60,7 +60,7 @@ def sent(path: str, raw: bytes, patience_s: float = 10.0) -> bytes:
 
 @contextmanager
 def others(hub: Served) -> Iterator[list[float]]:
-    """Another client at work meanwhile; how long each of its requests took. It must never be turned away."""
+    """Run a normal client during the block, and assert that it is always served. Yields its response times."""
     took: list[float] = []
     broken: list[Exception] = []
     stop = threading.Event()
@@ -87,7 +87,7 @@ def others(hub: Served) -> Iterator[list[float]]:
 
 @contextmanager
 def untouched(hub: Served) -> Iterator[None]:
-    """Nothing is written meanwhile, and little memory taken, be it for a moment."""
+    """Assert that the block adds no event to the journal, and that the hub's peak memory grows little."""
     sent(hub.path(), message("POST", "/v2/claim", b" " * MAX_BODY_BYTES))
     before, rows = memory(hub.pid), seq(hub)
     yield
@@ -95,8 +95,8 @@ def untouched(hub: Served) -> Iterator[None]:
     assert memory(hub.pid, "VmHWM") - before <= 16 * MEGABYTE
 
 
-def test_malformed_requests_are_refused_and_leave_nothing(tmp_path: Path) -> None:
-    """No 5xx but 503, whatever is wrong with them."""
+def test_malformed_requests_cause_no_server_error_and_write_nothing(tmp_path: Path) -> None:
+    """The only 5xx status allowed is 503."""
     with Served(tmp_path) as hub:
         path = hub.path()
 
@@ -117,7 +117,7 @@ def test_malformed_requests_are_refused_and_leave_nothing(tmp_path: Path) -> Non
 
 
 def large_bodies(hub: Served, rounds: int = 3) -> None:
-    """Forty times the cap, in chunks, so that no length gives them away."""
+    """Send bodies of forty times the size limit. They are chunked, so no Content-Length announces their size."""
     # Not blanks: a hub without a cap would parse them all, twice, before it answers.
     piece = b"fffff\r\n" + b"x" * 0xFFFFF + b"\r\n"
     head = b"POST /v2/claim HTTP/1.1\r\nHost: hub\r\nContent-Type: application/json\r\nConnection: close\r\n"
@@ -126,22 +126,21 @@ def large_bodies(hub: Served, rounds: int = 3) -> None:
         sent(hub.path(), head + piece * 40 + b"0\r\n\r\n", patience_s=60.0)
 
 
-def test_large_bodies_keep_no_memory(tmp_path: Path) -> None:
-    """Refused as soon as they are over the cap."""
+def test_oversized_bodies_are_not_kept_in_memory(tmp_path: Path) -> None:
+    """The hub refuses a body as soon as it exceeds the limit."""
     with Served(tmp_path) as hub, untouched(hub), others(hub):
         large_bodies(hub)
 
 
 @long_only
-def test_a_hub_without_a_cap_is_caught(tmp_path: Path) -> None:
-    """It takes what it is given."""
+def test_the_check_catches_a_hub_without_a_body_limit(tmp_path: Path) -> None:
     with tree.copy(broken.READS_ANY_BODY) as root, Served(tmp_path, root) as hub:
         with pytest.raises(AssertionError), untouched(hub):
             large_bodies(hub)
 
 
 def dripped(hub: Served, connections: int, seconds: float) -> int:
-    """A byte now and then on each of many connections; how many the hub had not cut by the end."""
+    """Send one byte at a time on many connections. Return how many are still open after ``seconds``."""
     with ExitStack() as stack:
         lines = [stack.enter_context(socket.socket(socket.AF_UNIX)) for _ in range(connections)]
         for line in lines:
@@ -162,22 +161,22 @@ def _dripped(line: socket.socket) -> bool:
         return False
 
 
-def test_dripping_clients_are_cut_and_others_served(tmp_path: Path) -> None:
-    """Four hundred of them, each with a byte every fifth of a second."""
+def test_slow_senders_are_disconnected_while_others_are_served(tmp_path: Path) -> None:
+    """Four hundred clients each send one byte every fifth of a second."""
     with Served(tmp_path) as hub, untouched(hub), others(hub):
         assert dripped(hub, 400, 6.0) == 0
 
 
 @long_only
-def test_a_hub_without_deadlines_is_caught(tmp_path: Path) -> None:
-    """There they stay."""
+def test_the_check_catches_a_hub_without_deadlines(tmp_path: Path) -> None:
+    """Such a hub keeps slow senders connected."""
     with tree.copy(NO_DEADLINES) as root, Served(tmp_path, root) as hub:
         assert dripped(hub, 20, 3.0) == 20
 
 
 @long_only
 def test_ten_thousand_idle_connections_cost_the_others_nothing(tmp_path: Path) -> None:
-    """They are cut in time, and what they cost is given back or small."""
+    """The hub closes them in time, and its memory grows only a little."""
     many = 10_000
     _, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     wanted = many + 200 + len(os.listdir("/proc/self/fd"))
@@ -201,7 +200,7 @@ def few_descriptors() -> None:
 
 
 def crowded(hub: Served, seconds: float = 1.5) -> int:
-    """How many bytes the hub logs while more knock than it has descriptors for."""
+    """Open more connections than the hub has file descriptors, and return the size of its log."""
     with ExitStack() as stack:
         for _ in range(120):
             extra = stack.enter_context(socket.socket(socket.AF_UNIX))
@@ -213,20 +212,20 @@ def crowded(hub: Served, seconds: float = 1.5) -> int:
 
 
 def test_a_hub_without_descriptors_does_not_spin(tmp_path: Path) -> None:
-    """Whoever cannot be let in costs neither the processor nor the log anything while waiting."""
+    """Connections that cannot be accepted must not cause a busy loop, which would show as a growing log."""
     with Served(tmp_path, prepare=few_descriptors) as hub:
         assert crowded(hub) < 10_000
 
 
 @long_only
-def test_a_hub_that_spins_without_descriptors_is_caught(tmp_path: Path) -> None:
-    """On the event loop of the standard library it tries again and again, and says so each time."""
+def test_the_check_catches_a_hub_that_spins_without_descriptors(tmp_path: Path) -> None:
+    """The standard library's event loop keeps retrying the accept, and logs each failure."""
     with tree.copy(SPINNING) as root, Served(tmp_path, root, prepare=few_descriptors) as hub:
         assert crowded(hub) > 100_000
 
 
 def test_a_hub_without_descriptors_recovers(tmp_path: Path) -> None:
-    """Newcomers are turned away while none is left; nothing is lost, and afterwards all is as before."""
+    """New connections fail while no descriptor is free. Afterwards the hub grants again, and has lost no claim."""
     with Served(tmp_path, prepare=few_descriptors) as hub, hub.line(30.0) as kept:
         body = {"task_id": "t1", "agent": "ana", "worktree": "wt:1", "paths": ["a"]}
         assert ask(kept, "/v2/claim", body)["http"] == 200

@@ -98,7 +98,7 @@ def test_a_killed_split_loses_nothing_and_can_be_finished(tmp_path, kill, sample
 
 
 @long_only
-def test_a_worktree_that_git_was_killed_in_is_made_anew(box):
+def test_a_worktree_is_recreated_if_git_was_killed_while_filling_it(box):
     repo = prepare(box)
     box.write(".git/info/attributes", "src/a.py filter=deadly\n")
     box.done("git", "config", "filter.deadly.smudge", "kill -9 0")

@@ -9,15 +9,15 @@ from tests.faults.scale import long_only, times
 
 
 def test_a_killed_writer_loses_nothing_and_repeats_no_epoch(tmp_path: Path) -> None:
-    """Every life finds what the lives before it acknowledged."""
+    """After each restart, the writer finds everything that it acknowledged before."""
     found = child.report("tests.faults.lives", tmp_path, times(30, 3000), 7, timeout_s=3600)
     assert found["findings"] == [] and found["acknowledged"] > found["kills"] / 2
 
 
 @long_only
-def test_a_writer_that_answers_before_the_commit_is_caught(tmp_path: Path) -> None:
-    """An acknowledgement that was not durable is missed in a later life."""
-    # A kill hits the moment between answer and commit by chance alone.
+def test_the_check_catches_a_writer_that_answers_before_committing(tmp_path: Path) -> None:
+    """A change that was acknowledged before it was durable is missing after a restart."""
+    # A kill falls between the answer and the commit only by chance, so several seeds are tried.
     with tree.copy(broken.ANSWERS_FIRST) as root:
         assert any(_lost(root, tmp_path / str(seed), seed) for seed in range(7, 12))
 

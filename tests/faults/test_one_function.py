@@ -1,4 +1,4 @@
-"""Agents in one function never all wait, and get their work committed without the user."""
+"""Agents that edit the same function never deadlock, and commit their work without the user's help."""
 
 import runpy
 
@@ -9,7 +9,7 @@ from tests.faults.scale import times
 
 
 @pytest.mark.parametrize("seed", range(times(2, 100)))
-def test_three_agents_that_follow_the_advice_never_all_wait(box, repo, seed):
+def test_three_agents_that_follow_the_advice_never_deadlock(box, repo, seed):
     box.done("synapse-git", "agents", "install", "claude", "codex", "--user")
     box.write(FILE, START)
     box.done("git", "add", FILE)

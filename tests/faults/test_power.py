@@ -1,4 +1,4 @@
-"""The power goes at any moment: what was acknowledged is there, and the hub starts."""
+"""After a simulated power cut at any moment, the hub starts and has everything that it acknowledged."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ pytestmark = pytest.mark.skipif(not STRACE, reason="strace is not installed")
 
 @pytest.fixture
 def memory() -> Iterator[Path]:
-    """A directory in memory where there is one: images are many and nobody keeps them."""
+    """A directory in memory, if the system has one, for the many short-lived disk images."""
     shm = Path("/dev/shm")
     with tempfile.TemporaryDirectory(prefix="power-", dir=shm if shm.is_dir() else None) as made:
         yield Path(made)
@@ -45,12 +45,12 @@ def findings(tmp_path: Path, memory: Path, root: Path, images: int, seed: int) -
 
 @pytest.mark.parametrize("share", range(SHARES))
 def test_a_power_cut_loses_nothing_acknowledged(tmp_path: Path, memory: Path, share: int) -> None:
-    """Whatever part of the unsynced writes reached the disk."""
+    """This holds whichever of the unsynced writes have reached the disk."""
     assert findings(tmp_path, memory, tree.ROOT, times(600, 50_000) // SHARES, share) == []
 
 
 @long_only
-def test_a_hub_that_does_not_sync_is_caught(tmp_path: Path, memory: Path) -> None:
+def test_the_check_catches_a_hub_that_syncs_too_rarely(tmp_path: Path, memory: Path) -> None:
     """synchronous=NORMAL syncs the WAL at checkpoints only."""
     with tree.copy(broken.SYNCS_TOO_LITTLE) as root:
         assert any("lost" in wrong or "acknowledged" in wrong for wrong in findings(tmp_path, memory, root, 150, 1))

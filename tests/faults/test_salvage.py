@@ -1,4 +1,4 @@
-"""``hub import`` without a file: whatever became of a journal, it goes on from what is left, above every epoch."""
+"""``hub import`` without a file salvages what is left of a damaged journal, and repeats no epoch."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ LAST = 6
 
 
 def ruin(name: str, start: int, size: int) -> Harm:
-    """Random bytes over ``size`` bytes of a file from ``start`` on."""
+    """Return a function that overwrites ``size`` bytes of a file with random bytes, beginning at ``start``."""
 
     def harm(directory: Path) -> None:
         raw = bytearray((directory / name).read_bytes())
@@ -56,7 +56,7 @@ HARMS: dict[str, tuple[Harm, int]] = {
 
 
 def filled(directory: Path) -> str:
-    """A journal with `LAST` claims; the id of its hub."""
+    """Create a journal with `LAST` claims, and return the id of its hub."""
     directory.mkdir()
     with running(directory) as rig:
         for n in range(LAST):
@@ -65,9 +65,10 @@ def filled(directory: Path) -> str:
 
 
 @pytest.mark.parametrize("harm", HARMS)
-def test_it_goes_on_from_whatever_is_left(tmp_path: Path, harm: str) -> None:
-    """Refused until then, with this very advice. The damaged file is kept, the hub keeps its id, what is lost is said,
-    and no epoch is given twice.
+def test_import_salvages_a_damaged_journal(tmp_path: Path, harm: str) -> None:
+    """The journal refuses to open, and advises `hub import`.
+
+    The import keeps the damaged file and the hub's id, and reports what is lost. No epoch is granted twice.
     """
     home = tmp_path / "home"
     known, (damage, left) = filled(home), HARMS[harm]
@@ -91,8 +92,8 @@ def test_it_goes_on_from_whatever_is_left(tmp_path: Path, harm: str) -> None:
     assert export_and_repair.verify(str(home))["ok"]
 
 
-def test_a_snapshot_behind_the_damage_is_gone_on_from(tmp_path: Path) -> None:
-    """No claim is lost then, only what the rows before it tell beyond that."""
+def test_import_continues_from_a_snapshot_taken_after_the_missing_event(tmp_path: Path) -> None:
+    """No claim is lost, only the details of the events before the snapshot."""
     home = tmp_path / "home"
     filled(home)
     journal = Journal(str(home))
@@ -106,8 +107,8 @@ def test_a_snapshot_behind_the_damage_is_gone_on_from(tmp_path: Path) -> None:
         assert len(rig.hub.state.claims) == LAST
 
 
-def test_a_backup_brings_its_hub_back_where_another_began_anew(tmp_path: Path) -> None:
-    """Repositories are bound to the id: the fresh hub, which granted nothing, takes that of the lost one."""
+def test_importing_a_backup_into_a_fresh_hub_restores_the_old_id(tmp_path: Path) -> None:
+    """Repositories are bound to the hub's id, so a fresh hub that has granted nothing takes the lost hub's id."""
     home, fresh = tmp_path / "home", tmp_path / "fresh"
     known = filled(home)
     export_and_repair.export(str(home), str(tmp_path / "out"))
@@ -122,8 +123,8 @@ def test_a_backup_brings_its_hub_back_where_another_began_anew(tmp_path: Path) -
     assert export_and_repair.import_journal(str(home), str(tmp_path / "out"))["same_hub"]
 
 
-def test_no_damage_is_too_much_for_it(tmp_path: Path) -> None:
-    """Bits that flip and files that are cut: it goes on every time, above every epoch."""
+def test_import_salvages_randomly_damaged_journals(tmp_path: Path) -> None:
+    """After flipped bits and truncations, the epoch is never lower than it was."""
     copies, chance = Copies(tmp_path), random.Random(23)
     for number in range(40):
         shutil.rmtree(copies.scratch, ignore_errors=True)

@@ -1,6 +1,6 @@
-"""Sessions whose other end is there no more and never said so: a stopped process looks just like a cut cable.
+"""The hub drops sessions whose client has silently gone. A stopped process stands in for a cut cable.
 
-The hub's deadlines are shortened in a copy of its sources, so that they pass within a test.
+The hub's deadlines are shortened in a copy of its sources, so that they expire within a test.
 """
 
 from __future__ import annotations
@@ -47,7 +47,7 @@ with connect("ws://hub/v2/session", sock=line, compression=None, ping_interval=N
 
 @contextmanager
 def stopped(hub: Served) -> Iterator[None]:
-    """A process that has the name ana, and was stopped the moment after."""
+    """Run a client that registers the name ana and is then stopped with SIGSTOP."""
     with subprocess.Popen([sys.executable, "-c", _CLIENT, hub.path()], stdout=subprocess.PIPE, text=True) as client:
         try:
             assert client.stdout is not None and client.stdout.readline() == "welcome\n"
@@ -64,7 +64,7 @@ def connected(hub: Served) -> bool:
 
 
 def cut(hub: Served) -> bool:
-    """Is its session over in time? Others are served meanwhile."""
+    """Return true if the hub drops the session in time. Asserts that it answers others promptly meanwhile."""
     in_all = Stopwatch(hub.pid)
     deadline = time.monotonic() + 6 * _WITHIN_S  # where the stopwatch stands still
     while in_all.elapsed_s() < _WITHIN_S and time.monotonic() < deadline:
@@ -77,15 +77,15 @@ def cut(hub: Served) -> bool:
 
 
 def flood(hub: Served) -> None:
-    """More than the socket and the hub's buffer take, in messages to everyone."""
+    """Broadcast more messages than fit into the socket and the hub's buffer."""
     body = json.dumps({"agent": "ben", "body": "x" * 16_000}).encode()
     with hub.line(30.0) as line:
         for _ in range(60):
             assert line.ask("POST", "/v2/messages", [JSON], body).status == 200
 
 
-def test_who_gives_no_sign_of_life_is_cut(tmp_path: Path) -> None:
-    """Nothing is sent to it, and nothing ends its connection; its name is kept for it all the same."""
+def test_a_client_that_answers_no_ping_is_disconnected(tmp_path: Path) -> None:
+    """It is sent no message, and never closes its connection. Its name stays reserved for it."""
     with tree.copy(BRISK) as root, Served(tmp_path, root) as hub, stopped(hub):
         assert connected(hub) and cut(hub)
         with hub.line(_WITHIN_S) as line:
@@ -93,8 +93,8 @@ def test_who_gives_no_sign_of_life_is_cut(tmp_path: Path) -> None:
             assert json.loads(line.ask("POST", "/v2/messages", [JSON], body).body)["reason"] == "NAME_OWNED"
 
 
-def test_who_does_not_read_is_cut(tmp_path: Path) -> None:
-    """Once the hub has tried for a while; what it did not take waits for it."""
+def test_a_client_that_stops_reading_is_disconnected(tmp_path: Path) -> None:
+    """The hub gives up once a send has blocked for too long."""
     with tree.copy(HASTY) as root, Served(tmp_path, root) as hub, stopped(hub):
         flood(hub)
         assert cut(hub)
@@ -102,8 +102,10 @@ def test_who_does_not_read_is_cut(tmp_path: Path) -> None:
 
 @long_only
 @pytest.mark.parametrize(("deadlines", "broken"), [(BRISK, UNASKED), (HASTY, PATIENT)], ids=["pings", "sends"])
-def test_without_its_bound_a_stopped_session_stays(tmp_path: Path, deadlines: Breakage, broken: Breakage) -> None:
-    """So the tests above would notice."""
+def test_a_stopped_client_stays_connected_without_pings_or_send_deadline(
+    tmp_path: Path, deadlines: Breakage, broken: Breakage
+) -> None:
+    """This shows that the two tests above can fail."""
     with tree.copy(deadlines, broken) as root, Served(tmp_path, root) as hub, stopped(hub):
         if deadlines is HASTY:
             flood(hub)

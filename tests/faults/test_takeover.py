@@ -1,4 +1,4 @@
-"""Two hubs share a journal in PostgreSQL. Whatever happens to hub, database or network, nothing granted is lost."""
+"""Two hubs share a PostgreSQL journal. No fault of a hub, the database or the network loses a grant."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from tests.support import postgres
 from tests.support.waiting import until
 
 STORE = "hub/synapse_hub/journal/postgres_store.py"
-# So that the short form is short.
+# Shorter leases keep the short form of these tests fast.
 BRIEF = breakage(
     "leases are brief", (STORE, "LEASE_S = 3.0", "LEASE_S = 1.0"), (STORE, "_BEAT_S = 0.5", "_BEAT_S = 0.1")
 )
@@ -32,7 +32,7 @@ NEVER_LOOKS = breakage(
 
 
 def last_copy(owners: Owners) -> Path:
-    """The journal as the hub that leads has it."""
+    """Return the path of the leading hub's copy of the journal."""
     return owners.hubs[owners.leader()].state / "journal.db"
 
 
@@ -60,10 +60,10 @@ def test_two_hubs_on_one_database_lose_nothing_and_grant_nothing_twice(tmp_path:
 @pytest.mark.parametrize(
     ("broken", "status"), [((), 503), pytest.param((NEVER_LOOKS,), 200, marks=long_only)], ids=["as it is", "broken"]
 )
-def test_a_leader_that_was_stopped_answers_nothing_from_what_it_knew(
+def test_a_replaced_leader_does_not_answer_from_stale_state(
     tmp_path: Path, broken: tuple[Breakage, ...], status: int
 ) -> None:
-    """Asked after another hub has granted, it stands by. One that does not look is found out."""
+    """The leader is paused until the other hub grants, and then answers 503. The broken variant answers 200."""
     with sources(*broken) as root, Owners(tmp_path, root, replicated=False) as owners:
         before = owners.leader()
         stopped, other = owners.hubs[before], owners.hubs[1 - before]

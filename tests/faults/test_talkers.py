@@ -1,4 +1,7 @@
-"""kill -9 while fifty agents talk: nothing acknowledged is lost, nothing invented, no watermark falls, one order."""
+"""The hub is killed with `kill -9` while fifty agents exchange messages. `talkers.check` is the oracle.
+
+No acknowledged message may be lost, none may be invented, no watermark may fall, and all agents must see one order.
+"""
 
 from __future__ import annotations
 
@@ -15,8 +18,8 @@ from tests.faults.tree import Breakage
 
 
 @long_only
-def test_what_was_said_survives_kills(tmp_path: Path) -> None:
-    """As each agent saw it, and as the journal has it in the end."""
+def test_messages_survive_kills_of_the_hub(tmp_path: Path) -> None:
+    """What each agent saw is compared with the final journal."""
     operations, kills = times(600, 100_000), times(2, 300)
     with Served(tmp_path) as hub:
         calls = Crowd(hub, operations, kills, AGENTS, Talker).run()
@@ -29,8 +32,7 @@ def test_what_was_said_survives_kills(tmp_path: Path) -> None:
 
 @long_only
 @pytest.mark.parametrize("one", [broken.LOWERS_WATERMARKS, broken.DROPS_LETTERS, broken.ANSWERS_FIRST], ids=str)
-def test_a_hub_that_forgets_is_caught(tmp_path: Path, one: Breakage) -> None:
-    """The check sees what such a hub loses."""
+def test_the_check_catches_a_hub_that_loses_messages_or_watermarks(tmp_path: Path, one: Breakage) -> None:
     with tree.copy(one) as root, Served(tmp_path, root) as hub:
         calls = Crowd(hub, 600, 0, 10, Talker).run()
         assert talkers.check(calls, hub.state / "journal.db")

@@ -1,4 +1,4 @@
-"""A year of use leaves a journal, tables and a replay that are no larger than a week's."""
+"""A simulated year of use keeps the journal, the hub's tables and the replay at a restart bounded."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ PATIENCE_S = 20.0
 
 
 class Size(NamedTuple):
-    """What a hub has grown to."""
+    """The sizes of a hub's journal and of its tables in memory."""
 
     rows: int
     history: int
@@ -50,7 +50,7 @@ class Size(NamedTuple):
 
 @pytest.fixture(autouse=True)
 def scaled(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Fewer rows are kept where fewer are written."""
+    """Scale the retention limits down, since the short form writes fewer rows."""
     monkeypatch.setattr(journal, "SNAPSHOT_EVERY", journal.SNAPSHOT_EVERY // SCALE)
     monkeypatch.setattr(journal, "KEPT_EVENTS", journal.KEPT_EVENTS // SCALE)
     monkeypatch.setattr(writer, "_COMPACT_PAUSE_S", 0.0005)
@@ -58,7 +58,11 @@ def scaled(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def day_of(number: int) -> Iterable[Command]:
-    """Claims under keys, some handed on, some left to expire with their checkpoint, refusals; and talk about it."""
+    """Yield one day's commands.
+
+    Claims are made with idempotency keys, and are released, handed off, or left to expire with a checkpoint. There are
+    also refused claims, messages, notes and offers.
+    """
     for at in range(TASKS_A_DAY):
         task, agent = f"{number}-{at}", f"agent {number % 30}-{at % 7}"
         path = (f"d{at}/f",)
@@ -77,7 +81,7 @@ def day_of(number: int) -> Iterable[Command]:
 
 
 def lived(rig: Rig, days: Iterable[int]) -> Size:
-    """A day's requests come at once, and then the day passes."""
+    """Simulate the days, and return the hub's size. Each day's requests arrive at once, then the clock advances."""
     for number in days:
         answers: queue.SimpleQueue[Answered] = queue.SimpleQueue()
         commands = list(day_of(number))
@@ -92,7 +96,7 @@ def lived(rig: Rig, days: Iterable[int]) -> Size:
 
 
 def tidied(rig: Rig) -> None:
-    """Give compaction the quiet moments that a day has."""
+    """Wait for snapshots and compaction to finish, as they would in the idle moments of a real day."""
     until(lambda: not (rig.hub._capturing or rig.hub._needs_compaction), PATIENCE_S)
 
 
@@ -107,11 +111,11 @@ def measured(rig: Rig) -> Size:
 
 
 def findings(directory: Path, days: int = 365) -> list[str]:
-    """What has grown beyond its bounds in so many days, and what a restart costs then."""
+    """Simulate ``days`` days. Report what has outgrown its bound, and a restart that is wrong or too costly."""
     with running(directory) as rig:
         half = lived(rig, range(days // 2))
         whole = lived(rig, range(days // 2, days))
-    # Only now: the sweep of the last day comes after the answer that was waited for.
+    # Read the state only after the hub has stopped: the last day's sweep runs after the answer that we waited for.
     last = rig.hub.state
     found = []
     kept = journal.KEPT_EVENTS + 3 * journal.SNAPSHOT_EVERY
@@ -130,7 +134,7 @@ def findings(directory: Path, days: int = 365) -> list[str]:
 
 def restarted(directory: Path, last: State) -> list[str]:
     opened = Journal(str(directory))
-    # Of the processor, since whatever else runs on the machine is not its fault.
+    # Measure CPU time, so that other load on the machine does not count.
     begun = time.process_time()
     state = opened.replay()
     took = time.process_time() - begun
@@ -146,12 +150,11 @@ def restarted(directory: Path, last: State) -> list[str]:
 
 @long_only
 def test_a_year_of_use_stays_bounded(tmp_path: Path) -> None:
-    """Journal, evidence, key table and what a restart replays."""
+    """This covers the journal, the history table, the idempotency keys and the replay at a restart."""
     assert findings(tmp_path) == []
 
 
 @long_only
-def test_a_hub_that_never_compacts_is_caught(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Its rows stay for ever."""
+def test_the_check_catches_a_hub_that_never_compacts(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Journal, "compact", lambda _: False)
     assert any("rows are kept" in found for found in findings(tmp_path, 150))

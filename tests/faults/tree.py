@@ -1,4 +1,4 @@
-"""A copy of the product's sources that may be broken on purpose, and how to run it instead of the checkout's."""
+"""Make a copy of the product's sources with deliberate bugs, to show that a test can detect them."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _PARTS = ("synapse_git", "hub", "hooks", "tests", "pyproject.toml")
 
 
 class Edit(NamedTuple):
-    """Text that stands exactly once in ``file`` (relative to the tree), and what is put in its place."""
+    """A replacement of ``old`` by ``new`` in ``file``, a path relative to the tree. ``old`` must occur exactly once."""
 
     file: str
     old: str
@@ -27,7 +27,7 @@ class Edit(NamedTuple):
 
 
 class Breakage(NamedTuple):
-    """A guard taken out. ``name`` says what the hub then does."""
+    """Edits that change the hub, usually by removing a safeguard. ``name`` says how the hub then behaves."""
 
     name: str
     edits: tuple[Edit, ...]
@@ -37,12 +37,12 @@ class Breakage(NamedTuple):
 
 
 def breakage(name: str, *edits: tuple[str, str, str]) -> Breakage:
-    """One, from bare texts."""
+    """Build a `Breakage` from ``(file, old, new)`` tuples."""
     return Breakage(name, tuple(Edit(*edit) for edit in edits))
 
 
 def apply(broken: Breakage, root: Path) -> None:
-    """Break the tree at ``root``. Raises: ValueError, where a text is not there exactly once."""
+    """Apply the edits to the tree at ``root``. Raises: ValueError, if an old text does not occur exactly once."""
     for edit in broken.edits:
         path = root / edit.file
         text = path.read_text()
@@ -54,7 +54,7 @@ def apply(broken: Breakage, root: Path) -> None:
 
 @contextmanager
 def copy(*broken: Breakage) -> Iterator[Path]:
-    """The root of a scratch copy with each of ``broken`` applied."""
+    """Yield the root of a temporary copy of the sources, with each of ``broken`` applied."""
     with TemporaryDirectory(prefix="tree-", ignore_cleanup_errors=True) as scratch:
         root = checkout.copy(ROOT, Path(scratch), *_PARTS, ":!*/test_*", with_bytecode=True)
         for one in broken:

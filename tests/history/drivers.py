@@ -1,4 +1,4 @@
-"""Ways to put steps before the product: to a recorder in this process, or to a real hub through the hooks."""
+"""Drivers that perform the steps of `random_work`, with a recorder in this process or with a real hub."""
 
 from __future__ import annotations
 
@@ -26,12 +26,13 @@ from tests.support.waiting import until
 
 
 class Driver:
-    """Reads the product's answers from ``store``, in the model's terms."""
+    """Base class that reads the line owners and losses from ``store``, in the terms of `ownership_model`."""
 
     guards = False
     store: Store
 
     def owners(self):
+        """Yield each uncommitted change as a `Mark`, with the names of its owners."""
         (worktree,) = self.store.worktrees()
         for path, state in self.store.files(worktree.id, FileSet.NOT_IGNORED).items():
             owned = state.ownership.with_text(recorded_content(state, self.store.blobs).texts)
@@ -48,7 +49,7 @@ class Driver:
                     yield Mark(path, REMOVED, text), _names(last.removed_by)
 
     def losses(self, *, still_open=False):
-        """The entry's id, the path, the owner, and the word or ''."""
+        """Yield ``(entry id, path, owner, word)`` for each lost line. The word is '' for an undone removal."""
         for stored in self.store.removals() if still_open else self.store.entries():
             for hunk in stored.entry.lost:
                 for owner in _names(hunk.owners & stored.entry.victims):
@@ -57,7 +58,11 @@ class Driver:
 
 
 class InProcess(Driver):
-    """``watcher``: ``on``, ``off``, or ``failing``: now and then its events are dropped or everything restarts."""
+    """Performs steps and records them in this process, without a hub.
+
+    ``watcher`` is ``on``, ``off`` or ``failing``. With ``failing``, file events are dropped at random, and the recorder
+    is restarted at random.
+    """
 
     def __init__(self, box, root, watcher="off", seed=0):
         self._box = box
@@ -100,7 +105,11 @@ class InProcess(Driver):
 
 
 class RealHub(Driver):
-    """``faults``: by the number of a step, ``kill`` or ``overflow``. It happens while the step writes its files."""
+    """Performs steps through simulated agents, their installed hooks and a real hub.
+
+    ``faults`` maps a step's number to ``kill`` (the hub is killed) or ``overflow`` (its queue of file events
+    overflows). The fault is in effect while the step writes its files.
+    """
 
     guards = True
 
@@ -161,7 +170,10 @@ class RealHub(Driver):
                 os.kill(hub, signal.SIGCONT)
 
     def _flood(self):
-        """Fill the kernel's queue, so that the events of the step are dropped. Equal neighbours would be merged."""
+        """Fill the kernel's event queue, so that the step's events are dropped.
+
+        Two files are touched in turn, because the kernel merges consecutive equal events.
+        """
         limit = Path("/proc/sys/fs/inotify/max_queued_events")
         files = [self._root / name for name in ("flood-1", "flood-2")]
         for file in files:

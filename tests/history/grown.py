@@ -13,9 +13,10 @@ EARLIER = Writer(("earlier",))
 
 
 def grow(store, worktree, entries, busy_path):
-    """Add entries of 13 days, up to a day ago. Half are of ``busy_path``, and a fifth are of another worktree.
+    """Add ``entries`` entries, dated from 13 days ago to one day ago.
 
-    One in seven is a removal or a reported loss. Commits, periods and turns grow with them.
+    Half are for ``busy_path``, and a fifth belong to another worktree. One in seven is a removal or a reported loss.
+    Commits, periods and turns are added in proportion.
     """
     other = store.worktree("/removed/worktree").id
     now = time.time()

@@ -1,7 +1,10 @@
-"""Whose each uncommitted line is and what is lost, for files in which every line is one unique word.
+"""A reference model of who owns each uncommitted line, and of which lines a step loses.
 
-It shares no code with the product and computes no diff. It compares sets of lines before and after each step.
-Where a line may as well have been typed again as moved or brought back, it accepts either writer.
+It works only for files in which every line is one unique word. It shares no code with the product and computes no diff:
+it compares the sets of lines before and after each step.
+
+Sometimes the content cannot show whether a line was retyped, or was moved or restored. The model then accepts either
+writer.
 """
 
 from __future__ import annotations
@@ -9,7 +12,7 @@ from __future__ import annotations
 from typing import NamedTuple
 
 ADDED, REMOVED = "+", "-"
-# The deletion of a file removes this, besides its lines.
+# A pseudo-line that stands for the file itself. Deleting a file removes it along with the real lines.
 FILE = "the file"
 
 
@@ -22,7 +25,7 @@ class Mark(NamedTuple):
 
 
 class Lost(NamedTuple):
-    """``word``: the added line, or '' if a removal was undone."""
+    """A lost change. ``word`` is the added line that was lost, or '' if a removal was undone."""
 
     path: str
     owner: str
@@ -30,7 +33,7 @@ class Lost(NamedTuple):
 
 
 def marks(head, files):
-    """Both arguments map paths to lists of lines."""
+    """Return the uncommitted changes between ``head`` and ``files``, which both map paths to lists of lines."""
     found = set()
     for path in head.keys() | files.keys():
         old, new = set(head.get(path, ())), set(files.get(path, ()))
@@ -46,7 +49,11 @@ def _words(lines):
 
 
 def _is_only_renamed(mark, head, before, files):
-    """Is it a line that HEAD has in a deleted file? The manual lets others change it as they could there."""
+    """Return true if the line is in a new file, and HEAD has it in a file that was deleted.
+
+    Such a line counts as added only because its file was renamed. The manual lets others change it, as they could under
+    the old name.
+    """
     committed = {line for path in head.keys() - before.keys() for line in head[path]}
     is_in_new_file = mark.sign == ADDED and mark.path in files and mark.path not in head
     return is_in_new_file and mark.text in _words(committed.intersection(before[mark.path]))
@@ -63,7 +70,7 @@ def _is_rearranged(word, old, new):
 
 
 class Model:
-    """``owners``: the writer of each mark."""
+    """The expected state of the history. ``owners`` maps each `Mark` to its writer."""
 
     def __init__(self):
         self.owners = {}
@@ -75,11 +82,14 @@ class Model:
         self._files = {}
 
     def is_ambiguous(self, head, files):
-        """Would these files repeat a removal that was undone? Content alone cannot tell that from its return."""
+        """Return true if these files repeat a removal that was undone earlier.
+
+        The content alone cannot show whether that is a new removal, or the old one restored.
+        """
         return any(mark.sign == REMOVED and mark in self._undone for mark in marks(head, files) - self.owners.keys())
 
     def step(self, writer, kind, head, files, *, exact):
-        """``writer`` has left these files. Returns what that lost."""
+        """Update the model after ``writer`` has left ``files``. Return the changes of other writers that this lost."""
         now, before, self._files = marks(head, files), self._files, files
         gone = {mark: owner for mark, owner in self.owners.items() if mark not in now}
         only_renamed = {mark for mark in self.owners if _is_only_renamed(mark, head, before, files)}
@@ -120,7 +130,7 @@ class Model:
         }
 
     def follow(self, found):
-        """Where the last step allows two answers, go on with the product's. ``found``: its owners of each mark."""
+        """Where the last step allows two owners, adopt the product's choice. ``found`` has its owners of each mark."""
         for mark, other in self._also_allowed.items():
             if found.get(mark) == {other}:
                 self.owners[mark] = other

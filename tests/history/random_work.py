@@ -1,4 +1,4 @@
-"""Random steps of several writers in one real repository, checked after each against `ownership_model`."""
+"""Generate random steps of several writers in a real repository, and check each against `ownership_model`."""
 
 from __future__ import annotations
 
@@ -19,9 +19,10 @@ _LETTERS = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
 
 
 class Step(NamedTuple):
-    """``how``: ``edit`` for an edit tool, ``named`` for a command that names its files, ``script`` for any other.
+    """One writer's action: write the files in ``writes`` (None deletes a file), then run ``command``.
 
-    It writes ``writes`` (None deletes the file), then runs ``command``.
+    ``how`` is ``edit`` for an edit tool, ``named`` for a command that names its files, or ``script`` for any other
+    command.
     """
 
     writer: str
@@ -43,7 +44,10 @@ def text_of(lines):
 
 
 class Work:
-    """``driver``: performs the steps, and has the product's ``store``; see `drivers`."""
+    """A repository and its model, on which random steps are played.
+
+    The ``driver`` that `run` takes performs the steps and reads the product's answers; see `drivers`.
+    """
 
     def __init__(self, box, root, seed):
         self.dice = random.Random(seed)
@@ -71,7 +75,7 @@ class Work:
                     break
 
     def _perform(self, driver, step):
-        """False if the guard has denied the step."""
+        """Perform the step, and compare the product with the model. Return false if the guard has denied the step."""
         before = self.files
         ran = driver.perform(step)
         if driver.guards:
@@ -103,7 +107,7 @@ class Work:
         return "\n".join([problem, *(f"{one.writer} {one.kind} {one.how}: {one.script()!r}" for one in self.log)])
 
     def _expected_owners(self):
-        """A deleted file has no lines any more, only the set of all who have removed something."""
+        """Return the model's owners of each mark. A deleted file has one mark, owned by all who removed any of it."""
         found = {}
         for mark, owner in self._model.owners.items():
             key = mark if mark.path in self.files else Mark(mark.path, REMOVED, FILE)
@@ -188,7 +192,7 @@ class Work:
         return [Step(writer, "format", writes={path: [indent + line.strip() for line in self.files[path]]})]
 
     def _move_lines(self, writer, path):
-        """Uncommitted lines go elsewhere in one write, or in two in either order."""
+        """Move uncommitted lines, either in one write, or in two writes in either order."""
         target = self.dice.choice(sorted(self.files))
         taken = {line.strip() for line in (*self.head.get(path, ()), *self.head.get(target, ()))}
         taken |= {line.strip() for line in self.files[target] if target != path}
@@ -242,7 +246,7 @@ class Work:
         return [Step(writer, kind, command=f"{GIT} stash {kind} -q && {GIT} reset -q")]
 
     def _commit(self, writer, path):
-        """Everything, one file, or HEAD's lines of one file with some of the new ones."""
+        """Commit everything, or one file, or one file's lines from HEAD with some of its new lines."""
         ways = ["git add -A", f"git add {path}"]
         words = {line.strip() for line in self.head.get(path, ())}
         if part := [line for line in self.files[path] if line.strip() in words or self.dice.random() < 0.5]:

@@ -18,6 +18,7 @@ class RecordedCheckout:
         self._box.done("sh", "-ec", script, cwd=self.root)
 
     def by(self, agent, script, *, exact=False):
+        """Run a shell script, and record its changes as ``agent``'s."""
         self.sh(script)
         self.driver.record(Cause(Writer((agent,)), exact=exact, began=self.call_began))
 
@@ -32,10 +33,11 @@ class RecordedCheckout:
         return names(state.ownership.owners) if (state := self.state(path)) else []
 
     def of(self, agent, path):
+        """Return the file's text with only ``agent``'s uncommitted changes applied."""
         lines = self.driver.recorder.owned(self.state(path)).lines
         return b"".join(line_owners.with_only(lines, lambda writer: writer.may_be(agent))).decode()
 
     def lost(self):
-        """The open losses: path and owner."""
+        """Return the open losses as sorted ``(path, owner)`` pairs."""
         entries = self.driver.store.removals()
         return sorted({(one.path, name) for one in entries for name in names(one.entry.victims)})

@@ -1,4 +1,4 @@
-"""What a call or a command reads of the history does not grow with it. SQLite's steps are counted, not time."""
+"""The cost of a tool call or command does not grow with the history. It is counted in SQLite steps."""
 
 import sqlite3
 import time
@@ -49,7 +49,7 @@ class Steps:
 
 
 def costs(box, entries, monkeypatch, *, as_last_release=False):
-    """By action, its steps in a new repository whose history has that many entries."""
+    """Return the SQLite steps of each action, in a new repository whose history has ``entries`` entries."""
     root = box.cwd = box.init(f"repo-{entries}")
     with store_of(box.env, root) as store:
         worktree = store.worktree(str(root)).id
@@ -107,7 +107,7 @@ def actions(box, store, worktree):
 
 
 @pytest.mark.parametrize("as_last_release", variants([False, True], short=[False]))
-def test_nothing_reads_more_of_a_larger_history(box, monkeypatch, as_last_release):
+def test_no_action_costs_more_in_a_larger_history(box, monkeypatch, as_last_release):
     for name, value in box.env.items():
         monkeypatch.setenv(name, value)
     top = box.cwd
@@ -133,7 +133,7 @@ def test_later_changes_neither_hide_a_removal_nor_make_it_costly_to_find(tmp_pat
         assert steps.of(lambda: store.removals_since(1, 0.0)) < alone + SLACK_STEPS
 
 
-def test_a_subagents_commits_go_to_its_session(tmp_path):
+def test_a_subagents_commits_are_reassigned_to_its_session(tmp_path):
     with closing(Store(str(tmp_path / "history"))) as store:
         for kind, key, agent in (("commit", "1", "ana/1"), ("commit", "2", "ana/10"), ("stash", "3", "ana/1")):
             makers.record(store, kind, key, makers.Maker(agent, "session"))
@@ -142,7 +142,7 @@ def test_a_subagents_commits_go_to_its_session(tmp_path):
     assert authors == ["ana", "ana/10", "ana/1"]
 
 
-def test_a_history_that_cannot_get_its_new_indexes_now_is_still_read(tmp_path, monkeypatch):
+def test_a_locked_history_is_readable_without_its_new_indexes(tmp_path, monkeypatch):
     monkeypatch.setattr("synapse_git.history.storage.database._LOCK_TIMEOUT_S", 0.0)
     with closing(Store(str(tmp_path / "history"))) as store:
         grow(store, store.worktree("/repo").id, 10, "a")

@@ -1,4 +1,4 @@
-"""An independent model agrees with the history on each line's owner and on every loss, whatever the writers do."""
+"""After random steps of several writers, the history and an independent model agree on owners and losses."""
 
 from __future__ import annotations
 
@@ -27,7 +27,8 @@ def test_the_model_agrees_with_the_watcher_on_off_and_failing(box, seed):
     run_in_process(box, ("on", "off", "failing")[seed % 3], seed)
 
 
-def test_a_new_line_does_not_take_over_a_removal_that_a_formatter_has_crossed(box):
+def test_a_new_line_does_not_take_over_a_reformatted_removal(box):
+    """Seed 352 produces a removed line that a formatter would have changed."""
     run_in_process(box, "off", 352)
 
 
