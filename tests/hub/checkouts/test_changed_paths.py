@@ -1,4 +1,4 @@
-"""What a commit or an update of references changes, asked of real repositories in this process."""
+"""Find the paths that a commit or a ref update changes. The tests use real repositories and no hub."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ A, B, GUIDE = "src/a.py", "src/b.py", "docs/guide.md"
 
 
 class Place:
-    """A repository, and what the hooks would make of its state."""
+    """A test repository, with helpers that compute its changed paths as the hooks would."""
 
     def __init__(self, box: Box) -> None:
         self.box = box
@@ -31,7 +31,7 @@ class Place:
         return self.box.done("git", *arguments, cwd=self.root).strip()
 
     def tree(self, *paths: str) -> str:
-        """That of HEAD with ``paths`` changed. Checkout and index are left as they were."""
+        """Write a tree like HEAD's with ``paths`` changed, and reset the checkout and index afterwards."""
         for path in paths:
             self.box.write(path, f"{path} of another kind\n", cwd=self.root)
         self.git("add", "-A")
@@ -44,12 +44,12 @@ class Place:
         return self.git("commit-tree", *given, "-m", "x", tree)
 
     def brought(self, new: str, old: str = "") -> tuple[set[str], set[str]]:
-        """What an update of HEAD changes in the checkout, and in a shared tree."""
+        """Return the paths that moving HEAD to ``new`` changes in the checkout, and in a shared tree."""
         found = changed_paths.brought_in(self.env, self.here, "HEAD", old, new)
         return set(found.paths), set(found.shared)
 
     def staged(self, *merged: str) -> tuple[set[str], set[str]]:
-        """What a commit changes, with ``merged`` for other parents."""
+        """Return the same two sets for a commit of the index, with ``merged`` as its further parents."""
         found = changed_paths.staged(self.env, merged)
         return set(found.paths), set(found.shared)
 
@@ -59,15 +59,15 @@ def place(box: Box) -> Place:
     return Place(box)
 
 
-def test_a_commit_that_nobody_knew_changes_what_it_changes(place: Place) -> None:
-    """Against what the reference was, given or looked up."""
+def test_moving_head_to_a_new_commit_reports_its_paths(place: Place) -> None:
+    """The commit is compared with the ref's old value, whether that is given or looked up."""
     made = place.commit(place.tree(A), "HEAD")
     assert place.brought(made) == place.brought(made, place.git("rev-parse", "HEAD")) == ({A}, {A})
 
 
 @pytest.mark.parametrize("known", ["branch", "reflog"])
-def test_what_was_there_before_is_nobodys_edit(place: Place, known: str) -> None:
-    """Going to what a reference leads to, or a reflog remembers."""
+def test_moving_to_an_already_known_commit_changes_nothing(place: Place, known: str) -> None:
+    """A commit is known if a ref or a reflog leads to it."""
     made = place.commit(place.tree(A), "HEAD")
     place.git("-c", f"core.logAllRefUpdates={known == 'reflog'}", "update-ref", "refs/heads/side", made)
     if known == "reflog":
@@ -76,10 +76,8 @@ def test_what_was_there_before_is_nobodys_edit(place: Place, known: str) -> None
 
 
 @pytest.mark.parametrize("swapped", [False, True])
-def test_a_merge_by_hand_changes_here_what_it_brings_and_in_a_shared_tree_what_it_adds(
-    place: Place, swapped: bool
-) -> None:
-    """In whichever order its parents stand."""
+def test_a_merge_changes_a_shared_tree_only_by_its_own_edits(place: Place, swapped: bool) -> None:
+    """In the checkout, the merged branch's paths count too. The order of the parents is irrelevant."""
     side = place.commit(place.tree(B), "HEAD")
     place.git("branch", "side", side)
     parents = ["side", "HEAD"] if swapped else ["HEAD", "side"]
@@ -87,24 +85,23 @@ def test_a_merge_by_hand_changes_here_what_it_brings_and_in_a_shared_tree_what_i
     assert place.brought(place.commit(place.tree(B, GUIDE), *parents)) == ({B, GUIDE}, {GUIDE})
 
 
-def test_what_an_update_drops_is_changed_back(place: Place) -> None:
-    """The commit that comes instead need not touch it."""
+def test_paths_of_dropped_commits_count_as_changed(place: Place) -> None:
+    """This holds even if the commit that replaces them does not touch those paths."""
     place.git("update-ref", "HEAD", place.commit(place.tree(B), "HEAD"))
     place.git("reset", "-q", "--hard")
     without = place.commit(place.git("rev-parse", "HEAD~1^{tree}"), "HEAD~1")
     assert place.brought(without) == ({B}, {B})
 
 
-def test_what_was_fetched_was_made_elsewhere(place: Place) -> None:
-    """FETCH_HEAD names it."""
+def test_moving_to_a_fetched_commit_changes_nothing(place: Place) -> None:
+    """A commit in FETCH_HEAD was made elsewhere, so it is not a local edit."""
     made = place.commit(place.tree(A), "HEAD")
     assert place.brought(made) == ({A}, {A})
     Path(place.here.git_dir, "FETCH_HEAD").write_text(f"{made}\t\tbranch 'main' of /elsewhere\n")
     assert place.brought(made) == (set(), set())
 
 
-def test_an_object_is_what_it_is(place: Place) -> None:
-    """Whatever it stands for."""
+def test_replace_refs_are_ignored(place: Place) -> None:
     made = place.commit(place.tree(B), "HEAD")
     place.git("replace", made, "HEAD")
     assert place.brought(made) == ({B}, {B})
@@ -131,21 +128,21 @@ def _mode(place: Place) -> str:
 
 
 @pytest.mark.parametrize("change", [_submodule, _renamed, _mode])
-def test_every_kind_of_change_is_told(place: Place, change: Callable[[Place], str]) -> None:
-    """Also what settings would hide."""
+def test_staged_changes_are_found_despite_settings_that_hide_them(place: Place, change: Callable[[Place], str]) -> None:
+    """The cases are an ignored submodule, a removal with rename detection on, and a mode change."""
     path = change(place)
     assert place.staged() == ({path}, {path})
 
 
-def test_what_is_only_meant_to_be_added_is_not_committed(place: Place) -> None:
-    """Git leaves it out, and so does the guard."""
+def test_intent_to_add_files_are_not_counted(place: Place) -> None:
+    """Git leaves them out of the commit, and so does the guard."""
     place.box.write("new", cwd=place.root)
     place.git("add", "-N", "new")
     assert place.staged() == (set(), set())
 
 
-def test_a_shared_tree_is_changed_by_what_differs_from_every_parent(place: Place) -> None:
-    """Of three, too."""
+def test_only_paths_that_differ_from_every_parent_change_a_shared_tree(place: Place) -> None:
+    """This merge has three parents."""
     sides = [place.commit(place.tree(path), "HEAD") for path in (A, B)]
     place.git("read-tree", place.tree(A, B, GUIDE))
     assert place.staged(*sides) == ({A, B, GUIDE}, {GUIDE})
@@ -157,8 +154,10 @@ SETTINGS = st.sampled_from([{}, {"core.ignorecase": "true"}, {"core.precomposeun
 
 
 @given(PATHS, st.sampled_from(["", "lib", "Lib/É"]), SETTINGS)
-def test_folding_all_paths_at_once_is_folding_each(paths: list[str], prefix: str, settings: dict[str, str]) -> None:
-    """Thirty thousand paths are spelled in one go, and come out as each one alone would."""
+def test_normalizing_paths_in_bulk_equals_normalizing_each(
+    paths: list[str], prefix: str, settings: dict[str, str]
+) -> None:
+    """``in_tree`` handles thousands of paths in one step, and must agree with ``Checkout.spell``."""
     here = Checkout("/r", "/r/.git", "/r/.git", settings)
     here.prefix = prefix
     assert changed_paths.in_tree([*paths, "A/\udcff"], here) == [here.spell(path) for path in [*paths, "A/\udcff"]]

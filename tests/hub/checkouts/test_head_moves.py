@@ -1,4 +1,4 @@
-"""Moves of HEAD, by the log that Git keeps of it."""
+"""Detect moves of HEAD by reading its reflog."""
 
 from __future__ import annotations
 
@@ -13,20 +13,20 @@ from tests.support.box import Box
 
 @pytest.fixture
 def repo(box: Box) -> Path:
-    """Without a hub, which nothing here needs."""
+    """A plain repository, since these tests need no hub."""
     box.cwd = box.init()
     return box.cwd
 
 
 def _seen(box: Box) -> Callable[[], list[tuple[str, bool]]]:
-    """What was done since the last call: Git's words, and whether it made a commit."""
+    """Return a function that lists the moves since its last call, as (reflog message, made a commit)."""
     heads, git_dir = HeadMoves(), str(box.cwd / ".git")
     assert heads.new_moves(git_dir) == []
     return lambda: [(move.how, move.commits) for move in heads.new_moves(git_dir)]
 
 
-def test_commits_are_told_from_moves(box: Box, repo: Path) -> None:
-    """Each once, in their order."""
+def test_commits_are_distinguished_from_other_moves(box: Box, repo: Path) -> None:
+    """Each move is reported once, in order."""
     seen = _seen(box)
     box.done("git", "commit", "-q", "--allow-empty", "-m", "x")
     box.done("git", "checkout", "-q", "-b", "side")
@@ -47,8 +47,8 @@ def test_commits_are_told_from_moves(box: Box, repo: Path) -> None:
     }
 
 
-def test_a_log_that_was_written_anew_tells_the_last_move(box: Box, repo: Path) -> None:
-    """As `git reflog expire` does."""
+def test_moves_are_still_reported_after_the_reflog_is_rewritten(box: Box, repo: Path) -> None:
+    """`git reflog expire` rewrites the file. That causes at most one report."""
     seen = _seen(box)
     box.done("git", "commit", "-q", "--allow-empty", "-m", "x")
     box.done("git", "reflog", "expire", "--expire=now", "HEAD")
@@ -57,8 +57,7 @@ def test_a_log_that_was_written_anew_tells_the_last_move(box: Box, repo: Path) -
     assert seen() == [("commit: y", True)]
 
 
-def test_without_a_log_every_move_is_taken_for_a_commit(box: Box, repo: Path) -> None:
-    """Where the repository keeps none."""
+def test_without_a_reflog_every_move_counts_as_a_commit(box: Box, repo: Path) -> None:
     box.done("git", "config", "core.logAllRefUpdates", "false")
     (repo / ".git/logs/HEAD").unlink()
     seen = _seen(box)
@@ -85,12 +84,12 @@ def test_without_a_log_every_move_is_taken_for_a_commit(box: Box, repo: Path) ->
         ("checkout: moving from merge to rebase", ""),
     ],
 )
-def test_a_subject_is_never_taken_for_the_action(message: str, facts: str) -> None:
+def test_a_commit_subject_is_never_mistaken_for_the_reflog_action(message: str, facts: str) -> None:
     action = ReflogMessage.parse(message)
     assert [name for name in ("commits", "merges", "rebases") if getattr(action, name)] == facts.split()
 
 
-def test_a_move_that_is_logged_but_not_made_yet_is_reported_afterwards(box, repo):
+def test_a_logged_move_is_reported_only_after_the_ref_changes(box, repo):
     seen = _seen(box)
     branch, lock = repo / ".git/refs/heads/main", repo / ".git/HEAD.lock"
     old = branch.read_text()

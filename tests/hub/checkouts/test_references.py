@@ -1,4 +1,4 @@
-"""Which updates of references concern a checkout."""
+"""Find the checkouts that a set of ref updates affects."""
 
 from __future__ import annotations
 
@@ -28,15 +28,14 @@ def _found(here: Checkout, *lines: str) -> list[tuple[str, str, str]]:
     ]
 
 
-def test_the_branch_of_any_checkout_concerns_it(here: Checkout) -> None:
-    """HEAD and its branch concern this checkout, another's branch that other one."""
+def test_a_branch_update_affects_the_checkout_on_that_branch(here: Checkout) -> None:
     assert _found(here, f"{OLD} {NEW} HEAD") == [("", "HEAD", OLD)]
     assert _found(here, f"{OLD} {NEW} refs/heads/main") == [("", "refs/heads/main", OLD)]
     assert _found(here, f"{OLD} {NEW} refs/heads/side") == [("wt", "refs/heads/side", OLD)]
 
 
-def test_a_checkout_is_known_by_every_name_of_its_head(here: Checkout) -> None:
-    """Each has another in the other checkouts."""
+def test_worktree_qualified_head_refs_affect_their_checkout(here: Checkout) -> None:
+    """From another checkout, a HEAD is called ``worktrees/NAME/HEAD`` or ``main-worktree/HEAD``."""
     assert _found(here, f"{OLD} {NEW} worktrees/wt/HEAD") == [("wt", "worktrees/wt/HEAD", OLD)]
     assert _found(here, f"{OLD} {NEW} main-worktree/HEAD") == [("", "main-worktree/HEAD", OLD)]
 
@@ -57,12 +56,12 @@ def test_a_checkout_is_known_by_every_name_of_its_head(here: Checkout) -> None:
         "",
     ],
 )
-def test_the_rest_concerns_nobody(here: Checkout, line: str) -> None:
-    """Other references, deletions, symbolic values and updates to the same value pass."""
+def test_other_ref_updates_affect_no_checkout(here: Checkout, line: str) -> None:
+    """The cases are other refs, deletions, symbolic values and updates to the same value."""
     assert _found(here, line) == []
 
 
-def test_an_old_value_may_be_left_open(here: Checkout) -> None:
-    """Zeros mean: whatever it is now."""
+def test_a_zero_or_symbolic_old_value_counts_as_unspecified(here: Checkout) -> None:
+    """Zeros stand for whatever value the ref has now."""
     assert _found(here, f"{ZERO} {NEW} HEAD") == [("", "HEAD", "")]
     assert _found(here, f"ref:refs/heads/x {NEW} HEAD") == [("", "HEAD", "")]

@@ -1,4 +1,4 @@
-"""The index of claimed paths, asked about many at once."""
+"""Filter many paths at once through the index of claimed paths."""
 
 from __future__ import annotations
 
@@ -12,8 +12,8 @@ PATHS = st.lists(st.lists(st.sampled_from("abc"), max_size=4).map("/".join), max
 
 
 @given(PATHS, PATHS)
-def test_what_is_left_out_is_claimed_by_nobody(claimed: list[str], changed: list[str]) -> None:
-    """And what is kept stays in its order."""
+def test_near_never_drops_a_path_that_overlaps_a_claim(claimed: list[str], changed: list[str]) -> None:
+    """The paths that it keeps stay in their order."""
     root = path_index.EMPTY
     for number, path in enumerate(claimed):
         root = path_index.change(root, path, ("", f"t{number}"), claimed=True)

@@ -1,4 +1,4 @@
-"""A hub and a pattern repository for tests of agents' commands."""
+"""Fixtures for tests of agents' commands: a shared hub, and a template repository that each test copies."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _NUMBERS = count()
 
 @pytest.fixture(scope="module")
 def box(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Box]:
-    """One account and one hub for all, with our hooks in the user's own configuration."""
+    """One account and one hub for the whole module, with the agent hooks in the user's configuration."""
     with Box(tmp_path_factory.mktemp("commands")) as made:
         made.env[ATTENDED] = "1"
         made.cwd = made.init("pattern")
@@ -36,7 +36,7 @@ def box(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Box]:
 
 @pytest.fixture
 def unknown_reader(box: Box, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Nothing says that a person sees the prompts, so a question has the advice for the agent too."""
+    """Leave it unknown whether a user sees the prompts, so that questions include the agent's advice."""
     monkeypatch.delitem(box.env, ATTENDED)
 
 
@@ -45,7 +45,7 @@ reads_advice = pytest.mark.usefixtures("unknown_reader")
 
 @pytest.fixture
 def repo(box: Box) -> Iterator[Path]:
-    """A checkout of its own, in which nothing is claimed afterwards."""
+    """A fresh copy of the template repository. Sessions and claims are ended after the test."""
     root = box.home / f"repo{next(_NUMBERS)}"
     shutil.copytree(box.home.parent / "work/pattern", root)
     yield root
@@ -60,19 +60,26 @@ def repo(box: Box) -> Iterator[Path]:
 
 
 def _remove_ignored_files(box: Box, root: Path) -> None:
-    """Have their removal recorded now, or a later test's agent with the same name would hear of it as a loss."""
+    """Remove ignored files, and have the hub record that now.
+
+    Otherwise a later test's agent with the same name would be notified of a loss.
+    """
     if box.git("clean", "-fdX", cwd=root).out:
         box.synapse("diff", cwd=root)  # has the hub record it
 
 
 def sh(box, repo, line):
-    """The person types ``line``. It runs as an orphan, since the children of this process count as an agent's."""
+    """Run ``line`` as if the user had typed it, and return its output.
+
+    It runs as an orphan process, since children of the test's process count as an agent's.
+    """
     ended = box.run("bash", "-c", 'exec 3> >(cat; bash -ec "$0" && printf done)', line, cwd=repo)
     assert ended.out.endswith("done"), ended.text
     return ended.out.removesuffix("done")
 
 
 def verdicts(agent, *commands):
+    """Return the guard's decision for each command, without running any."""
     return [agent.dry_run(command).decision for command in commands]
 
 

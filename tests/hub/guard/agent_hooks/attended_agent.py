@@ -1,4 +1,4 @@
-"""A session of Claude Code that a person attends, and the file that it waits for."""
+"""A Claude Code session with a user present, and the file that such sessions wait for in tests."""
 
 from synapse_git.client.hook_protocol import ATTENDED
 from tests.simulated_agent.agent import SimulatedAgent
@@ -8,6 +8,7 @@ FILE = "src/a.py"
 
 
 def attended(box):
+    """Start a Claude Code session with a user present, and begin its first turn."""
     agent = SimulatedAgent.started(box, route=OwnProcess, env={ATTENDED: "1"})
     agent.event("UserPromptSubmit", prompt="change the basket")
     return agent

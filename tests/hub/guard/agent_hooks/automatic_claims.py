@@ -6,7 +6,7 @@ from tests.support.box import Box
 
 
 def held(box: Box) -> dict[str, list[str]]:
-    """Whose automatic claims there are, and on what."""
+    """Return the paths of all automatic claims, by holder."""
     claims = box.synapse("status", "--json").json()["claims"]
     found: dict[str, list[str]] = {}
     for one in claims:

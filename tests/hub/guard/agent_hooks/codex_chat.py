@@ -1,4 +1,4 @@
-"""A chat with Codex, in which the person types answers."""
+"""Simulate a Codex chat in which the user types answers."""
 
 import json
 import time
@@ -11,7 +11,7 @@ READING_S = 3.1
 
 
 class Chat:
-    """Codex in a terminal. Its hooks do not tell that a command has failed."""
+    """Codex in a terminal. Its hooks do not report whether a command has failed."""
 
     def __init__(self, box, terminal):
         self.agent = SimulatedAgent(box, program="codex", route=partial(OwnProcess, terminal=terminal))
@@ -26,7 +26,7 @@ class Chat:
         return self.agent.event("UserPromptSubmit", prompt=text)
 
     def run(self, command):
-        """All that the agent reads of a refusal or a failure; '' if the command succeeds."""
+        """Run ``command``. Return the refusal or the failure's output, or '' if it succeeds."""
         call = self.agent.begin("Bash", {"command": command})
         if call.refusal:
             return call.refusal
@@ -35,9 +35,11 @@ class Chat:
         return result.text if result.code else ""
 
     def stop(self, answer="Please type `allow`."):
+        """End the turn with ``answer``, and return what the hook shows to the user."""
         return self.agent.event("Stop", last_assistant_message=answer).shown
 
     def read_and_answer(self, text="allow", **options):
+        """End the turn, wait as a reading user would, and type ``text``. Return what was shown."""
         shown = self.stop()
         time.sleep(READING_S)
         self.prompt(text, **options)

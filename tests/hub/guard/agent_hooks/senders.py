@@ -1,4 +1,4 @@
-"""Send hook events with the marks of each agent program."""
+"""Send raw hook events with the payload fields (``MARKS``) that identify each agent program."""
 
 import json
 from concurrent.futures import ThreadPoolExecutor
@@ -33,6 +33,7 @@ class Sender:
             return list(pool.map(lambda route: route.fire(event, raw, "", {})[0].out, self.routes))
 
     def before(self, tool, given, **more):
+        """Send PreToolUse for a call of ``tool``, and return each hook's output."""
         self.call = {"tool_name": tool, "tool_input": given, "tool_use_id": f"call-{next(_numbers)}", **more}
         return self.send("PreToolUse", **self.call)
 
@@ -44,6 +45,7 @@ class Sender:
 
 @pytest.fixture
 def sender(box, repo):
+    """A factory of ``Sender`` objects, whose sessions are ended after the test."""
     made = []
 
     def make(marks, *harnesses):

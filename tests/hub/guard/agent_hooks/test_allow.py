@@ -1,4 +1,4 @@
-"""The person says yes: in the agent program's own prompt, or with ``allow``."""
+"""The user approves a tool call, either in the agent program's own prompt or with ``allow``."""
 
 from __future__ import annotations
 
@@ -24,7 +24,8 @@ from tests.support.waiting import until
 RESET = "git reset -q --hard"
 
 
-def test_a_yes_in_the_prompt_is_logged_recoverable_and_no_loss_to_undo(box, repo, claude):
+def test_an_approved_discard_is_logged_and_recoverable(box, repo, claude):
+    """The agent gets no loss report, and the approval counts only once."""
     session = claude("one")
     file = box.write("src/a.py", "by hand\n")
     assert "src/a.py" in session.run(RESET, check=False).question
@@ -39,7 +40,7 @@ def test_a_yes_in_the_prompt_is_logged_recoverable_and_no_loss_to_undo(box, repo
     assert session.run(RESET, check=False).question
 
 
-def test_what_only_gits_hook_finds_is_asked_when_the_command_is_repeated(box, repo, claude):
+def test_a_command_refused_by_a_git_hook_asks_when_repeated(box, repo, claude):
     session = claude("one")
     box.write("src/a.py", "by hand\n")
     (box.home / "commit.sh").write_text("git commit -qam all\n")
@@ -53,7 +54,7 @@ def test_what_only_gits_hook_finds_is_asked_when_the_command_is_repeated(box, re
     assert session.run("sh ~/commit.sh", check=False).status == 1
 
 
-def test_allow_lets_that_command_of_that_session_through_once(box, repo):
+def test_allow_approves_one_command_of_one_session_once(box, repo):
     box.done("synapse-git", "agents", "install", "codex")
     codex = partial(SimulatedAgent, box, repo, program="codex", route=InstalledHooks)
     first, second = codex("one"), codex("two")
@@ -73,14 +74,14 @@ def test_allow_lets_that_command_of_that_session_through_once(box, repo):
     assert (several.code, several.json()["allowed"]) == (1, None)
     (chosen,) = (one["id"] for one in several.json()["waiting"] if one["agent"] == "codex-2")
     assert box.synapse("allow", chosen, "--json").json()["allowed"]["command"] == RESET
-    # The yes was for the person's work, not for what another agent has written since.
+    # The approval was for the user's work, not for what another agent has written since.
     first.begin_edit(repo / "src/b.py")
     box.write("src/b.py", "by an agent\n")
     first.end_edit(repo / "src/b.py")
     assert "codex-1" in second.begin_command(RESET).text
 
 
-def test_a_prompt_that_was_declined_lends_no_yes_to_the_next_command(box, repo):
+def test_a_declined_prompt_does_not_approve_the_next_command(box, repo):
     box.done("synapse-git", "agents", "install", "copilot")
     session = SimulatedAgent(box, repo, "one", program="copilot", route=InstalledHooks)
     box.write("src/a.py", "by hand\n")
@@ -99,7 +100,7 @@ def test_an_agent_cannot_allow(box, repo, claude):
     assert session.run(RESET, check=False).question
 
 
-def test_a_yes_expires_and_a_command_is_shown_as_text(box, monkeypatch):
+def test_an_approval_expires_and_control_characters_are_not_printed(box, monkeypatch):
     call = PendingCall("codex-1", "one", "/somewhere", "rm a\x1b[2J\nrm b", "a is yours")
     pending_calls.put(box.env, call)
     shown = box.done("synapse-git", "allow")
@@ -111,7 +112,8 @@ def test_a_yes_expires_and_a_command_is_shown_as_text(box, monkeypatch):
     assert pending_calls.find(box.env, call) is None
 
 
-def test_a_call_waits_in_its_own_worktree_until_the_person_says_no(box, repo, claude):
+def test_status_shows_a_question_once_until_the_user_declines(box, repo, claude):
+    """The call comes from a nested worktree. The hub learns of the decline from the transcript."""
     box.done("git", "worktree", "add", "-q", ".claude/worktrees/x")
     inner = repo / ".claude/worktrees/x"
     claude("outer").append("src/b.py")
@@ -124,7 +126,9 @@ def test_a_call_waits_in_its_own_worktree_until_the_person_says_no(box, repo, cl
     until(lambda: "asks you" not in box.done("synapse-git", "status"))
 
 
-def test_an_agent_that_has_gone_on_is_not_shown_as_waiting_and_can_still_be_allowed(box, repo, claude):
+def test_an_agent_that_edits_again_is_no_longer_shown_as_asking(box, repo, claude):
+    """The user can still allow its earlier call."""
+
     def is_shown():
         return any(row["asks"] for row in box.synapse("status", "--json").json()["agents"])
 
@@ -140,7 +144,7 @@ def test_an_agent_that_has_gone_on_is_not_shown_as_waiting_and_can_still_be_allo
 
 
 @pytest.mark.parametrize("how", ["exit", "kill", "clear"])
-def test_questions_and_an_unused_yes_end_with_their_session(box, repo, claude, how):
+def test_questions_and_unused_approvals_end_with_their_session(box, repo, claude, how):
     first, other = claude("one"), claude("other")
     box.write("src/a.py", "by hand\n")
     assert first.run(RESET, check=False).question
@@ -156,7 +160,7 @@ def test_questions_and_an_unused_yes_end_with_their_session(box, repo, claude, h
 
 
 @pytest.mark.parametrize(("attended", "left"), [("1", []), ("0", ["git stash"])])
-def test_only_a_question_that_the_person_has_seen_ends_with_their_next_prompt(box, claude, monkeypatch, attended, left):
+def test_the_next_prompt_ends_a_question_only_in_an_attended_session(box, claude, monkeypatch, attended, left):
     monkeypatch.setitem(box.env, "CLAUDE_CODE_SESSION_ATTENDED", attended)
     session = claude("one")
     box.write("src/a.py", "by hand\n")
@@ -172,7 +176,7 @@ def test_only_a_question_that_the_person_has_seen_ends_with_their_next_prompt(bo
 
 
 def typed_at_a_terminal(box, *arguments, answer, meanwhile=lambda: None):
-    """The exit status of ``allow``, and what it showed. ``answer`` is typed if it asks."""
+    """Run ``allow`` in a terminal, and type ``answer`` if it asks. Return its status and output."""
     ours, theirs = pty.openpty()
     command = [PROGRAMS / "synapse-git", "allow", *arguments]
     with subprocess.Popen(command, env=box.env, cwd=box.home, stdin=theirs, stdout=theirs, stderr=theirs) as process:
@@ -199,7 +203,7 @@ def test_on_a_terminal_allow_shows_the_call_and_asks(box, arguments, answer, all
     assert (status, pending_calls.find(box.env, call).allowed) == (0 if allowed else 1, allowed)
 
 
-def test_a_yes_counts_only_for_the_question_that_was_shown(box):
+def test_an_approval_counts_only_for_the_question_that_was_shown(box):
     call = PendingCall("codex-1", "one", "/somewhere", "rm a", "a is yours")
     pending_calls.put(box.env, call)
     more_at_stake = partial(pending_calls.put, box.env, call._replace(reason="a and b are yours"))
@@ -208,7 +212,7 @@ def test_a_yes_counts_only_for_the_question_that_was_shown(box):
     assert "expired or changed" in shown
 
 
-def test_a_question_of_the_previous_release_still_waits(box):
+def test_a_question_stored_by_the_previous_release_can_be_allowed(box):
     pending_calls.put(box.env, PendingCall("codex-1", "one", "/somewhere", "rm a"))
     (file,) = box.home.glob("**/pending-calls/*")
     file.write_text(
@@ -217,14 +221,14 @@ def test_a_question_of_the_previous_release_still_waits(box):
     assert "$ rm a" in box.done("synapse-git", "allow")
 
 
-def test_allow_takes_the_call_of_the_repository_where_it_is_typed(box, repo):
+def test_allow_picks_the_call_in_the_current_repository(box, repo):
     pending_calls.put(box.env, PendingCall("codex-1", "one", "/elsewhere", "rm there"))
     pending_calls.put(box.env, PendingCall("codex-2", "two", str(repo / "src"), "rm here"))
     assert "$ rm here" in box.done("synapse-git", "allow")
     assert [call.command for call in pending_calls.waiting(box.env)] == ["rm there"]
 
 
-def test_a_no_in_the_prompt_ends_the_wait(box, repo, claude, monkeypatch):
+def test_declining_the_prompt_ends_the_wait(box, repo, claude, monkeypatch):
     monkeypatch.setitem(box.env, "CLAUDE_CODE_SESSION_ATTENDED", "1")
     session = claude("one")
     box.write("src/a.py", "by hand\n")
@@ -235,7 +239,7 @@ def test_a_no_in_the_prompt_ends_the_wait(box, repo, claude, monkeypatch):
 
 
 @pytest.mark.parametrize("attended", ["1", "0"])
-def test_a_question_has_one_reader(box, repo, attended):
+def test_a_question_is_worded_for_either_the_user_or_the_agent(box, repo, attended):
     agent = SimulatedAgent.started(box, repo, env={ATTENDED: attended})
     box.write("src/b.py", "by hand\n")
     agent.write("src/a.py")

@@ -1,4 +1,4 @@
-"""A refused Claude Code waits in the background, and goes on when the holder is done."""
+"""After a refusal, Claude Code waits in the background and continues when the holder is done."""
 
 import re
 import signal
@@ -16,7 +16,7 @@ from tests.support.waiting import until
 
 
 class Wait:
-    """The command that a refusal advises, which the agent starts in the background before it ends its turn."""
+    """Start the wait command that a refusal advises in the background, and end the agent's turn."""
 
     def __init__(self, agent, refusal):
         self._agent = agent
@@ -29,7 +29,7 @@ class Wait:
         until(lambda: agent.box.synapse("status", "--json").json()["waits"])
 
     def output(self, *, wakes=True):
-        """Wait for its end, which wakes the agent without a new turn."""
+        """Wait for the command to end and return its output. That wakes the agent without a new turn."""
         until(lambda: "exit " in self._log.read_text())
         if wakes:
             self._agent.event("UserPromptSubmit", prompt="<task-notification>completed</task-notification>")
@@ -42,7 +42,8 @@ def agents(box, repo):
     return attended(box), attended(box)
 
 
-def test_the_waiter_gets_an_idle_holders_file_and_undo_takes_only_its_edit(box, repo, agents):
+def test_a_woken_waiter_gets_the_file_and_its_edit_is_undoable(box, repo, agents):
+    """The idle holder releases the file. Undo keeps a file that the user saved during the wait."""
     holder, waiter = agents
     before = (repo / FILE).read_text()
     holder.run("synapse-git claim src -t basket")
@@ -65,7 +66,8 @@ def test_the_waiter_gets_an_idle_holders_file_and_undo_takes_only_its_edit(box, 
     assert (repo / "notes.txt").exists()
 
 
-def test_undo_takes_an_edit_that_joins_an_undone_turn_and_no_older_one(box, repo, agents):
+def test_undo_after_a_wait_in_an_undone_turn_keeps_older_turns(box, repo, agents):
+    """The user undoes the turn during the wait. The next undo removes only the edit made after it."""
     _, waiter = agents
     waiter.write("older.txt")
     waiter.event("Stop")
@@ -111,7 +113,7 @@ def test_a_release_without_a_commit_ends_the_wait_too(agents):
 
 
 @pytest.mark.parametrize("option", ["", "--shared"])
-def test_a_wait_ends_with_its_holders_session_and_says_how_to_release(agents, option):
+def test_a_wait_ends_with_the_holders_session_and_explains_release(agents, option):
     holder, waiter = agents
     holder.run(f"synapse-git claim src -t basket {option}")
     wait = Wait(waiter, waiter.write(FILE, check=False).refusal)
@@ -146,7 +148,7 @@ def test_a_cleared_holder_counts_as_idle(box, agents):
     assert f"waits for {FILE}, but {holder.name} is idle" in box.done("synapse-git", "status")
 
 
-def test_the_second_waiter_of_a_cycle_is_told_to_release(agents):
+def test_the_second_waiter_of_a_cycle_is_advised_to_release(agents):
     first, second = agents
     first.run("synapse-git claim notes.txt -t notes")
     second.run("synapse-git claim src -t basket")
@@ -176,7 +178,7 @@ def test_a_wait_that_times_out_or_is_interrupted_reserves_nothing(box, agents):
     box.done("synapse-git", "claim", "src", agent="ben")
 
 
-def test_only_an_agent_that_will_be_woken_is_sent_to_the_background(box, agents):
+def test_only_agents_that_can_be_woken_are_advised_to_wait_in_the_background(box, agents):
     holder, waiter = agents
     holder.run("synapse-git claim src -t basket")
     assert "background" in waiter.run(f"echo more >>{FILE}", check=False).refusal
@@ -189,14 +191,14 @@ def test_only_an_agent_that_will_be_woken_is_sent_to_the_background(box, agents)
     assert "background" not in waiter.write(FILE, check=False).refusal
 
 
-def test_a_running_session_hears_once_of_a_new_claim(agents):
+def test_a_running_session_is_notified_once_of_a_new_claim(agents):
     holder, other = agents
     holder.run("synapse-git claim src -t basket")
     assert f"{holder.name}: src" in other.heard_by_next_call()
     assert not other.heard_by_next_call()
 
 
-def test_a_refused_claim_is_repeated_with_its_options(box, agents):
+def test_the_advised_wait_keeps_the_refused_claims_options(box, agents):
     _, waiter = agents
     box.done("synapse-git", "claim", "src", agent="ana")
     refused = waiter.run("cd src && synapse-git claim 'new file.py' -t mine --ttl 5m --note 'my part'", check=False)
@@ -215,7 +217,7 @@ def test_a_wait_for_a_task_ends_with_its_holders_session_too(agents):
     assert "has ended. To release its claim" in wait.output()
 
 
-def test_the_wait_also_holds_behind_a_claim_for_all_worktrees(box, agents):
+def test_a_background_wait_works_for_a_shared_claim(box, agents):
     _, waiter = agents
     box.done("synapse-git", "claim", "--shared", "src", agent="ana")
     wait = Wait(waiter, waiter.write(FILE, check=False).refusal)
@@ -224,7 +226,7 @@ def test_the_wait_also_holds_behind_a_claim_for_all_worktrees(box, agents):
     waiter.write(FILE)
 
 
-def test_a_wait_that_outlives_its_session_keeps_nothing(box, agents):
+def test_a_wait_that_outlives_its_session_reserves_nothing(box, agents):
     _, waiter = agents
     box.done("synapse-git", "claim", "src", agent="ana")
     wait = Wait(waiter, waiter.write(FILE, check=False).refusal)
@@ -247,7 +249,7 @@ def test_a_commit_waits_for_a_colleagues_claim(box, tmp_path):
         owner.done("synapse-git", "claim", "src", "--wait", "30", agent="ana")
 
 
-def test_nobody_calls_a_waiting_agent_idle(box, agents):
+def test_a_waiting_agent_is_never_reported_as_idle(box, agents):
     waiter, other = agents
     box.done("synapse-git", "claim", FILE, agent="ana")
     waiter.write("size.py", "def size():\n    return 5\n")

@@ -1,4 +1,4 @@
-"""Agents' calls beside the project's own hooks, which see or hide everybody's uncommitted work."""
+"""Agents' calls while the project's own Git hooks run, which see or hide everybody's uncommitted work."""
 
 import subprocess
 import sys
@@ -12,7 +12,7 @@ from tests.support.hooking import script
 
 @pytest.fixture
 def agents(box, repo):
-    """The first has an uncommitted line in long.txt."""
+    """Two agents. The first has an uncommitted line in long.txt."""
     box.write("long.txt", numbered())
     box.write(".pre-commit-config.yaml", "repos: []\n")
     box.done("sh", "-c", "git add . && git commit -qm long")
@@ -22,7 +22,8 @@ def agents(box, repo):
     return writer, committer
 
 
-def test_lines_that_a_hook_hides_during_their_writers_command_stay_that_writers(box, repo, agents):
+def test_lines_hidden_by_a_commit_hook_keep_their_writer(box, repo, agents):
+    """Another agent's commit hides the lines while their writer's command is still running."""
     writer, committer = agents
     written = (repo / "long.txt").read_text().replace("line 9", "second draft")
     with committer.calling("Bash", command="git commit -m mine"):
@@ -47,7 +48,7 @@ def test_no_write_begins_just_before_pre_commit_hides_the_work(box, repo, agents
         git.communicate()
 
 
-def test_a_failed_push_is_told_once_whose_drafts_its_hook_has_seen(box, repo, agents):
+def test_a_failed_push_names_once_whose_drafts_its_hook_saw(box, repo, agents):
     writer, pusher = agents
     box.done("sh", "-c", "git init -q --bare ../remote && git remote add up ../remote")
     script(repo / ".git/hooks/pre-push", "! grep draft long.txt")

@@ -1,4 +1,7 @@
-"""A stash entry, a worktree or a rebase that appears during a call is the caller's only if it can have made it."""
+"""Who owns a stash entry, worktree or rebase that appears during an agent's call.
+
+It belongs to the calling agent only if that call could have created it.
+"""
 
 import pytest
 
@@ -11,8 +14,8 @@ def one(box, repo):
 
 
 @pytest.mark.parametrize("options", [(), ("--detach",)])
-def test_an_entry_from_another_worktree_is_not_the_callers(box, repo, one, options):
-    """The call that has made it is still open when the other ends."""
+def test_a_stash_from_another_worktree_is_not_the_callers(box, repo, one, options):
+    """The call that made the entry is still running when the unrelated call ends."""
     two = agent_in(box, add_worktree(box, repo, "two", *options))
     two.write("src/b.py")
     script = box.write("put-aside.sh", "git stash -q", cwd=box.home)
@@ -24,7 +27,7 @@ def test_an_entry_from_another_worktree_is_not_the_callers(box, repo, one, optio
     two.run("git stash pop -q")
 
 
-def test_an_entry_belongs_to_the_call_that_says_it_stashes(box, one):
+def test_a_stash_belongs_to_the_call_that_names_git_stash(box, one):
     neighbour = agent_in(box, one.cwd)
     neighbour.write("src/b.py")
     with running(one, "{}", "build.sh"):
@@ -36,7 +39,7 @@ def test_an_entry_belongs_to_the_call_that_says_it_stashes(box, one):
 
 
 @pytest.mark.parametrize(("script", "is_same_checkout"), [("build.sh", False), ("tests.sh", True)])
-def test_the_persons_entry_stays_the_persons(box, repo, one, script, is_same_checkout):
+def test_the_users_stash_during_a_call_stays_the_users(box, repo, one, script, is_same_checkout):
     root = one.cwd if is_same_checkout else repo
     with running(one, "{}", script):
         box.write("src/a.py", "the person's\n", cwd=root)
@@ -46,7 +49,7 @@ def test_the_persons_entry_stays_the_persons(box, repo, one, script, is_same_che
 
 @pytest.mark.parametrize("script", ["build.sh", "check.sh"])
 @pytest.mark.parametrize("body", ["git stash -q", "git switch -qc side && git stash -q && git switch -q --detach"])
-def test_what_a_script_stashes_is_its_agents(box, one, script, body):
+def test_a_stash_made_by_a_script_belongs_to_its_agent(box, one, script, body):
     one.write("src/a.py")
     one.run(f"sh {box.write(script, body, cwd=box.home)}")
     assert one.run("git stash pop -q").ok
@@ -59,7 +62,7 @@ def test_a_worktree_in_which_another_agent_has_started_is_not_the_callers(box, r
     assert one.begin_edit(other.cwd / "src/a.py").refusal
 
 
-def test_a_worktree_that_the_person_adds_during_tests_is_not_the_callers(box, repo, one):
+def test_a_worktree_the_user_adds_during_tests_is_not_the_callers(box, repo, one):
     with running(one, "git worktree add -q ../own && {}"):
         persons = add_worktree(box, repo, "persons")
     for root in (persons, repo.with_name("own")):
@@ -78,20 +81,20 @@ def test_a_worktree_belongs_to_the_open_call_that_names_it(box, repo, one):
     assert one.begin_edit(repo.with_name("named") / "src/a.py").refusal
 
 
-def test_a_worktree_that_a_script_adds_is_its_agents(box, repo, one):
+def test_a_worktree_added_by_a_script_belongs_to_its_agent(box, repo, one):
     one.run_script("git worktree add -q ../made")
     box.write("src/b.py", "the person's\n", cwd=repo.with_name("made"))
     assert one.begin_edit(repo.with_name("made") / "src/a.py").ok
 
 
-def test_a_worktree_that_new_makes_around_a_command_is_its_agents(box, repo, one):
+def test_a_worktree_from_synapse_git_new_belongs_to_its_agent(box, repo, one):
     made = repo.with_name("made")
     one.run(f"synapse-git new fix --at {made} -- touch notes.txt")
     box.write("src/b.py", "the person's\n", cwd=made)
     assert one.begin_edit(made / "src/a.py").ok
 
 
-def test_a_rebase_that_the_person_begins_during_tests_is_not_the_callers(box, repo, one):
+def test_a_rebase_the_user_begins_during_tests_is_not_the_callers(box, repo, one):
     box.done("git", "commit", "-qm", "change", "--allow-empty", cwd=one.cwd)
     with running(one, "{}"):
         assert box.run("git", "rebase", "--exec", "false", "main", cwd=one.cwd).code

@@ -1,4 +1,7 @@
-"""A claim ends between two steps of a call's check. The call must get the verdict of before, or that of after."""
+"""A claim ends between two steps of a call's check.
+
+The call must get the verdict that it would have got either before or after the claim ended.
+"""
 
 from __future__ import annotations
 
@@ -45,7 +48,10 @@ main(["run"])
 
 @contextmanager
 def racing_hub(box: Box, owner: str, function: str) -> Iterator[Path]:
-    """Run `RACING_HUB` for a ``function`` of a module or class. Yields the trigger file, which it removes."""
+    """Run `RACING_HUB` with ``function`` of the module or class ``owner`` patched.
+
+    Yields the trigger file's path. The hub removes that file once it has ended the claims.
+    """
     trigger = box.home / "end-claims"
     box.stop_hub()
     command = [sys.executable, "-c", RACING_HUB, str(trigger), owner, function]
@@ -85,7 +91,8 @@ def test_lines_stay_protected_if_their_claim_ends_during_an_edits_check(
         assert ana.name in call.refusal
 
 
-def test_lines_stay_protected_if_their_claim_would_end_just_before_an_edit_takes_its_own(box: Box, repo: Path) -> None:
+def test_lines_stay_protected_if_their_claim_ends_late_in_a_check(box: Box, repo: Path) -> None:
+    """The claim is set to end just before the edit would take its own claim."""
     with racing_hub(box, "call_findings:staging_notes", "note_names") as trigger:
         ana, ben = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
         ana.run("synapse-git claim src/a.py")
@@ -114,9 +121,7 @@ def terminal() -> Iterator[str]:
     os.close(theirs)
 
 
-def test_an_approved_patch_claims_the_one_file_whose_claim_ends_during_its_check(
-    box: Box, repo: Path, terminal: str
-) -> None:
+def test_an_approved_patch_claims_a_file_released_during_its_check(box: Box, repo: Path, terminal: str) -> None:
     box.done("git", "config", "synapse.guard.share", "false", cwd=repo)
     box.done("synapse-git", "agents", "install", "codex")
     sections = "*** Update File: src/a.py\n@@\n+first = 1\n*** Update File: src/b.py\n@@\n+second = 2\n"
@@ -138,7 +143,7 @@ def test_an_approved_patch_claims_the_one_file_whose_claim_ends_during_its_check
             assert ben.name in box.synapse("check", "src/a.py").text
 
 
-def test_a_subagents_commit_leaves_its_claim_while_its_parent_edits_the_file(box: Box, repo: Path) -> None:
+def test_a_subagents_commit_keeps_the_claim_while_its_parent_edits(box: Box, repo: Path) -> None:
     box.done("git", "config", "synapse.guard.share", "false", cwd=repo)
     ana, ben = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
     ana.write("src/a.py", "first\n", agent_id="helper")

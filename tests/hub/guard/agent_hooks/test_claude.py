@@ -1,4 +1,4 @@
-"""Claude Code, as it runs our hooks from a project's settings."""
+"""Our hooks as Claude Code runs them from a project's settings."""
 
 from __future__ import annotations
 
@@ -30,12 +30,12 @@ def project(box: Box, repo: Path) -> Path:
 
 
 def before(session: SimulatedAgent, path: Path | str, kind: str = "write") -> str:
-    """What is said to a session that is about to change ``path``."""
+    """Return the hook's message to a session that is about to change ``path``."""
     return session.begin_edit(path, kind).text
 
 
-def test_what_another_claimed_is_refused_before_it_is_edited(box: Box, project: Path) -> None:
-    """The reason says who holds it, for what, and what to do; a free file beside it passes without a word."""
+def test_an_edit_of_a_claimed_file_is_refused(box: Box, project: Path) -> None:
+    """The refusal names the holder, the task and the next step. A free file is allowed silently."""
     claim(box, "ana", "src/a.py", task="login")
     session = SimulatedAgent(box, project, "s1", route=InstalledHooks)
     for kind in ("edit", "write", "notebook"):
@@ -50,15 +50,15 @@ def test_what_another_claimed_is_refused_before_it_is_edited(box: Box, project: 
     assert "src/a.py is held by ana" in ended.out and ended.err == ""
 
 
-def test_a_path_below_the_home_directory_may_begin_with_a_tilde(box: Box, project: Path) -> None:
-    """Tools take it for the user's home, and so is it judged."""
+def test_a_tilde_in_an_edits_path_is_expanded(box: Box, project: Path) -> None:
+    """Tools take it for the user's home directory, and so does the guard."""
     claim(box, "ana", "src/a.py", task="login")
     session = SimulatedAgent(box, project, "s1", route=InstalledHooks)
     assert "SCOPE_CONFLICT" in before(session, f"~/{os.path.relpath(project, box.home)}/src/a.py")
 
 
-def test_edits_are_judged_where_another_tool_took_the_guard_s_place(box: Box, project: Path) -> None:
-    """A `core.hooksPath` set since, and hooks replaced since, concern commits; an uninstalled guard concerns both."""
+def test_edits_are_checked_even_if_the_git_hooks_were_displaced(box: Box, project: Path) -> None:
+    """A new `core.hooksPath` or a replaced hook affects only commits. Uninstall ends edit checks too."""
     claim(box, "ana", "src/a.py", task="login")
     session = SimulatedAgent(box, project, "s1", route=InstalledHooks)
     box.done("git", "config", "core.hooksPath", ".githooks", cwd=project)
@@ -73,7 +73,7 @@ def test_edits_are_judged_where_another_tool_took_the_guard_s_place(box: Box, pr
 
 
 def test_an_edit_claims_for_its_session_until_the_session_ends(box: Box, project: Path) -> None:
-    """Two sessions do not get the same file; the end of the first gives it back, and no claim made by name."""
+    """The session's end releases its automatic claims, but not its explicit ones."""
     one, two = (SimulatedAgent(box, project, name, route=InstalledHooks) for name in ("s1", "s2"))
     me = named(box, "claude", "s1")
     claim(box, me, "docs", task="mine")
@@ -89,8 +89,8 @@ def test_an_edit_claims_for_its_session_until_the_session_ends(box: Box, project
     assert [one["task_id"] for one in claims if one["owner"] == me] == ["mine"]
 
 
-def test_an_agent_works_where_it_was_started_and_in_worktrees_that_it_made(box: Box, project: Path) -> None:
-    """Another worktree's file is another path, and not the agent's to edit, however it gets there."""
+def test_an_agent_edits_only_its_own_worktree_and_those_it_created(box: Box, project: Path) -> None:
+    """Another worktree's file is refused, whether the path is absolute, relative or a symlink."""
     linked, inner = project.parent / "linked", project / "inner"
     box.done("git", "worktree", "add", "-q", "-b", "side", str(linked), cwd=project)
     session = SimulatedAgent(box, linked, "s1", route=InstalledHooks)
@@ -108,8 +108,8 @@ def test_an_agent_works_where_it_was_started_and_in_worktrees_that_it_made(box: 
     assert {str(linked), str(inner)} <= roots
 
 
-def test_leaving_a_worktree_is_judged_as_its_removal(box: Box, project: Path) -> None:
-    """The session's own work may go."""
+def test_exit_worktree_is_checked_as_a_removal(box: Box, project: Path) -> None:
+    """The session may discard its own work, but discarding the user's needs approval."""
     linked = project / ".claude/worktrees/it's one"
     box.done("git", "worktree", "add", "-q", "-b", "worktree-one", str(linked), cwd=project)
     session = SimulatedAgent(box, linked / "src", "s1", route=InstalledHooks)
@@ -122,7 +122,7 @@ def test_leaving_a_worktree_is_judged_as_its_removal(box: Box, project: Path) ->
 
 
 def test_the_remains_of_a_removed_worktree_do_not_fail_the_check(box: Box, project: Path) -> None:
-    """Claude Code renames its git dir, and empties that afterwards."""
+    """Claude Code first renames the worktree's git dir, and empties it afterwards."""
     session = SimulatedAgent(box, project, "s1", route=InstalledHooks)
     call = session.begin_command("./tidy")
     (project / ".git/worktrees/claude-dropped-1").mkdir(parents=True)
@@ -130,8 +130,8 @@ def test_the_remains_of_a_removed_worktree_do_not_fail_the_check(box: Box, proje
     assert "claude-dropped" not in (box.state / "hub.log").read_text()
 
 
-def test_leaving_a_worktree_does_not_drop_the_persons_commits_unasked(box: Box, project: Path) -> None:
-    """The tool deletes the branch too."""
+def test_exit_worktree_asks_before_dropping_the_users_commits(box: Box, project: Path) -> None:
+    """The tool deletes the worktree's branch too."""
     linked = project / ".claude/worktrees/two"
     box.done("git", "worktree", "add", "-q", "-b", "worktree-two", str(linked), cwd=project)
     box.write("src/a.py", "the person's\n", cwd=linked)
@@ -140,8 +140,8 @@ def test_leaving_a_worktree_does_not_drop_the_persons_commits_unasked(box: Box, 
     assert "worktree-two" in session.begin("ExitWorktree", {"action": "remove", "discard_changes": True}).question
 
 
-def test_what_no_guard_covers_passes(box: Box, project: Path, tmp_path: Path) -> None:
-    """Files outside of repositories, in one without the guard, and Git's list of excludes are nobody's business."""
+def test_edits_outside_guarded_checkouts_are_allowed(box: Box, project: Path, tmp_path: Path) -> None:
+    """This covers files outside any repository, an unguarded repository, and Git's exclude file."""
     other = box.init("other")
     session = SimulatedAgent(box, project, "s1", route=InstalledHooks)
     for path in (tmp_path / "x", other / "src/a.py", project / ".git/info/exclude", "/proc/none", "/"):
@@ -149,8 +149,8 @@ def test_what_no_guard_covers_passes(box: Box, project: Path, tmp_path: Path) ->
     assert held(box) == {}
 
 
-def test_subagents_are_agents_of_their_own_and_the_session_speaks_for_them(box: Box, project: Path) -> None:
-    """Siblings do not trample each other; the session commits what they made; what one leaves goes to the session."""
+def test_subagents_hold_separate_claims_that_their_parent_may_use(box: Box, project: Path) -> None:
+    """Siblings block each other. The session may commit their work, and inherits what they leave."""
     box.done("git", "config", "synapse.guard.share", "false", cwd=project)
     session = SimulatedAgent(box, project, "s1", route=InstalledHooks)
     session.env = {"CLAUDE_CODE_SESSION_ID": "s1"}
@@ -176,7 +176,7 @@ def test_subagents_are_agents_of_their_own_and_the_session_speaks_for_them(box: 
 
 
 def test_the_shell_of_a_session_is_the_same_agent(box: Box, project: Path) -> None:
-    """What a session's edit claimed its own commit may change, and nobody else's; the commit gives it back."""
+    """Only the session's own commit may include the file that it edited, and that releases the claim."""
     session = SimulatedAgent(box, project, "s1", route=InstalledHooks)
     assert before(session, project / "src/a.py") == FREE
     box.write("src/a.py", "a = 2\n", cwd=project)
@@ -186,8 +186,8 @@ def test_the_shell_of_a_session_is_the_same_agent(box: Box, project: Path) -> No
     until(lambda: held(box) == {})
 
 
-def test_a_named_agent_is_that_agent_and_nobody_is_merged_by_an_empty_id(box: Box, project: Path) -> None:
-    """SYNAPSE_AGENT wins; without any id a file of others is refused and nothing is claimed."""
+def test_synapse_agent_names_the_holder_and_an_empty_id_claims_nothing(box: Box, project: Path) -> None:
+    """A session without an id is still refused a file that somebody else holds."""
     named = SimulatedAgent(box, project, "s1", route=InstalledHooks)
     named.env = {"SYNAPSE_AGENT": "ana"}
     assert before(named, project / "src/a.py") == FREE
@@ -198,8 +198,8 @@ def test_a_named_agent_is_that_agent_and_nobody_is_merged_by_an_empty_id(box: Bo
     assert held(box) == {"ana": ["src/a.py"]}
 
 
-def test_commands_are_checked_for_what_they_name(box: Box, project: Path) -> None:
-    """A redirection into a held file is refused; what cannot be read off passes, and nothing is claimed."""
+def test_commands_are_checked_against_the_paths_they_name(box: Box, project: Path) -> None:
+    """A write to a held file is refused. Unknown targets are allowed, and the check claims nothing."""
     claim(box, "ana", "src/a.py")
     session = SimulatedAgent(box, project, "s1", route=InstalledHooks)
 
@@ -226,8 +226,7 @@ GARBAGE = [
 ]
 
 
-def test_what_cannot_be_understood_locks_nobody_out(box: Box, project: Path) -> None:
-    """The call passes with a note, unless what is missing of it may discard work."""
+def test_a_malformed_payload_is_allowed_unless_it_may_discard_work(box: Box, project: Path) -> None:
     session = SimulatedAgent(box, project, "s1", route=InstalledHooks)
     for raw in (*GARBAGE, json.dumps(session.recorded("write", path="a\0b")).encode()):
         (ended,) = session.fire("PreToolUse", raw, "Write")
@@ -240,8 +239,8 @@ def test_what_cannot_be_understood_locks_nobody_out(box: Box, project: Path) -> 
         assert "may discard work" in answers.read("claude", "PreToolUse", ended.out).text, raw
 
 
-def test_an_installation_that_is_gone_stops_nothing(box: Box, project: Path) -> None:
-    """With the program or its launcher away every hook ends in silence: a tracked configuration disturbs nobody."""
+def test_hooks_exit_silently_if_the_installation_is_gone(box: Box, project: Path) -> None:
+    """So a committed settings file does not disturb somebody who lacks the program or its launcher."""
     box.stop_hub()
     session = SimulatedAgent(box, project, "s1", route=InstalledHooks)
     launcher = box.home / ".local/share/synapse-git/agent-hook"
@@ -253,8 +252,8 @@ def test_an_installation_that_is_gone_stops_nothing(box: Box, project: Path) -> 
         launcher.unlink(missing_ok=True)
 
 
-def test_without_a_hub_edits_go_on(box: Box, project: Path) -> None:
-    """Nobody can tell whose the file is. The commit is early enough to find out."""
+def test_without_a_hub_edits_are_allowed_with_a_note(box: Box, project: Path) -> None:
+    """The file's holder is unknown. It is enough to find that out at the commit."""
     box.stop_hub()
     session = SimulatedAgent(box, project, "s1", route=InstalledHooks)
     session.env = {"SYNAPSE_HUB": "/nowhere/hub.sock"}
@@ -263,8 +262,7 @@ def test_without_a_hub_edits_go_on(box: Box, project: Path) -> None:
     assert "not checked" in call.told
 
 
-def test_policies_hold_for_edits(box: Box, project: Path) -> None:
-    """Without automatic claims nothing is claimed; where claims are asked for an unclaimed edit is refused."""
+def test_the_auto_claim_and_unclaimed_settings_apply_to_edits(box: Box, project: Path) -> None:
     session = SimulatedAgent(box, project, "s1", route=InstalledHooks)
     box.done("git", "config", "synapse.guard.autoClaim", "false", cwd=project)
     assert before(session, project / "src/a.py") == FREE
@@ -276,7 +274,7 @@ def test_policies_hold_for_edits(box: Box, project: Path) -> None:
 
 
 def test_an_edit_that_touches_several_checkouts_is_all_or_nothing(box: Box, project: Path) -> None:
-    """A command that writes into two worktrees is refused for the one, and claims nothing in the other."""
+    """A command that writes into two worktrees is refused for one, and claims nothing in the other."""
     linked = project.parent / "linked"
     box.done("git", "worktree", "add", "-q", "-b", "side", str(linked), cwd=project)
     claim(box, "ana", "src/a.py", cwd=linked)
@@ -286,15 +284,14 @@ def test_an_edit_that_touches_several_checkouts_is_all_or_nothing(box: Box, proj
     assert held(box) == {}
 
 
-def test_an_edit_is_reported_after_it_was_made(box: Box, project: Path) -> None:
-    """The hook ends at once and says nothing, with a hub and without."""
+def test_the_hook_after_an_edit_prints_nothing(box: Box, project: Path) -> None:
     session = SimulatedAgent(box, project, "s1", route=InstalledHooks)
     assert before(session, project / "src/a.py") == FREE
     assert session.end_edit(project / "src/a.py").text == ""
 
 
-def test_install_prints_and_status_tells(box: Box, repo: Path) -> None:
-    """What `print` shows is what `install` writes; `status` knows it; uninstalling leaves no trace."""
+def test_agents_print_install_status_and_uninstall_agree(box: Box, repo: Path) -> None:
+    """`print` shows what `install` writes, `status` reports it, and `uninstall` leaves no trace."""
     assert [one["state"] for one in agents(box, repo)] == ["missing", "missing"]
     printed = box.done("synapse-git", "agents", "print", "claude", cwd=repo)
     box.done("synapse-git", "agents", "install", "claude", cwd=repo)

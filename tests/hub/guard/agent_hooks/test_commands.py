@@ -1,4 +1,4 @@
-"""What a shell command of an agent would do to others, judged before it runs."""
+"""The guard checks an agent's shell command, before it runs, for harm to the work of others."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from tests.support.waiting import until_files_are_newer
 
 __all__ = ["box", "repo"]
 
-# What loses ana's src/a.py (claimed), the person's docs/guide.md (only edited), or their new files.
+# Commands that would lose ana's claimed src/a.py, the user's edited docs/guide.md, or their new files.
 LOSING = [
     *("git stash", "git stash -q", "git stash push", "git stash push -m wip", "git stash save wip", "git stash -u"),
     *("git stash push -- src docs", "git stash -- .", "git stash --keep-index", "git stash --all"),
@@ -41,8 +41,8 @@ LOSING = [
 
 
 @pytest.mark.parametrize("command", variants(LOSING, short=LOSING[::3]))
-def test_unfinished_work_of_others_is_not_taken_away(box: Box, repo: Path, command: str) -> None:
-    """Named with whose it is. The same is nobody's business where the agent is alone."""
+def test_commands_that_discard_others_work_are_stopped(box: Box, repo: Path, command: str) -> None:
+    """The reason says whose work it is. The same command is allowed while the agent is alone."""
     agent = SimulatedAgent(box, repo)
     assert agent.write("src/b.py").ok and agent.write("src/own.py").ok
     assert agent.dry_run(command).reason == FREE
@@ -67,8 +67,8 @@ def test_unfinished_work_of_others_is_not_taken_away(box: Box, repo: Path, comma
         *("find . -name '*.pyc' -delete", "ls build | xargs rm -f", "find . -name '*.orig' -exec rm {} +"),
     ],
 )
-def test_what_concerns_no_unfinished_work_of_others_is_allowed(box: Box, repo: Path, command: str) -> None:
-    """Commands that name the agent's own files, or lose nothing."""
+def test_commands_that_spare_others_work_are_allowed(box: Box, repo: Path, command: str) -> None:
+    """These commands name only the agent's own files, or discard nothing."""
     agent = SimulatedAgent(box, repo)
     (repo / "build").mkdir()
     assert agent.write("src/b.py").ok
@@ -79,8 +79,8 @@ def test_what_concerns_no_unfinished_work_of_others_is_allowed(box: Box, repo: P
 
 
 @pytest.mark.parametrize("command", ["ls docs/*.md | xargs rm", "rm $(ls docs/*.md)"])
-def test_what_only_the_shell_can_name_is_copied_first(box: Box, repo: Path, command: str) -> None:
-    """Nobody works out which files that are. They can be brought back."""
+def test_files_removed_through_unresolvable_arguments_can_be_recovered(box: Box, repo: Path, command: str) -> None:
+    """The guard cannot tell which files the shell will pass, so they are copied beforehand."""
     agent = SimulatedAgent(box, repo)
     file = box.write("docs/guide.md", "by hand\n", cwd=repo)
     assert agent.run(command).ok
@@ -90,8 +90,8 @@ def test_what_only_the_shell_can_name_is_copied_first(box: Box, repo: Path, comm
 
 
 @reads_advice
-def test_a_refusal_prints_a_command_for_the_own_files(box: Box, repo: Path) -> None:
-    """Which does what it says, and nothing else."""
+def test_a_refusal_offers_a_command_for_the_agents_own_files(box: Box, repo: Path) -> None:
+    """The offered command works, and leaves the user's edit alone."""
     agent = SimulatedAgent(box, repo)
     assert agent.write("src/b.py").ok
     box.write("docs/guide.md", "by hand\n", cwd=repo)
@@ -104,8 +104,8 @@ def test_a_refusal_prints_a_command_for_the_own_files(box: Box, repo: Path) -> N
         assert box.done("git", "status", "--porcelain", cwd=repo) == " M docs/guide.md\n"
 
 
-def test_an_agent_hears_that_its_work_was_stashed(box: Box, repo: Path) -> None:
-    """At its next call, once. It stays the agent's own."""
+def test_an_agent_is_notified_that_its_work_was_stashed(box: Box, repo: Path) -> None:
+    """It is notified once, at its next call. After a pop, the work is still the agent's."""
     agent = SimulatedAgent(box, repo)
     assert agent.write("src/a.py").ok and agent.write("src/new.py", "new\n").ok
     box.done("git", "stash", "-u", cwd=repo)
@@ -119,7 +119,7 @@ def test_an_agent_hears_that_its_work_was_stashed(box: Box, repo: Path) -> None:
 
 
 def test_every_refusal_is_in_the_log(box: Box, repo: Path) -> None:
-    """Also where nobody has claimed anything. The page shows it, too."""
+    """This includes refusals that involve no claim. The web page's overview lists them too."""
     agent, other = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
     assert agent.write("src/b.py").ok and other.write("CHANGELOG.md").ok
     assert "CHANGELOG.md" in agent.dry_run("git stash -u").reason
@@ -133,8 +133,7 @@ def test_every_refusal_is_in_the_log(box: Box, repo: Path) -> None:
     assert "of others: CHANGELOG.md" in news[-1]["text"]
 
 
-def test_status_names_sessions_that_run(box: Box, repo: Path) -> None:
-    """And not those that have ended."""
+def test_status_lists_running_sessions_but_not_ended_ones(box: Box, repo: Path) -> None:
     one, two = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
     assert one.write("src/a.py").ok and two.write("src/b.py").ok
     assert one.end_session().text == FREE
@@ -154,8 +153,8 @@ MOVING = [
 
 
 @pytest.mark.parametrize("command", variants(MOVING, short=MOVING[::2]))
-def test_head_is_not_moved_under_others(box: Box, repo: Path, command: str) -> None:
-    """Not while somebody else works in the checkout; with the way to go. Alone, or once they are done, it may."""
+def test_moving_head_is_refused_while_others_work_in_the_checkout(box: Box, repo: Path, command: str) -> None:
+    """The refusal gives advice. The agent may move HEAD if it is alone, or once the others are done."""
     one, two = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
     assert one.write("src/a.py").ok
     assert one.dry_run(command).reason == FREE
@@ -173,8 +172,8 @@ def test_head_is_not_moved_under_others(box: Box, repo: Path, command: str) -> N
 
 
 @pytest.mark.parametrize("key", ["core.hooksPath", "set core.hooksPath", "--global core.hookspath"])
-def test_git_is_not_led_past_the_guard(box: Box, repo: Path, key: str) -> None:
-    """Not even by an agent that is alone, since others come later."""
+def test_an_agent_cannot_change_core_hooks_path(box: Box, repo: Path, key: str) -> None:
+    """This holds even for an agent that is alone, since others may come later."""
     agent = SimulatedAgent(box, repo)
     assert "Leave core.hooksPath as it is" in agent.dry_run(f"git config {key} .husky").reason
     assert (
@@ -184,8 +183,8 @@ def test_git_is_not_led_past_the_guard(box: Box, repo: Path, key: str) -> None:
     )
 
 
-def test_a_branch_may_be_called_as_a_directory_is(box: Box, repo: Path) -> None:
-    """Git takes the word for the branch."""
+def test_a_name_of_both_a_branch_and_a_directory_means_the_branch(box: Box, repo: Path) -> None:
+    """Git reads `git checkout docs` the same way."""
     box.done("git", "branch", "docs", cwd=repo)
     assert SimulatedAgent(box, repo).write("src/a.py").ok
     agent = SimulatedAgent(box, repo)
@@ -193,8 +192,8 @@ def test_a_branch_may_be_called_as_a_directory_is(box: Box, repo: Path) -> None:
     assert agent.dry_run("git checkout -- docs").reason == FREE
 
 
-def test_head_stays_where_a_person_works(box: Box, repo: Path) -> None:
-    """A new file may just lie about, and so may what is older than a day."""
+def test_the_users_recent_edits_block_a_branch_switch(box: Box, repo: Path) -> None:
+    """Untracked files and edits older than a day do not count."""
     agent = SimulatedAgent(box, repo)
     box.write("notes.txt", cwd=repo)
     assert agent.dry_run("git switch side").reason == FREE
@@ -204,8 +203,8 @@ def test_head_stays_where_a_person_works(box: Box, repo: Path) -> None:
     assert agent.dry_run("git switch side").reason == FREE
 
 
-def test_an_agent_may_begin_a_branch_for_the_persons_work(box: Box, repo: Path) -> None:
-    """Where HEAD stands, so that no file changes."""
+def test_an_agent_may_create_a_branch_for_the_users_work(box: Box, repo: Path) -> None:
+    """The branch must start at HEAD, so that no file changes."""
     agent = SimulatedAgent(box, repo)
     box.write("src/a.py", cwd=repo)
     assert agent.dry_run("git switch -c new").reason == agent.dry_run("git checkout -qb new").reason == FREE
@@ -218,8 +217,8 @@ def test_an_agent_may_begin_a_branch_for_the_persons_work(box: Box, repo: Path) 
         assert agent.dry_run(command).reason != FREE
 
 
-def test_the_commit_of_an_agent_that_is_still_there_is_not_amended(box: Box, repo: Path) -> None:
-    """Although it has nothing unfinished."""
+def test_another_running_agents_commit_cannot_be_amended(box: Box, repo: Path) -> None:
+    """This holds even if that agent has no uncommitted work."""
     one, two = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
     assert two.dry_run("git commit --amend --no-edit").reason == FREE
     assert one.write("src/a.py").ok and one.run("git commit -qam login").ok
@@ -231,12 +230,12 @@ def test_the_commit_of_an_agent_that_is_still_there_is_not_amended(box: Box, rep
 @pytest.mark.parametrize(
     "command", ["echo x >> src/a.py", "cat > src/a.py <<E\nx\nE", "echo x > src/a.py; make test || true"]
 )
-def test_what_an_agent_writes_by_redirection_is_its_own(box: Box, repo: Path, command: str) -> None:
+def test_a_file_written_by_redirection_belongs_to_the_agent(box: Box, repo: Path, command: str) -> None:
     agent = SimulatedAgent(box, repo)
     assert agent.run(command).ok and agent.run("git add -A && git commit -qm x").ok
 
 
-def test_an_agent_gets_its_stash_back_whoever_edits_the_file_elsewhere(box: Box, repo: Path) -> None:
+def test_an_agent_can_pop_its_stash_despite_edits_in_another_worktree(box: Box, repo: Path) -> None:
     box.done("git", "worktree", "add", "-q", f"{repo}-side", "side", cwd=repo)
     one, two = SimulatedAgent(box, repo), SimulatedAgent(box, Path(f"{repo}-side"))
     assert one.write("src/a.py").ok
@@ -245,13 +244,13 @@ def test_an_agent_gets_its_stash_back_whoever_edits_the_file_elsewhere(box: Box,
     assert two.run("git stash pop").ok
 
 
-def test_what_programs_leave_behind_is_nobodys_work(box: Box, repo: Path) -> None:
+def test_an_ignored_log_file_may_be_moved_and_removed(box: Box, repo: Path) -> None:
     os.utime(box.write("src/debug.log", cwd=repo), (1, 1))
     assert SimulatedAgent(box, repo).run("mv src lib && rm lib/debug.log").ok
 
 
 @reads_advice
-def test_the_command_for_the_own_files_takes_no_more_than_the_refused_one(box: Box, repo: Path) -> None:
+def test_the_offered_restore_keeps_staged_content_like_the_original(box: Box, repo: Path) -> None:
     agent = SimulatedAgent(box, repo)
     box.write("docs/guide.md", cwd=repo)
     assert agent.write("src/new.py", "staged\n").ok and agent.run("git add src").ok and agent.write("src/new.py").ok
@@ -259,7 +258,8 @@ def test_the_command_for_the_own_files_takes_no_more_than_the_refused_one(box: B
     assert (repo / "src/new.py").read_text() == "staged\n"
 
 
-def test_a_reset_to_what_only_the_shell_knows_may_take_any_commit(box: Box, repo: Path) -> None:
+def test_a_reset_to_an_unresolvable_commit_is_refused(box: Box, repo: Path) -> None:
+    """Such a reset could drop anybody's commit. The guard can resolve `$(git merge-base …)`."""
     one, two = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
     for agent, path in ((one, "src/a.py"), (two, "src/b.py")):
         assert agent.write(path).ok and agent.run("git commit -qam x").ok
@@ -279,22 +279,22 @@ def test_a_reset_to_what_only_the_shell_knows_may_take_any_commit(box: Box, repo
         ("git reset --soft HEAD~1", "git stash", "git stash apply && git stash drop"),
     ],
 )
-def test_an_agent_alone_gets_out_of_a_conflict_as_it_likes(box: Box, repo: Path, steps: tuple[str, ...]) -> None:
+def test_a_lone_agent_may_resolve_or_abandon_conflicts_freely(box: Box, repo: Path, steps: tuple[str, ...]) -> None:
     agent = SimulatedAgent(box, repo)
     begun = [f"git switch -q {name} && echo {name} > src/a.py && git commit -qam x" for name in ("side", "main")]
     for command in (*begun, *steps, "git add -A && git commit -q --allow-empty -m done"):
         assert agent.run(command).ok
 
 
-def test_a_refusal_says_why_each_time(box: Box, repo: Path) -> None:
+def test_a_repeated_refusal_still_gives_its_reason(box: Box, repo: Path) -> None:
     agent = SimulatedAgent(box, repo)
     box.write("src/a.py", cwd=repo)
     for _ in range(2):
         assert "user's uncommitted edits in src/a.py" in agent.dry_run("git add src && git commit -m x").reason
 
 
-def test_what_the_person_staged_is_committed_as_it_is(box: Box, repo: Path) -> None:
-    """Without what the person has left out."""
+def test_an_agent_may_commit_exactly_what_the_user_staged(box: Box, repo: Path) -> None:
+    """The user's unstaged lines stay out of the commit."""
     agent = SimulatedAgent(box, repo)
     box.write("src/a.py", "good\n", cwd=repo)
     box.done("git", "add", "src/a.py", cwd=repo)
@@ -303,8 +303,8 @@ def test_what_the_person_staged_is_committed_as_it_is(box: Box, repo: Path) -> N
     assert box.done("git", "show", "HEAD:src/a.py", cwd=repo) == "good\n"
 
 
-def test_what_an_agent_writes_over_at_once_can_be_brought_back(box: Box, repo: Path) -> None:
-    """No watcher has seen it yet, and both contents are of the same second."""
+def test_a_user_edit_that_is_overwritten_immediately_can_be_recovered(box: Box, repo: Path) -> None:
+    """The watcher has not seen the edit yet, and both versions date from the same second."""
     agent = SimulatedAgent(box, repo)
     file = box.write("src/a.py", "by hand\n", cwd=repo)
     assert agent.write("src/a.py", yes=True).ok
@@ -315,15 +315,15 @@ def test_what_an_agent_writes_over_at_once_can_be_brought_back(box: Box, repo: P
     assert file.read_text() == "by hand\n"
 
 
-def test_a_file_that_an_agent_removed_stays_its_work(box: Box, repo: Path) -> None:
-    """Whatever happens in its directory afterwards."""
+def test_a_file_removal_stays_attributed_to_its_agent(box: Box, repo: Path) -> None:
+    """A later change in the same directory does not affect that."""
     agent = SimulatedAgent(box, repo)
     assert agent.run("git mv src/a.py src/c.py").ok and agent.write("src/new.py").ok
     assert agent.run("git add -A && git commit -qm moved").ok
 
 
 def test_each_agent_takes_back_its_own_stash(box: Box, repo: Path) -> None:
-    """It is told which that is, and has its files claimed again."""
+    """The refusal names the agent's own entry. Popping it claims the files again."""
     box.done("git", "config", "synapse.guard.share", "false", cwd=repo)
     one, two = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
     for agent, path in ((one, "src/a.py"), (two, "src/b.py")):
@@ -342,7 +342,7 @@ def test_each_agent_takes_back_its_own_stash(box: Box, repo: Path) -> None:
     ],
 )
 @reads_advice
-def test_the_command_for_the_own_files_works_with_new_ones(box: Box, repo: Path, before: str, command: str) -> None:
+def test_the_offered_command_also_handles_new_files(box: Box, repo: Path, before: str, command: str) -> None:
     agent = SimulatedAgent(box, repo)
     box.write("docs/guide.md", "by hand\n", cwd=repo)
     assert agent.write("src/b.py").ok and agent.write("src/new.py").ok and agent.run(before).ok
@@ -350,8 +350,8 @@ def test_the_command_for_the_own_files_works_with_new_ones(box: Box, repo: Path,
     assert box.done("git", "status", "--porcelain", cwd=repo) == " M docs/guide.md\n"
 
 
-def test_own_commits_may_be_amended_and_others_not(box: Box, repo: Path) -> None:
-    """While others work in the checkout."""
+def test_an_agent_may_amend_only_its_own_commits(box: Box, repo: Path) -> None:
+    """Another agent is working in the same checkout."""
     one, two = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
     assert one.write("src/a.py").ok and two.write("src/b.py").ok
     assert one.run("git commit -qm login src/a.py").ok
@@ -365,8 +365,8 @@ def test_own_commits_may_be_amended_and_others_not(box: Box, repo: Path) -> None
     assert "a commit of claude-" in two.dry_run("git reset --soft HEAD~1").reason
 
 
-def test_a_used_worktree_is_not_removed(box: Box, repo: Path) -> None:
-    """Neither with unfinished work in it, nor while a session is in it; an empty one is."""
+def test_a_worktree_in_use_cannot_be_removed(box: Box, repo: Path) -> None:
+    """Uncommitted work or a running session blocks the removal. An unused worktree may be removed."""
     linked = repo.parent / f"{repo.name}-linked"
     box.done("git", "worktree", "add", "-q", "-b", "third", linked, cwd=repo)
     agent, other = SimulatedAgent(box, repo), SimulatedAgent(box, linked)
@@ -382,8 +382,8 @@ def test_a_used_worktree_is_not_removed(box: Box, repo: Path) -> None:
         assert agent.dry_run(command).reason == FREE
 
 
-def test_only_what_the_agent_put_aside_comes_back(box: Box, repo: Path) -> None:
-    """Stash, test, pop on one line is fine, unless there is nothing to put aside: then an older stash would come."""
+def test_stash_then_pop_is_stopped_if_it_may_pop_anothers_entry(box: Box, repo: Path) -> None:
+    """With nothing to stash, `git stash && … && git stash pop` would pop an older entry."""
     agent = SimulatedAgent(box, repo)
     both = "git stash -q && true && git stash pop -q"
     assert agent.write("src/b.py").ok
@@ -398,8 +398,8 @@ def test_only_what_the_agent_put_aside_comes_back(box: Box, repo: Path) -> None:
 
 
 @reads_advice
-def test_what_a_person_put_aside_stays_there(box: Box, repo: Path) -> None:
-    """Also where nobody has claimed it. What the agent has put aside itself it may take back, or drop."""
+def test_the_users_stash_is_protected_from_pop_drop_and_clear(box: Box, repo: Path) -> None:
+    """This holds without any claim. The agent may pop or drop its own entry."""
     agent = SimulatedAgent(box, repo)
     box.write("docs/guide.md", "by hand\n", cwd=repo)
     box.done("git", "stash", "-q", cwd=repo)
@@ -411,8 +411,8 @@ def test_what_a_person_put_aside_stays_there(box: Box, repo: Path) -> None:
     assert agent.run("git stash pop -q").ok
 
 
-def test_a_name_counts_for_what_the_file_was_then(box: Box, repo: Path) -> None:
-    """A person's file that an agent was to commit is the person's again once that has gone on with it."""
+def test_naming_the_users_file_does_not_cover_later_edits(box: Box, repo: Path) -> None:
+    """The agent stages the user's file by name. After the user edits it again, it must be named again."""
     agent = SimulatedAgent(box, repo)
     file = box.write("docs/guide.md", "by hand\n", cwd=repo)
     assert agent.run("git add docs/guide.md").ok
@@ -421,8 +421,8 @@ def test_a_name_counts_for_what_the_file_was_then(box: Box, repo: Path) -> None:
     assert agent.run("git add docs/guide.md && git commit -qm 'as asked'").ok
 
 
-def test_what_an_agent_throws_away_is_free(box: Box, repo: Path) -> None:
-    """For others, as if it had committed it."""
+def test_discarding_its_edit_releases_the_agents_claim(box: Box, repo: Path) -> None:
+    """Others may then edit the file, as after a commit."""
     box.done("git", "config", "synapse.guard.share", "false", cwd=repo)
     agent, other = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
     assert agent.write("src/b.py").ok and agent.write("src/a.py").ok
@@ -431,8 +431,8 @@ def test_what_an_agent_throws_away_is_free(box: Box, repo: Path) -> None:
     assert "is working on" in other.write("src/a.py", check=False).refusal
 
 
-def test_a_displaced_guard_comes_back(box: Box, repo: Path) -> None:
-    """At the next command of an agent; and the agent leaves the hooks alone."""
+def test_an_overwritten_git_hook_is_restored_at_the_next_command(box: Box, repo: Path) -> None:
+    """The agent itself may not remove the hooks."""
     agent, hook = SimulatedAgent(box, repo), repo / ".git/hooks/prepare-commit-msg"
     hook.write_text("#!/bin/sh\n")
     assert agent.dry_run("make").reason == FREE
@@ -441,8 +441,8 @@ def test_a_displaced_guard_comes_back(box: Box, repo: Path) -> None:
         assert "Leave its hooks as they are" in agent.dry_run(f"{command} && git commit -qam x").reason
 
 
-def test_what_a_command_has_written_is_claimed(box: Box, repo: Path) -> None:
-    """As if a tool had, until it is committed. What it only names, or what Git ignores, is not."""
+def test_files_written_by_a_command_are_claimed(box: Box, repo: Path) -> None:
+    """The claim lasts until the commit. Files that are only named, or that Git ignores, are not claimed."""
     box.done("git", "config", "synapse.guard.share", "false", cwd=repo)
     agent, other = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
     written = "sed -i s/b/B/ src/b.py; cat >new.txt <<'EOF'\nx\nEOF\necho >build.log; false && echo >docs/guide.md"
@@ -468,8 +468,8 @@ TEXTS = [
 
 
 @pytest.mark.parametrize("command", TEXTS)
-def test_commands_in_messages_and_documents_are_text(box: Box, repo: Path, command: str) -> None:
-    """Quoted, in a here-document, or in a comment. A script for a shell is none."""
+def test_commands_inside_quotes_heredocs_and_comments_are_ignored(box: Box, repo: Path, command: str) -> None:
+    """A here-document that is fed to a shell is still checked."""
     agent = SimulatedAgent(box, repo)
     assert agent.write("src/b.py").ok
     claim(box, "ana", "src/a.py", cwd=repo)
@@ -478,8 +478,8 @@ def test_commands_in_messages_and_documents_are_text(box: Box, repo: Path, comma
     assert "ana" in agent.dry_run("bash <<'EOF'\necho x > src/a.py\nEOF").reason
 
 
-def test_what_has_agents_ask_is_not_cleaned_away(box: Box, repo: Path) -> None:
-    """Git passes over that file. Without it the others would go on unchecked."""
+def test_git_clean_may_not_remove_the_agent_hooks_settings(box: Box, repo: Path) -> None:
+    """Git ignores that file, and without it the other agents would run unchecked."""
     agent = SimulatedAgent(box, repo)
     box.done("synapse-git", "agents", "install", "claude", cwd=repo)
     claim(box, "ana", "src/a.py", cwd=repo)
@@ -487,8 +487,8 @@ def test_what_has_agents_ask_is_not_cleaned_away(box: Box, repo: Path) -> None:
     assert agent.dry_run("git clean -fdx -e .claude").reason == FREE
 
 
-def test_what_generators_make_is_the_agents(box: Box, repo: Path) -> None:
-    """Files that changed while its command ran go into its commit, and may be thrown away."""
+def test_files_generated_during_a_command_belong_to_its_agent(box: Box, repo: Path) -> None:
+    """The agent may commit or discard them."""
     agent = SimulatedAgent(box, repo)
     assert agent.run("echo 1 | tee lock.json src/b.py; mkdir gen; echo 1 >gen/a.py; echo 1 >.env").ok
     assert agent.dry_run("git clean -fdx && git reset --hard").reason == FREE
@@ -497,8 +497,8 @@ def test_what_generators_make_is_the_agents(box: Box, repo: Path) -> None:
     assert agent.run("git add -- lock.json gen src && git commit -qm generated -- lock.json gen src").ok
 
 
-def test_all_that_stands_against_a_command_is_said_at_once(box: Box, repo: Path) -> None:
-    """What others have claimed, and what a person has edited; with a command for what is the agent's own."""
+def test_a_refusal_lists_all_obstacles_at_once(box: Box, repo: Path) -> None:
+    """It names others' claims and the user's edits, and offers a command for the agent's own files."""
     agent = SimulatedAgent(box, repo)
     claim(box, "ana", "src/a.py", cwd=repo)
     for path in ("src/a.py", "docs/guide.md"):
@@ -509,8 +509,8 @@ def test_all_that_stands_against_a_command_is_said_at_once(box: Box, repo: Path)
     assert agent.run("git commit -qm own -- src/b.py").ok
 
 
-def test_a_session_that_goes_on_finds_its_work_its_own(box: Box, repo: Path) -> None:
-    """As `claude --continue` does. For others it is the person's meanwhile."""
+def test_a_resumed_session_still_owns_its_work(box: Box, repo: Path) -> None:
+    """`claude --continue` resumes a session. Meanwhile, others need approval to stash that work."""
     agent, other = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
     assert other.dry_run("true").reason == FREE and agent.write("src/b.py").ok and agent.run("echo 1 >generated").ok
     agent.end_session()
@@ -518,15 +518,15 @@ def test_a_session_that_goes_on_finds_its_work_its_own(box: Box, repo: Path) -> 
     assert agent.run("git add -A && git commit -qm 'gone on'").ok
 
 
-def test_an_agent_without_hooks_commits_whatever_nobody_has_claimed(box: Box, repo: Path) -> None:
-    """Nobody can know what it wrote."""
+def test_an_agent_without_hooks_may_commit_any_unclaimed_file(box: Box, repo: Path) -> None:
+    """Without hooks, the hub cannot know what the agent wrote."""
     box.write("src/b.py", cwd=repo)
     unheard = {"CLAUDECODE": "1", "CLAUDE_CODE_SESSION_ID": "unheard"}
     box.done("git", "commit", "-qam", "all", cwd=repo, env=unheard)
 
 
-def test_an_agent_ends_what_a_person_has_begun(box: Box, repo: Path) -> None:
-    """A rebase that stopped at a conflict brings files that the agent has never touched. Others stay out."""
+def test_an_agent_may_finish_the_users_rebase(box: Box, repo: Path) -> None:
+    """The stopped rebase includes files that the agent never touched. Other edits stay out."""
     for branch, text in (("side", "side\n"), ("main", "main\n")):
         box.done("git", "switch", "-q", branch, cwd=repo)
         box.write("src/a.py", text, cwd=repo)
@@ -551,8 +551,11 @@ def _diverge(box: Box, repo: Path) -> None:
         box.done("git", *PAST, "commit", "-qam", branch, cwd=repo)
 
 
-def test_a_persons_merge_is_not_ended_by_the_way(box: Box, repo: Path) -> None:
-    """With the marks of a conflict in it, or by giving up what is half resolved. Asked to, an agent may end it."""
+def test_an_agent_cannot_accidentally_commit_or_abort_the_users_merge(box: Box, repo: Path) -> None:
+    """It may not commit the conflict markers, or abort a half-resolved merge.
+
+    It may commit the merge after it has resolved the conflict itself.
+    """
     agent = SimulatedAgent(box, repo)
     _diverge(box, repo)
     assert box.git("merge", "side", cwd=repo).code
@@ -569,8 +572,8 @@ def test_a_persons_merge_is_not_ended_by_the_way(box: Box, repo: Path) -> None:
     assert box.git("merge", "side~1", cwd=repo).code == 0
 
 
-def test_an_agent_gives_up_its_own_merge(box: Box, repo: Path) -> None:
-    """Although a person has edited another file meanwhile."""
+def test_an_agent_may_abort_its_own_merge(box: Box, repo: Path) -> None:
+    """This holds even if the user has edited another file meanwhile."""
     agent = SimulatedAgent(box, repo)
     _diverge(box, repo)
     assert agent.run("git merge -q side || true").ok
@@ -582,7 +585,7 @@ def test_an_agent_gives_up_its_own_merge(box: Box, repo: Path) -> None:
 
 
 def test_a_refused_commit_leaves_the_index_as_it_was(box: Box, repo: Path) -> None:
-    """What a person has staged in part would be staged whole otherwise."""
+    """Otherwise `git add -A` would stage all of a file that the user has staged only in part."""
     agent = SimulatedAgent(box, repo)
     box.write("src/a.py", "staged\n", cwd=repo)
     box.done("git", "add", "src/a.py", cwd=repo)
@@ -592,8 +595,8 @@ def test_a_refused_commit_leaves_the_index_as_it_was(box: Box, repo: Path) -> No
     assert box.done("git", "status", "--porcelain", cwd=repo) == "MM src/a.py\n M src/b.py\n"
 
 
-def test_a_session_that_goes_on_may_work_where_it_did(box: Box, repo: Path) -> None:
-    """In the worktree that it made, also when others have begun meanwhile; and where it was sent."""
+def test_a_resumed_session_may_still_edit_the_worktree_it_created(box: Box, repo: Path) -> None:
+    """Another agent may edit that worktree only after a `cd` into it."""
     agent, linked = SimulatedAgent(box, repo), f"{repo}-linked"
     assert agent.run(f"git worktree add -q {linked} -b feature-{repo.name}").ok
     assert agent.write(f"{linked}/src/a.py").ok
@@ -606,8 +609,8 @@ def test_a_session_that_goes_on_may_work_where_it_did(box: Box, repo: Path) -> N
 
 
 @reads_advice
-def test_ignored_files_of_a_person_stay(box: Box, repo: Path) -> None:
-    """Git could not bring them back. Whole directories that it ignores are made by programs."""
+def test_the_users_ignored_files_are_protected(box: Box, repo: Path) -> None:
+    """Git could not restore them. Wholly ignored directories count as build output, and may be removed."""
     agent = SimulatedAgent(box, repo)
     for path in (".env", "build/app.js"):
         os.utime(box.write(path, cwd=repo), (1, 1))
@@ -617,8 +620,8 @@ def test_ignored_files_of_a_person_stay(box: Box, repo: Path) -> None:
 
 
 @reads_advice
-def test_an_agents_own_files_are_kept_when_it_puts_nothing_aside(box: Box, repo: Path) -> None:
-    """A refused `git pull --autostash` does not lead it to throw them away."""
+def test_a_refused_autostash_pull_does_not_advise_discarding_work(box: Box, repo: Path) -> None:
+    """The refusal offers a pull without the stash, which is allowed."""
     agent = SimulatedAgent(box, repo)
     assert agent.write("src/b.py").ok
     box.write("docs/guide.md", cwd=repo)
@@ -628,8 +631,11 @@ def test_an_agents_own_files_are_kept_when_it_puts_nothing_aside(box: Box, repo:
     assert agent.dry_run(way).reason == FREE
 
 
-def test_what_a_person_saves_while_tests_run_stays_the_persons(box: Box, repo: Path) -> None:
-    """Tests write reports, which are the agent's, and no file that Git knows. What else runs may have written it."""
+def test_the_users_edit_during_a_test_run_stays_the_users(box: Box, repo: Path) -> None:
+    """Tests write new reports, which are the agent's, but no tracked files.
+
+    Another command, such as plain `make`, may have written a tracked file too.
+    """
     agent = SimulatedAgent(box, repo)
     for command in ("make test", "make"):
         assert agent.begin_command(command).text == FREE
@@ -643,16 +649,16 @@ def test_what_a_person_saves_while_tests_run_stays_the_persons(box: Box, repo: P
         box.done("git", "reset", "-q", "--hard", cwd=repo)
 
 
-def test_a_commit_ends_the_claim_of_an_edit_that_nobody_reported(box: Box, repo: Path) -> None:
-    """An agent that was interrupted says nothing after its edit, and commits later."""
+def test_a_commit_releases_the_claim_of_an_unreported_edit(box: Box, repo: Path) -> None:
+    """An interrupted agent sends no hook after its edit, and commits later."""
     agent, other = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
     assert agent.begin_edit(repo / "src/a.py", "write").text == FREE
     box.write("src/a.py", "mine\n", cwd=repo)
     assert agent.run("git commit -qm done src/a.py").ok and other.write("src/a.py").ok
 
 
-def test_a_worktree_is_its_makers_before_anything_is_in_it(box: Box, repo: Path) -> None:
-    """Also after the session has ended and goes on."""
+def test_an_unedited_worktree_belongs_to_the_agent_that_created_it(box: Box, repo: Path) -> None:
+    """This still holds after the session has ended and is resumed."""
     agent, linked = SimulatedAgent(box, repo), f"{repo}-mine"
     assert agent.run(f"git worktree add -q {linked} -b mine-{repo.name}").ok
     agent.end_session()
@@ -660,8 +666,8 @@ def test_a_worktree_is_its_makers_before_anything_is_in_it(box: Box, repo: Path)
     assert agent.write(f"{linked}/new.txt").ok
 
 
-def test_a_commit_that_another_has_overtaken_is_to_be_repeated(box: Box, repo: Path) -> None:
-    """It seems to undo the other one. Its author is not told to add files that it has nothing to do with."""
+def test_a_commit_that_loses_a_race_is_advised_to_retry(box: Box, repo: Path) -> None:
+    """It appears to revert the other commit. The agent must not be advised to add that commit's files."""
     agent = SimulatedAgent(box, repo)
     assert agent.write("src/b.py").ok
     box.write("src/a.py", cwd=repo)
@@ -675,8 +681,11 @@ def test_a_commit_that_another_has_overtaken_is_to_be_repeated(box: Box, repo: P
 
 
 @pytest.mark.parametrize("command", ["git merge -m both side", "git cherry-pick side", "git revert --no-edit side"])
-def test_a_conflict_is_not_left_in_the_way_of_others(box: Box, repo: Path, command: str) -> None:
-    """Git lets nobody commit until it is resolved. The way that the refusal names works, and so does a clean merge."""
+def test_a_conflicting_merge_is_refused_while_others_work(box: Box, repo: Path, command: str) -> None:
+    """Git would let nobody commit until the conflict is resolved.
+
+    Resolving it in a new worktree works, as the refusal advises, and a clean merge is allowed.
+    """
     agent, other, linked = SimulatedAgent(box, repo), SimulatedAgent(box, repo), f"{repo}-resolved"
     _diverge(box, repo)
     assert agent.dry_run(command).reason == FREE and other.write("src/b.py").ok
@@ -687,8 +696,8 @@ def test_a_conflict_is_not_left_in_the_way_of_others(box: Box, repo: Path, comma
     assert agent.run("git merge -q --ff-only resolved").ok and other.run("git commit -qam other").ok
 
 
-def test_a_claim_ends_though_somebody_asked_in_the_middle_of_the_commit(box: Box, repo: Path) -> None:
-    """Git moves HEAD first, and the index after it."""
+def test_a_commit_releases_its_claim_despite_a_lagging_index(box: Box, repo: Path) -> None:
+    """Git moves HEAD before it writes the index, and the hub may look in between."""
     agent, other = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
     assert agent.write("src/a.py").ok
     pause = '#!/bin/sh\n[ "$1" != committed ] || [ ! -f .git/index.lock ] || sleep 0.5\n'
@@ -696,8 +705,8 @@ def test_a_claim_ends_though_somebody_asked_in_the_middle_of_the_commit(box: Box
     assert agent.run("git commit -qm done src/a.py").ok and other.write("src/a.py").ok
 
 
-def test_a_command_that_was_declined_has_written_nothing(box: Box, repo: Path) -> None:
-    """Nobody reports its end. What a person writes until the agent's next call is the person's."""
+def test_a_declined_command_is_not_credited_with_later_edits(box: Box, repo: Path) -> None:
+    """No hook reports its end. What the user writes before the agent's next call stays the user's."""
     agent = SimulatedAgent(box, repo)
     assert agent.begin_command("npm run deploy").text == FREE
     until_files_are_newer(box)
@@ -705,8 +714,8 @@ def test_a_command_that_was_declined_has_written_nothing(box: Box, repo: Path) -
     assert "user's uncommitted edits in docs/guide.md" in agent.dry_run("git reset --hard").reason
 
 
-def test_a_command_writes_nothing_while_it_waits_for_permission(box: Box, repo: Path) -> None:
-    """Claude Code says for how long it ran in the end."""
+def test_edits_during_a_permission_prompt_are_not_the_commands(box: Box, repo: Path) -> None:
+    """Claude Code reports afterwards how long the command really ran."""
     agent = SimulatedAgent(box, repo)
     assert agent.begin_command("make generate").text == FREE
     until_files_are_newer(box)
@@ -717,8 +726,8 @@ def test_a_command_writes_nothing_while_it_waits_for_permission(box: Box, repo: 
     assert "the user's uncommitted edits in docs/guide.md." in agent.dry_run("git reset --hard").reason
 
 
-def test_new_files_are_not_staged_and_then_thrown_away(box: Box, repo: Path) -> None:
-    """By itself neither command would take them."""
+def test_staging_then_discarding_the_users_new_file_is_stopped(box: Box, repo: Path) -> None:
+    """Neither command alone would remove the untracked file."""
     agent = SimulatedAgent(box, repo)
     box.write("notes.txt", cwd=repo)
     for command in ("git reset --hard", "git stash"):
@@ -730,8 +739,8 @@ def test_new_files_are_not_staged_and_then_thrown_away(box: Box, repo: Path) -> 
         )
 
 
-def test_a_rebase_is_not_given_up_over_a_persons_edit(box: Box, repo: Path) -> None:
-    """Unlike a merge that is given up, it resets every file."""
+def test_a_rebase_abort_may_not_discard_the_users_edit(box: Box, repo: Path) -> None:
+    """Unlike `git merge --abort`, it resets every file."""
     agent = SimulatedAgent(box, repo)
     _diverge(box, repo)
     assert agent.run("! git rebase side").ok and agent.dry_run("git rebase --abort").reason == FREE
@@ -740,7 +749,7 @@ def test_a_rebase_is_not_given_up_over_a_persons_edit(box: Box, repo: Path) -> N
 
 
 def test_a_command_does_not_write_into_the_worktree_of_others(box: Box, repo: Path) -> None:
-    """An agent in the main checkout may prepare one that nobody uses yet."""
+    """An agent in the main checkout may prepare a worktree that nobody uses yet."""
     linked = Path(f"{repo}-other")
     box.done("git", "worktree", "add", "-q", linked, cwd=repo)
     assert SimulatedAgent(box, repo).dry_run(f"cp src/a.py {linked}/.env").reason == FREE
@@ -751,8 +760,8 @@ def test_a_command_does_not_write_into_the_worktree_of_others(box: Box, repo: Pa
     assert "is in another worktree" in SimulatedAgent(box, repo).dry_run(f"echo >{linked}/src/a.py").reason
 
 
-def test_an_agent_commits_a_persons_file_and_rebases(box: Box, repo: Path) -> None:
-    """By the time that HEAD moves nobody has unfinished work, unless a file was left out."""
+def test_committing_the_users_file_then_rebasing_is_allowed(box: Box, repo: Path) -> None:
+    """No uncommitted work is left when HEAD moves, unless the commit leaves out a file."""
     agent, line = SimulatedAgent(box, repo), "git add docs/guide.md && git commit -m asked && git rebase side"
     box.write("docs/guide.md", cwd=repo)
     assert agent.dry_run(line).reason == FREE
@@ -760,15 +769,15 @@ def test_an_agent_commits_a_persons_file_and_rebases(box: Box, repo: Path) -> No
     assert "uncommitted edits in src/a.py" in agent.dry_run(line.replace("rebase", "switch")).reason
 
 
-def test_a_command_takes_over_what_a_session_left_behind(box: Box, repo: Path) -> None:
-    """As an edit tool does."""
+def test_a_command_may_take_over_an_ended_sessions_work(box: Box, repo: Path) -> None:
+    """An edit tool may do the same."""
     gone, agent = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
     assert gone.write("src/a.py").ok and gone.end_session().text == FREE
     assert agent.run("sed -i s/mine/ours/ src/a.py").ok and agent.run("git commit -qam finished").ok
 
 
-def test_an_ignored_file_is_free_with_the_commit_of_the_rest(box: Box, repo: Path) -> None:
-    """No commit will ever contain it."""
+def test_committing_the_other_files_releases_an_ignored_file(box: Box, repo: Path) -> None:
+    """No commit will ever contain the ignored file itself."""
     box.done("git", "config", "synapse.guard.share", "false", cwd=repo)
     agent, other = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
     assert agent.write(".env").ok and agent.write("src/a.py").ok
@@ -778,8 +787,8 @@ def test_an_ignored_file_is_free_with_the_commit_of_the_rest(box: Box, repo: Pat
     assert other.write(".env").ok
 
 
-def test_an_agent_hears_of_a_commit_past_the_hooks(box: Box, repo: Path) -> None:
-    """As an editor's own Git makes it."""
+def test_an_agent_is_notified_of_a_commit_that_bypassed_the_hooks(box: Box, repo: Path) -> None:
+    """An editor's built-in Git can make such a commit."""
     agent = SimulatedAgent(box, repo)
     assert agent.write("src/a.py").ok
     box.done("git", *PAST, "commit", "-qam", "unasked", cwd=repo)
@@ -790,7 +799,7 @@ def test_an_agent_hears_of_a_commit_past_the_hooks(box: Box, repo: Path) -> None
 @pytest.mark.parametrize(("advice", "left"), [("Commit only your own", " M docs/guide.md\n"), ("If you were", "")])
 @reads_advice
 def test_the_commands_in_a_refusal_work(box: Box, repo: Path, new: int, advice: str, left: str) -> None:
-    """In a subdirectory, with a renamed file, and with new ones that the refused `git add` has not staged."""
+    """The agent is in a subdirectory, has renamed a file, and has new files that are not staged."""
     agent = SimulatedAgent(box, repo / "src")
     box.write("docs/guide.md", cwd=repo)
     assert agent.run(f'git mv b.py c.py; for n in $(seq {new}); do echo >"new $n"; done').ok
@@ -801,8 +810,8 @@ def test_the_commands_in_a_refusal_work(box: Box, repo: Path, new: int, advice: 
     assert box.done("git", "status", "--porcelain", cwd=repo) == left
 
 
-def test_an_index_that_was_left_behind_is_nobodys_work(box: Box, repo: Path) -> None:
-    """Of two commits at once, the second may write the index as it was before the first."""
+def test_a_stale_index_is_not_treated_as_somebodys_work(box: Box, repo: Path) -> None:
+    """Of two concurrent commits, the second may write the index as it was before the first."""
     box.write("src/a.py", cwd=repo)
     box.done("git", *PAST, "commit", "-qam", "first", cwd=repo)
     box.done("git", "read-tree", "HEAD^", cwd=repo)
@@ -820,8 +829,8 @@ def test_an_index_that_was_left_behind_is_nobodys_work(box: Box, repo: Path) -> 
     ],
 )
 @reads_advice
-def test_a_file_staged_by_mistake_outlives_a_conflict(box: Box, repo: Path, begin: str, end: str) -> None:
-    """It is neither thrown away nor committed, and the agent is told how to go on without it."""
+def test_a_file_staged_by_mistake_during_a_conflict_survives(box: Box, repo: Path, begin: str, end: str) -> None:
+    """The file is neither discarded nor committed, and the refusal says how to continue without it."""
     agent = SimulatedAgent(box, repo)
     _diverge(box, repo)
     assert agent.run(f"! git {begin} side").ok and agent.write("src/a.py", "both\n").ok
@@ -837,14 +846,14 @@ def test_a_file_staged_by_mistake_outlives_a_conflict(box: Box, repo: Path, begi
     assert box.done("git", "status", "--porcelain", cwd=repo) == "?? notes.txt\n"
 
 
-def test_an_ignored_file_that_a_person_writes_during_a_session_stays(box: Box, repo: Path) -> None:
+def test_an_ignored_file_the_user_writes_mid_session_is_protected(box: Box, repo: Path) -> None:
     agent = SimulatedAgent(box, repo)
     assert agent.write(".env").ok and agent.dry_run("git clean -fdX").reason == FREE
     os.utime(box.write("src/.env", cwd=repo), (0, time.time() + 60))
     assert "the user's src/.env, which" in agent.dry_run("git clean -fdX").reason
 
 
-def test_an_agent_that_switches_back_is_not_told_of_the_branch_it_left(box: Box, repo: Path) -> None:
+def test_an_agent_is_not_notified_of_a_switch_that_it_reverted(box: Box, repo: Path) -> None:
     one, two = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
     assert two.run("ls").ok and one.run("git switch -q side").ok
     assert two.begin_command("git switch main").text == FREE
@@ -864,7 +873,7 @@ def test_taking_one_side_of_a_conflict_is_no_loss_of_work(box: Box, repo: Path) 
     assert agent.end().told == FREE
 
 
-def test_what_a_merge_has_staged_itself_does_not_keep_it_from_being_given_up(box: Box, repo: Path) -> None:
+def test_changes_staged_by_a_merge_do_not_block_its_abort(box: Box, repo: Path) -> None:
     agent = SimulatedAgent(box, repo)
     _diverge(box, repo)
     box.done("git", "merge", "--no-commit", "-Xtheirs", "side", cwd=repo)
@@ -873,8 +882,11 @@ def test_what_a_merge_has_staged_itself_does_not_keep_it_from_being_given_up(box
     assert box.done("git", "status", "--porcelain", cwd=repo) == ""
 
 
-def _edit_what_is_brought(box: Box, repo: Path, verb: str, name: str = "src/b.py") -> SimulatedAgent:
-    """An agent resolves the conflict of its operation, and a person adds to a file that came without one."""
+def _user_edits_a_merged_file(box: Box, repo: Path, verb: str, name: str = "src/b.py") -> SimulatedAgent:
+    """Stop ``git <verb> side`` at a conflict, and return the agent, which has resolved it.
+
+    The user then appends to ``name``, a file that was merged cleanly.
+    """
     agent = SimulatedAgent(box, repo)
     box.write("src/b.py", "brought\n", cwd=repo)
     _diverge(box, repo)
@@ -889,8 +901,8 @@ def _edit_what_is_brought(box: Box, repo: Path, verb: str, name: str = "src/b.py
 
 
 @pytest.mark.parametrize("verb", ["merge", "cherry-pick"])
-def test_a_persons_edit_of_what_a_merge_brings_stays_out_of_its_commit(box: Box, repo: Path, verb: str) -> None:
-    agent = _edit_what_is_brought(box, repo, verb)
+def test_the_users_edit_of_a_merged_file_stays_out_of_the_commit(box: Box, repo: Path, verb: str) -> None:
+    agent = _user_edits_a_merged_file(box, repo, verb)
     assert "user's uncommitted edits in src/b.py" in agent.dry_run("git add -A && git commit -qm merged").reason
     assert agent.run("git add src/a.py && git commit -qm merged").ok
     assert box.done("git", "show", "HEAD:src/a.py", "HEAD:src/b.py", cwd=repo) == "both\nbrought\n"
@@ -899,16 +911,16 @@ def test_a_persons_edit_of_what_a_merge_brings_stays_out_of_its_commit(box: Box,
 
 @pytest.mark.parametrize("name", ["src/b.py", "src/renamed.py"])
 @reads_advice
-def test_nobody_is_told_to_unstage_what_a_merge_brings(box: Box, repo: Path, name: str) -> None:
-    """The commit would lack it, and Git would count it as merged."""
-    agent = _edit_what_is_brought(box, repo, "merge", name)
+def test_a_refusal_never_advises_unstaging_a_merged_file(box: Box, repo: Path, name: str) -> None:
+    """The commit would lack the file's change, and Git would still count it as merged."""
+    agent = _user_edits_a_merged_file(box, repo, "merge", name)
     refused = agent.dry_run("git add -A && git commit -qm merged").reason
     assert f"user's uncommitted edits in {name}" in refused and "reset" not in refused
     assert agent.run(refused.rpartition(":  ")[2].splitlines()[0]).ok and agent.run("git commit -qam merged").ok
     assert box.done("git", "show", f"HEAD:{name}", cwd=repo) == "brought\nunfinished\n"
 
 
-def test_an_agent_formats_what_a_persons_merge_brings(box: Box, repo: Path) -> None:
+def test_an_agent_may_format_and_commit_the_users_merge(box: Box, repo: Path) -> None:
     agent = SimulatedAgent(box, repo)
     _diverge(box, repo)
     box.done("git", "merge", "--no-commit", "-Xtheirs", "side", cwd=repo)
@@ -918,8 +930,8 @@ def test_an_agent_formats_what_a_persons_merge_brings(box: Box, repo: Path) -> N
 
 
 @reads_advice
-def test_a_persons_edit_of_what_a_merge_brings_outlives_its_abort(box: Box, repo: Path) -> None:
-    agent = _edit_what_is_brought(box, repo, "merge")
+def test_the_users_edit_of_a_merged_file_survives_the_abort(box: Box, repo: Path) -> None:
+    agent = _user_edits_a_merged_file(box, repo, "merge")
     assert agent.run("git add -A").ok
     why, way = agent.dry_run("git merge --abort").reason.splitlines()
     assert why.endswith("git merge --abort would discard the user's uncommitted edits in src/b.py.")
@@ -935,7 +947,7 @@ def test_an_agent_is_not_warned_of_its_own_rebase(box: Box, repo: Path, end: str
     assert "changed under you" not in box.done("synapse-git", "inbox", cwd=repo, env=agent.shell_env)
 
 
-def test_a_pathspec_that_only_the_shell_knows_is_recorded_and_its_loss_reported(box: Box, repo: Path) -> None:
+def test_a_loss_through_an_unresolvable_pathspec_is_reported_and_recoverable(box: Box, repo: Path) -> None:
     agent = SimulatedAgent(box, repo)
     file = box.write("docs/guide.md", "by hand\n", cwd=repo)
     assert agent.dry_run('git clean -fd "$X"; git stash push -- "$X"; git stash pop').reason == FREE
@@ -947,7 +959,7 @@ def test_a_pathspec_that_only_the_shell_knows_is_recorded_and_its_loss_reported(
     assert file.read_text() == "by hand\n"
 
 
-def test_files_from_a_wildcard_or_a_listing_are_not_named(box: Box, repo: Path) -> None:
+def test_wildcards_and_listings_do_not_count_as_naming_a_file(box: Box, repo: Path) -> None:
     earlier, agent = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
     assert earlier.write("src/a.py").ok and earlier.end_session().text == FREE
     for command in ("git checkout -- src/*.py", "git restore $(git diff --name-only)"):

@@ -1,9 +1,9 @@
-"""`synapse-git commit` does not commit the markers of a conflict."""
+"""`synapse-git commit` does not commit conflict markers."""
 
 from tests.simulated_agent.agent import SimulatedAgent
 
 
-def test_it_is_refused_until_the_conflict_of_a_pop_is_resolved(box, repo):
+def test_commit_is_refused_until_a_stash_conflict_is_resolved(box, repo):
     agent = SimulatedAgent.started(box, repo)
     agent.write("src/a.py", "mine = 1\n")
     agent.run("git stash -q")

@@ -1,4 +1,4 @@
-"""Claims that edits take by themselves: one per agent and tree, all or nothing, and small."""
+"""Automatic claims, which edits take: one per agent and worktree, all or nothing, and kept small."""
 
 from __future__ import annotations
 
@@ -26,13 +26,13 @@ from tests.hub.services import Rig, take
 
 @pytest.fixture
 def rig(tmp_path: Path) -> Iterator[Rig]:
-    """A hub on a clock that the test turns."""
+    """A hub with a clock that the test sets."""
     with services.running(tmp_path) as made:
         yield made
 
 
 def edit(rig: Rig, agent: str, *paths: str, tree: str = "wt:1", unclaimed: str = "allow") -> dict[str, Any]:
-    """What the hub says to an edit of ``paths``."""
+    """Return the hub's answer to an edit of ``paths``."""
     command = ClaimEdit(agent=agent, principal="uid:1", namespace="", worktree=tree, paths=paths, unclaimed=unclaimed)
     return rig.answer(command)
 
@@ -42,8 +42,7 @@ def paths(rig: Rig, agent: str) -> list[list[Any]]:
     return [list(claim.paths) for claim in rig.hub.state.owned(agent, rig.clock.now())]
 
 
-def test_an_edit_of_a_free_path_claims_it_and_the_next_widens_the_claim(rig: Rig) -> None:
-    """One claim per agent and tree grows with what is edited; another tree has another one."""
+def test_edits_create_and_widen_one_claim_per_worktree(rig: Rig) -> None:
     first = edit(rig, "ana", "src/a.py")
     assert (first["verdict"], first["claim"]["paths"]) == ("allow", ["src/a.py"])
     second = edit(rig, "ana", "src/b.py", "src/a.py")
@@ -54,7 +53,7 @@ def test_an_edit_of_a_free_path_claims_it_and_the_next_widens_the_claim(rig: Rig
 
 
 def test_an_edit_is_refused_as_a_whole_and_claims_nothing(rig: Rig) -> None:
-    """One held path of several stops all of them, with evidence."""
+    """One held path among several refuses the whole edit, and the refusal is recorded."""
     edit(rig, "ana", "src/a.py")
     refused = edit(rig, "ben", "src/free.py", "src/a.py")
     assert (refused["verdict"], refused["reason"]) == ("refuse", "SCOPE_CONFLICT")
@@ -63,8 +62,7 @@ def test_an_edit_is_refused_as_a_whole_and_claims_nothing(rig: Rig) -> None:
     assert len(rig.hub.state.denials) == 1
 
 
-def test_what_a_claim_by_name_covers_is_not_claimed_again_and_keeps_it_alive(rig: Rig) -> None:
-    """An edit inside one's own claim only extends it."""
+def test_an_edit_within_an_explicit_claim_only_extends_it(rig: Rig) -> None:
     rig.answer(take("login", "ana", ("src",)))
     rig.clock.at += 2000
     assert "claim" not in edit(rig, "ana", "src/a.py")
@@ -72,8 +70,8 @@ def test_what_a_claim_by_name_covers_is_not_claimed_again_and_keeps_it_alive(rig
     assert (claim.task_id, claim.lease_expires_at) == ("login", rig.clock.at + 3600)
 
 
-def test_an_automatic_claim_ends_soon_without_edits_and_lives_with_them(rig: Rig) -> None:
-    """Half an hour after the last edit what it claimed is free."""
+def test_an_automatic_claim_expires_unless_edits_renew_it(rig: Rig) -> None:
+    """It expires half an hour after the last edit."""
     edit(rig, "ana", "a")
     rig.clock.at += AUTOMATIC_TTL_SECONDS - 1
     edit(rig, "ana", "a")
@@ -83,8 +81,8 @@ def test_an_automatic_claim_ends_soon_without_edits_and_lives_with_them(rig: Rig
     assert edit(rig, "ben", "a")["verdict"] == "allow"
 
 
-def test_many_files_of_a_directory_become_the_directory_where_nobody_else_is(rig: Rig) -> None:
-    """The claim stays small; a directory with another's file in it stays a list of files."""
+def test_many_files_in_one_directory_become_a_directory_claim(rig: Rig) -> None:
+    """If somebody else holds a file in the directory, the claim keeps listing single files."""
     edit(rig, "ben", "shared/his")
     for number in range(COARSEN_ABOVE + 1):
         edit(rig, "ana", f"lib/{number}", f"shared/{number}", f"{number}")
@@ -97,14 +95,17 @@ def test_many_files_of_a_directory_become_the_directory_where_nobody_else_is(rig
 
 
 def test_a_thousand_files_in_one_edit_fit_into_one_claim(rig: Rig) -> None:
-    """However many paths an edit has, the claim declares no more than a claim may."""
+    """The claim stays within ``MAX_DECLARED_PATHS``, however many paths the edit has."""
     many = [f"d{number // 20}/s{number % 20}/f" for number in range(1000)]
     claim = edit(rig, "ana", *many)["claim"]
     assert 0 < len(claim["paths"]) <= MAX_DECLARED_PATHS
 
 
 def test_automatic_claims_leave_room_in_the_quota(rig: Rig) -> None:
-    """With little left an edit goes in unclaimed, as policy has it, and a claim by name is still granted."""
+    """Near the quota, an edit takes no claim and follows the ``unclaimed`` policy.
+
+    An explicit claim is still granted.
+    """
     for number in range(MAX_CLAIMS_PER_AGENT - RESERVED_FOR_NAMED_CLAIMS):
         assert "claim" in edit(rig, f"agent-{number}", f"f{number}")
     late = edit(rig, "late", "free")
@@ -114,8 +115,8 @@ def test_automatic_claims_leave_room_in_the_quota(rig: Rig) -> None:
     rig.answer(take("login", "late", ("src",)))
 
 
-def test_an_automatic_claim_that_was_handed_over_is_not_in_the_way_of_the_next(rig: Rig) -> None:
-    """Its id is somebody else's now, so the giver's next edit gets another one."""
+def test_an_edit_after_a_handoff_gets_a_new_automatic_claim(rig: Rig) -> None:
+    """The old task id now belongs to the recipient."""
     task = edit(rig, "ana", "a")["claim"]["task_id"]
     rig.answer(HandOff(agent="ana", namespace="", task_id=task, to="ben"))
     again = edit(rig, "ana", "b")
@@ -124,8 +125,8 @@ def test_an_automatic_claim_that_was_handed_over_is_not_in_the_way_of_the_next(r
 
 
 @pytest.mark.parametrize("limit", [MAX_DECLARED_PATHS, MAX_DECLARED_PATHS * 3])
-def test_coarsening_never_claims_what_it_must_not(limit: int) -> None:
-    """Never the root, never a directory that is not free, and every path stays covered."""
+def test_coarsening_never_claims_the_root_or_an_occupied_directory(limit: int) -> None:
+    """Every path stays covered."""
     paths = [f"a/{number}" for number in range(limit)] + ["top", "b/c"]
     found = coarsen(paths, lambda directory: directory != "a")
     assert not {"", "a"} & set(found)
@@ -133,8 +134,8 @@ def test_coarsening_never_claims_what_it_must_not(limit: int) -> None:
     assert set(coarsen(paths, lambda _: True)) == {"a", "b/c", "top"}
 
 
-def test_a_session_and_its_subagents_share_and_siblings_do_not(rig: Rig) -> None:
-    """What a session had claimed goes to the subagent that edits it; another subagent meets it there."""
+def test_a_session_shares_claims_with_subagents_but_siblings_conflict(rig: Rig) -> None:
+    """A path that the session holds moves to the subagent that edits it, and then blocks the others."""
     edit(rig, "s", "a", "b")
     taken = edit(rig, "s/1", "a")
     assert (taken["claim"]["owner"], taken["claim"]["paths"]) == ("s/1", ["a"])
@@ -146,16 +147,16 @@ def test_a_session_and_its_subagents_share_and_siblings_do_not(rig: Rig) -> None
     assert edit(rig, "sx", "a")["verdict"] == "refuse"
 
 
-def test_a_claim_by_name_covers_the_subagents_of_its_holder(rig: Rig) -> None:
-    """It stays whole, and they claim nothing of it."""
+def test_an_explicit_claim_covers_the_holders_subagents(rig: Rig) -> None:
+    """The subagents take no claims inside it."""
     rig.answer(take("login", "s", ("src",)))
     assert "claim" not in edit(rig, "s/1", "src/a")
     assert paths(rig, "s/1") == []
     assert edit(rig, "s/1", "src/a", unclaimed="refuse")["verdict"] == "allow"
 
 
-def test_a_subagent_is_told_that_it_needs_no_claim_of_its_own(rig: Rig) -> None:
-    """What the guard lets it do is what its refused claim says."""
+def test_a_subagents_refused_claim_explains_that_it_needs_none(rig: Rig) -> None:
+    """The guard does allow the edit, as the refusal says."""
     rig.answer(take("login", "s", ("src",)))
     refused = rig.do(take("mine", "s/1", ("src/a",)))
     assert isinstance(refused, Refusal) and refused.reason == "SCOPE_CONFLICT"
@@ -164,7 +165,7 @@ def test_a_subagent_is_told_that_it_needs_no_claim_of_its_own(rig: Rig) -> None:
 
 
 def test_each_message_is_mentioned_once(rig: Rig) -> None:
-    """To each agent for itself; whoever comes back after many others hears of it again."""
+    """Each agent is tracked separately. After very many other agents, the hub forgets and repeats it."""
     front = Services(rig.hub)
     assert [front.mention(*told) for told in (("ana", 5), ("ana", 5), ("bo", 5), ("ana", 7), ("ana", 6))] == [
         *(True, False, True, True, False)

@@ -1,4 +1,4 @@
-"""Whichever step of the guard fails, a call that may discard work is denied, and other calls pass with a note."""
+"""If any step of the guard fails, calls that may discard work are denied. Others are allowed with a note."""
 
 import json
 import shutil
@@ -27,7 +27,7 @@ def broken_git(box):
 
 @pytest.fixture
 def agent(box, broken_git, repo):
-    """A session in a checkout where the person has an unfinished edit."""
+    """A session in a checkout where the user has an uncommitted edit."""
     box.done("synapse-git", "agents", "install", "claude", "--user")
     box.write("src/b.py", "by hand\n")
     return SimulatedAgent(box, repo, "one", route=InstalledHooks)
@@ -39,7 +39,7 @@ def decision(agent, command):
 
 
 @pytest.mark.parametrize("where", ["git", "file"])
-def test_a_wrong_setting_leaves_the_defaults_and_is_told_once(box, agent, where):
+def test_an_invalid_setting_uses_the_defaults_and_is_reported_once(box, agent, where):
     if where == "git":
         box.done("git", "config", "synapse.guard.hub-down", "warn")
     else:
@@ -53,7 +53,7 @@ def test_a_wrong_setting_leaves_the_defaults_and_is_told_once(box, agent, where)
     assert named in box.synapse("status").text
 
 
-def test_when_git_fails_a_discard_is_denied_and_the_rest_is_marked(box, agent, broken_git):
+def test_when_git_fails_discards_are_denied_and_other_calls_flagged(box, agent, broken_git):
     assert decision(agent, "true")[0] == "allow"
     broken_git.write_text("echo 'fatal: input/output error' >&2; exit 128")
     verdict, reason = decision(agent, RESET)
@@ -67,7 +67,7 @@ def test_when_git_fails_a_discard_is_denied_and_the_rest_is_marked(box, agent, b
 
 
 @pytest.mark.real_deadlines
-def test_a_slow_git_is_given_up_before_the_agent_gives_up(agent, broken_git):
+def test_a_slow_git_times_out_before_the_agents_hook_does(agent, broken_git):
     assert decision(agent, "true")[0] == "allow"
     broken_git.write_text("exec sleep 20")
     began = time.monotonic()
@@ -76,7 +76,7 @@ def test_a_slow_git_is_given_up_before_the_agent_gives_up(agent, broken_git):
     broken_git.write_text("")
 
 
-def test_a_disk_that_cannot_be_read_denies(agent, repo):
+def test_a_damaged_index_denies_a_discard(agent, repo):
     assert decision(agent, "true")[0] == "allow"
     (repo / ".git/index").write_bytes(b"damaged")
     verdict, reason = decision(agent, RESET)
@@ -99,7 +99,7 @@ def test_large_and_deep_commands_are_checked_or_denied(agent):
         assert "Simplify it" in reason
 
 
-def test_what_may_discard_is_told_from_the_words_alone(box, repo, tmp_path):
+def test_the_fallback_recognizes_discards_from_the_command_text(box, repo, tmp_path):
     def denied(command, directory=repo, cut=None):
         payload = json.dumps({"cwd": str(directory), "tool_name": "Bash", "tool_input": {"command": command}})
         return '"deny"' in unchecked.answer(["claude", "PreToolUse"], payload.encode()[:cut], str(directory), "why")

@@ -22,7 +22,7 @@ def is_denied(repo, command):
     return '"deny"' in unchecked.answer(["claude", "PreToolUse"], payload.encode(), str(repo), "the disk is full")
 
 
-def test_an_unchecked_call_may_delete_only_what_is_never_copied(box, repo):
+def test_an_unchecked_call_may_delete_only_build_output(box, repo):
     box.done("sh", "-ec", PROJECT)
     for command in ("rm -rf target node_modules/", "rm -r .venv", "rm -rf target/*", "cd target && rm debug/app"):
         assert not is_denied(repo, command), command

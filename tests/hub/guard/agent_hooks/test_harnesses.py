@@ -1,4 +1,4 @@
-"""What holds for every harness: its own configuration, its own payloads, its own answers."""
+"""Behaviour common to all agent programs (harnesses), each tested with its own config and payloads."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ FREE = ""
 
 @pytest.fixture(params=AGENT_PROGRAMS)
 def harness(request: pytest.FixtureRequest) -> str:
-    """Each of them; OpenCode only where there is a node to run its plugin."""
+    """Each agent program. OpenCode is included only if Node.js is available to run its plugin."""
     return str(request.param)
 
 
@@ -35,8 +35,8 @@ def project(box: Box, repo: Path, harness: str) -> Path:
 
 
 @pytest.mark.parametrize("harness", variants(AGENT_PROGRAMS, short=["claude", "codex", "gemini", "cursor"]))
-def test_two_agents_in_a_checkout(box: Box, harness: str, project: Path) -> None:
-    """A free file is claimed in silence, a claimed one refused with the name of whoever has it, until the end."""
+def test_two_agents_cannot_edit_the_same_claimed_file(box: Box, harness: str, project: Path) -> None:
+    """A free file is claimed silently. A claimed file is refused, naming the holder, until its session ends."""
     claim(box, "ana", "docs", task="guide")
     one, two = (SimulatedAgent(box, project, name, program=harness, route=InstalledHooks) for name in ("s1", "s2"))
     for kind in EDIT_TOOLS[harness]:
@@ -57,8 +57,8 @@ def test_two_agents_in_a_checkout(box: Box, harness: str, project: Path) -> None
 
 
 @pytest.mark.parametrize("harness", variants(AGENT_PROGRAMS, short=["claude", "cursor", "gemini"]))
-def test_a_session_hears_what_others_hold(box: Box, harness: str, project: Path) -> None:
-    """Nothing, where it is alone."""
+def test_a_starting_session_is_notified_of_others_claims(box: Box, harness: str, project: Path) -> None:
+    """A session that is alone gets no message."""
     assert SimulatedAgent(box, project, "s1", program=harness, route=InstalledHooks).start_session().text == FREE
     claim(box, "ana", "docs", task="guide")
     first, second = (
@@ -70,7 +70,7 @@ def test_a_session_hears_what_others_hold(box: Box, harness: str, project: Path)
 
 @pytest.mark.parametrize("harness", variants(AGENT_PROGRAMS, short=["claude", "codex", "copilot"]))
 def test_a_message_is_shown_once(box: Box, harness: str, project: Path) -> None:
-    """At the start, and after an edit if one has come since; quiet otherwise."""
+    """A new message appears at the session's start or after an edit, and is not repeated."""
     session = SimulatedAgent(box, project, "s1", program=harness, route=InstalledHooks)
     assert session.start_session().text == FREE
     assert session.begin_edit(project / "src/a.py").text == session.end_edit(project / "src/a.py").text == FREE
@@ -88,7 +88,7 @@ def test_a_message_is_shown_once(box: Box, harness: str, project: Path) -> None:
 
 @pytest.mark.parametrize("harness", variants(AGENT_PROGRAMS, short=["claude", "codex"]))
 def test_install_and_uninstall_leave_no_trace(box: Box, harness: str, project: Path) -> None:
-    """For the project and for the user."""
+    """This holds for both the project's and the user's configuration."""
     harness = installed_as(harness)
     box.done("synapse-git", "agents", "install", harness, "--user", cwd=project)
     assert asking_programs(str(project), box.env) == [harness] * (
@@ -103,7 +103,7 @@ def test_install_and_uninstall_leave_no_trace(box: Box, harness: str, project: P
 
 @pytest.mark.parametrize("harness", [name for name in ("codex", "opencode", "opencode2") if name in AGENT_PROGRAMS])
 def test_a_patch_is_all_or_nothing(box: Box, harness: str, project: Path) -> None:
-    """Added, updated, moved and deleted files count, content that looks like a name does not."""
+    """Added, updated, moved and deleted files are claimed. Content that looks like a file name is not."""
     patcher = SimulatedAgent(box, project, "s1", program=harness, route=InstalledHooks)
     claim(box, "ana", "gone.txt")
     assert "gone.txt is held by ana" in patcher.begin_edit("docs/new.md", "patch").text
@@ -115,8 +115,8 @@ def test_a_patch_is_all_or_nothing(box: Box, harness: str, project: Path) -> Non
 
 
 @pytest.mark.parametrize("harness", [name for name in ("opencode", "opencode2") if name in AGENT_PROGRAMS])
-def test_a_plugin_names_the_session_to_its_shell_and_its_subagents(box: Box, harness: str, project: Path) -> None:
-    """The variable that `identity` knows; a session with a parent is a subagent of it."""
+def test_the_opencode_plugin_identifies_shells_and_subagents(box: Box, harness: str, project: Path) -> None:
+    """The shell gets the session id in a variable. A session with a parent counts as its subagent."""
     session, child = (
         SimulatedAgent(box, project, name, program=harness, route=InstalledHooks) for name in ("s1", "c1")
     )
@@ -142,8 +142,8 @@ def test_a_plugin_reports_the_tools_of_mcp_servers(box: Box, harness: str, proje
 
 @pytest.mark.skipif(sys.platform != "linux", reason="ancestors are read from /proc")
 @pytest.mark.parametrize("harness", ["cursor", "copilot"])
-def test_a_shell_that_names_no_session_is_known_by_its_ancestors(box: Box, harness: str, project: Path) -> None:
-    """The tests' own process stands for the harness: it starts the hook and the shell."""
+def test_a_shell_without_a_session_id_is_identified_by_its_ancestors(box: Box, harness: str, project: Path) -> None:
+    """The test's process plays the agent program: it starts both the hook and the shell."""
     session = SimulatedAgent(box, project, "s1", program=harness, route=InstalledHooks)
     me = named(box, harness, "s1")
     assert session.begin_edit(project / "src/a.py").text == FREE
@@ -156,8 +156,8 @@ def test_a_shell_that_names_no_session_is_known_by_its_ancestors(box: Box, harne
 
 
 @pytest.mark.parametrize("harness", ["claude"])
-def test_coverage_is_seen_in_status_and_doctor(box: Box, harness: str, project: Path) -> None:
-    """While it is there, and not when the launcher has gone."""
+def test_status_and_doctor_show_whether_agent_hooks_work(box: Box, harness: str, project: Path) -> None:
+    """The hooks count as installed only while their launcher exists."""
     claim(box, "ana", "docs")
 
     def standing() -> tuple[list[str], list[str]]:
@@ -176,14 +176,13 @@ def test_coverage_is_seen_in_status_and_doctor(box: Box, harness: str, project: 
     assert "Claude Code: hooks installed" in box.synapse("doctor", "--fix").out
 
 
-def test_instructions_are_ten_lines(box: Box) -> None:
-    """For a file that agents read."""
+def test_the_agent_instructions_are_nine_lines(box: Box) -> None:
+    """They are meant for a file that agents read."""
     assert len(box.done("synapse-git", "agents", "instructions").splitlines()) == 9
 
 
 @pytest.mark.parametrize("harness", ["codex"])
-def test_the_end_of_a_turn_keeps_what_is_not_committed(box: Box, harness: str, project: Path) -> None:
-    """A session that goes on has its changes protected, and nothing besides."""
+def test_the_end_of_a_turn_keeps_claims_only_on_uncommitted_changes(box: Box, harness: str, project: Path) -> None:
     session = SimulatedAgent(box, project, "s1", program=harness, route=InstalledHooks)
     assert session.begin_edit(project / "src/a.py").text == FREE
     session.end_edit(box.write("src/a.py", "a = 2\n", cwd=project))
@@ -197,7 +196,7 @@ def test_the_end_of_a_turn_keeps_what_is_not_committed(box: Box, harness: str, p
 
 @pytest.mark.parametrize("harness", ["claude"])
 def test_a_file_of_a_submodule_belongs_to_its_superproject(box: Box, harness: str, project: Path) -> None:
-    """Under the submodule's prefix, whichever of both the agent is in."""
+    """The claimed path has the submodule's prefix, even if the agent works inside the submodule."""
     library = box.init("library")
     allow = ("-c", "protocol.file.allow=always")
     box.done("git", *allow, "submodule", "add", "-q", str(library), "lib", cwd=project)

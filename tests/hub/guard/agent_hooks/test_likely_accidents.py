@@ -1,4 +1,7 @@
-"""A subagent's drop of its parent's commits, and an amend of a colleague's commit from main, are refused once."""
+"""Two likely accidents are refused once, and allowed if the command is repeated.
+
+One is a subagent that drops its parent's commits. The other is an amend of a colleague's commit from main.
+"""
 
 import pytest
 
@@ -20,6 +23,7 @@ def _hooks(box):
 
 
 def put(line, word):
+    """Return a shell command that replaces line number ``line`` of the file ``n`` with ``word``."""
     return f"sed '{line}s/.*/{word}/' n >new && cat new >n && rm new"
 
 
@@ -51,6 +55,7 @@ def refusal(agent, command):
 
 
 def printed(reason):
+    """Return the first command that a refusal offers."""
     return next(line.partition(":  ")[2] for line in reason.splitlines() if ":  " in line)
 
 
@@ -78,7 +83,7 @@ def test_the_printed_branch_keeps_the_parents_commit(box, agent):
     assert "mine" in box.done("git", "show", "cart-kept:n")
 
 
-def test_a_reset_to_the_pushed_branch_would_lose_a_resolved_conflict(box, agent):
+def test_a_subagents_reset_that_loses_a_resolved_conflict_is_refused(box, agent):
     commit(agent)
     agent.run("git push -qu origin cart")
     colleague_pushes(box)
@@ -88,7 +93,7 @@ def test_a_reset_to_the_pushed_branch_would_lose_a_resolved_conflict(box, agent)
     assert "would drop 1 commit" in refusal(agent, "git reset -q --hard origin/cart")
 
 
-def test_a_subagents_forced_push_would_lose_its_parents_commit(agent):
+def test_a_subagents_force_push_over_its_parents_commit_is_refused_once(agent):
     commit(agent)
     agent.run("git push -qu origin cart")
     as_subagent(agent)
@@ -130,7 +135,7 @@ def test_the_parent_may_drop_its_subagents_commit(agent):
     agent.run("git reset -q --hard HEAD~")
 
 
-def test_an_amend_at_a_conflict_is_refused_and_its_advice_goes_on(box, agent):
+def test_an_amend_during_a_conflict_is_refused_with_working_advice(box, agent):
     commit(agent)
     colleague_pushes(box)
     agent.run("! git rebase origin/main")
@@ -143,7 +148,7 @@ def test_an_amend_at_a_conflict_is_refused_and_its_advice_goes_on(box, agent):
     ("begin", "go_on"),
     [("git rebase origin/main", "git rebase --continue"), ("synapse-git land --rebase origin/main",) * 2],
 )
-def test_an_amend_after_going_on_with_the_rebase_passes(box, agent, begin, go_on):
+def test_an_amend_after_continuing_the_rebase_is_allowed(box, agent, begin, go_on):
     commit(agent)
     colleague_pushes(box)
     agent.run(f"! {begin}")
@@ -164,16 +169,16 @@ def test_an_amend_after_a_failed_hook_is_refused(box, agent):
     refusal(agent, f"git commit -qam mine || {AMEND} -a --no-verify")
 
 
-def test_an_amend_of_a_commit_from_the_same_line_passes(agent):
+def test_an_amend_of_a_commit_from_the_same_command_is_allowed(agent):
     agent.run(f"{put(10, 'mine')} && git commit -qam mine && {AMEND}")
 
 
-def test_an_amend_of_the_users_commit_that_main_lacks_passes(box, agent):
+def test_an_amend_of_the_users_unmerged_commit_is_allowed(box, agent):
     box.done("git", "-C", str(agent.cwd), "commit", "-q", "--allow-empty", "-m", "draft")
     agent.write("n")
     agent.run(f"{AMEND} -a")
 
 
-def test_an_amend_on_main_passes(box, repo):
+def test_an_amend_on_main_is_allowed(box, repo):
     box.done("sh", "-ec", SETUP)
     SimulatedAgent.started(box, repo).run("git commit -q --amend -m reworded")
