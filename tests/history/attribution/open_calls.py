@@ -1,4 +1,4 @@
-"""Open calls of claude-1, claude-2, …, made from real command lines and patches, and asked who has changed a file."""
+"""Simulate running tool calls, built from real command lines and patches, and ask who changed a file."""
 
 import os
 
@@ -20,6 +20,8 @@ NEW = "link = Mailer(\n    host=host,\n    port=port,\n    timeout=9,\n)\n"
 
 
 class OpenCalls:
+    """The running calls of the agents claude-1, claude-2, … in a directory with the file ``app.py``."""
+
     def __init__(self, directory):
         (directory / "app.py").write_text(OLD)
         (directory / ".git").mkdir()
@@ -27,7 +29,7 @@ class OpenCalls:
         self._calls = []
 
     def begin(self, given):
-        """``given``: the next agent's command line, or the arguments of its patch for ``app.py``."""
+        """Start the next agent's call. ``given`` is a command line, or the arguments of a patch for ``app.py``."""
         agent, roots = f"claude-{len(self._calls) + 1}", [self._root]
         event = AgentEvent("claude", Moment.BEFORE, agent, self._root, edits=("app.py",))
         if isinstance(given, str):
@@ -41,12 +43,14 @@ class OpenCalls:
         return call
 
     def changed(self, path="app.py", **facts):
+        """Return an `ObservedChange` of ``path``, with the fields in ``facts`` overridden."""
         changed = ObservedChange(
             f"{self._root}/{path}", True, NOW, NOW, 0.0, worktree=ChangedWorktree(self._root), spans=list
         )
         return changed._replace(**facts)
 
     def writers(self, path="app.py", old=OLD, new=NEW, **facts):
+        """Return the writers to whom the change of ``path`` from ``old`` to ``new`` is attributed."""
         changed = self.changed(path, **facts)
         inquiry = Inquiry(changed, self._calls, [], lambda *_: PastWrite.NOTHING)
         findings = [inquiry.whole()]

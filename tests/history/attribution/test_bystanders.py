@@ -1,4 +1,4 @@
-"""A call that cannot have written a line is no candidate for it. No hub takes part."""
+"""A line is never attributed to a call that cannot have written it. These tests need no hub."""
 
 import pytest
 
@@ -32,20 +32,20 @@ def patch(old, new, path="app.py"):
 
 @pytest.mark.parametrize("line", [PUBLISH, WAIT, "synapse-git -C . --json commit -m land"])
 @pytest.mark.parametrize("file", [{}, {"owners": FIRST_AGENTS}, {"tracked": False}])
-def test_a_line_that_tests_or_waits_gets_no_change(calls, line, file):
+def test_a_command_that_only_tests_or_waits_is_credited_with_no_change(calls, line, file):
     calls.begin(line)
     assert calls.names(spans=lambda: [PULLED], **file) == ["you"]
     calls.begin(UNQUOTED)
     assert calls.names(spans=lambda: [PULLED], **file) == ["claude-2"]
 
 
-def test_a_wait_in_the_background_gets_only_what_its_hooks_write(calls):
+def test_a_background_wait_is_credited_only_with_its_commit_hooks_changes(calls):
     job = Job(calls.begin(f"{WAIT} >push.log"), (NOW - 1,))
     assert not job.wrote(calls.changed(owners=FIRST_AGENTS))
     assert job.wrote(calls.changed(spans=lambda: [CommandSpan("commit", "claude-1", NOW - 1)]))
 
 
-def test_a_hooks_fix_is_the_committers_and_not_that_of_an_agent_that_waits(calls):
+def test_a_commit_hooks_fix_belongs_to_the_committer_not_a_waiting_agent(calls):
     calls.begin(PUBLISH)
     calls.begin(PUBLISH)
     both = FIRST_AGENTS | {Writer(("claude-2",))}
@@ -58,14 +58,14 @@ def test_a_commit_that_was_killed_before_the_call_does_not_count(calls):
 
 
 @pytest.mark.parametrize("command", ["git commit -m work", "git pull", "gh pr checkout 3"])
-def test_git_gives_way_to_a_script_in_a_file_that_it_would_not_write(calls, command):
+def test_a_script_is_preferred_to_git_unless_git_may_have_written_the_file(calls, command):
     calls.begin(command)
     calls.begin(UNQUOTED)
     assert calls.names() == ["claude-2"]
     assert calls.names(owners=FIRST_AGENTS, may_be_from_git=lambda: True) == ["claude-1 or claude-2"]
 
 
-def test_a_span_is_open_until_its_command_ends_also_by_an_interrupt(tmp_path):
+def test_a_command_span_is_closed_when_the_command_is_interrupted(tmp_path):
     with pytest.raises(KeyboardInterrupt), command_spans.announced(str(tmp_path), "commit", "claude-2"):
         [running] = command_spans.read(str(tmp_path))
         raise KeyboardInterrupt
@@ -84,13 +84,13 @@ def test_a_patch_fails_if_the_file_lacks_its_lines(calls, old, fails):
 
 @pytest.mark.parametrize("context", ["", "no such line\n"])
 @pytest.mark.parametrize("rival", [UNQUOTED, "ruff format ."])
-def test_a_failed_patch_gets_no_line_that_another_agent_writes_alike(calls, context, rival):
+def test_a_failed_patch_is_not_credited_with_another_agents_similar_lines(calls, context, rival):
     calls.begin(patch(context + OLD, context + NEW.replace("timeout=9", "retries=3")))
     calls.begin(rival)
     assert calls.names() == ["claude-2"]
 
 
-def test_a_patch_that_applies_keeps_its_lines_beside_a_script(calls):
+def test_a_patch_that_applies_keeps_its_lines_while_a_script_runs(calls):
     calls.begin(patch(OLD, NEW))
     calls.begin(UNQUOTED)
     assert calls.names() == ["claude-1"]
@@ -105,7 +105,8 @@ def test_a_patch_that_applies_keeps_its_lines_beside_a_script(calls):
         ([UNQUOTED], {PERSON}, False),
     ],
 )
-def test_a_scripts_edit_of_an_agents_line_is_not_that_agents(calls, commands, owners, takes_over):
+def test_a_script_takes_over_an_agents_line_that_it_edits(calls, commands, owners, takes_over):
+    """A linter's fix takes over no line, and a script does not take over the user's line."""
     for command in commands:
         calls.begin(command)
     edited = OLD.replace("=port", "=abs(port)")

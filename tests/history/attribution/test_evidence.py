@@ -1,4 +1,4 @@
-"""Who wrote which line, judged by the texts of real command lines. No hub takes part."""
+"""Lines are attributed by comparing them with the text of real command lines. These tests need no hub."""
 
 import os
 import random
@@ -36,7 +36,10 @@ class Scene:
             self.calls.append(Call(agent, agent, 1.0, "", named, intent.writes, steps=steps))
 
     def save(self, text, *, later_s=0.0):
-        """Returns the lines that this adds, by writer: a letter, several for an uncertain one, or '' for the person."""
+        """Save ``text`` as the file's content, and return the added lines by writer.
+
+        A writer is an agent's letter, several letters if it is uncertain, or '' for the user.
+        """
         changed = ObservedChange(
             self.path, True, time.time() + later_s, time.time() + later_s, 0.0, worktree=ChangedWorktree(self.root)
         )
@@ -89,7 +92,7 @@ def appending(text, path="app.py"):
         f"cat >new.py <<'E'\nopen('app.py', 'a').write('{LINE}')\nE\npython new.py; rm new.py",
     ],
 )
-def test_a_line_is_of_the_call_that_has_it_in_a_step_that_writes(scene, command):
+def test_a_line_belongs_to_the_call_whose_writing_step_contains_it(scene, command):
     assert scene("make all", command, appending("unrelated = True\n")).save(WITH_LINE) == {"b": [LINE]}
 
 
@@ -136,14 +139,15 @@ def test_a_script_that_calls_something_for_its_effect_may_write_anything(scene, 
     assert scene(command).save(WITH_LINE) == {"a": [LINE]}
 
 
-def test_a_script_of_the_project_may_write_anything_whatever_it_prints(scene, tmp_path):
+def test_a_project_script_may_write_anything_even_if_it_seems_to_only_print(scene, tmp_path):
     (tmp_path / ".git").mkdir()
     (tmp_path / ".git/HEAD").write_text("ref: refs/heads/main\n")
     assert scene("python probe.py").save(WITH_LINE) == {"a": [LINE]}
 
 
 @pytest.mark.parametrize(("later_s", "text", "writer"), [(0, LINE, "a"), (5, LINE, ""), (5, "const x = 1", "a")])
-def test_a_script_that_searches_for_files_is_over_soon_after_its_text_has_arrived(scene, later_s, text, writer):
+def test_a_search_and_replace_counts_as_finished_soon_after_its_write(scene, later_s, text, writer):
+    """Five seconds later, a change of another file is attributed to it only if the change matches its text."""
     renaming = scene("grep -rl var $SOURCES | xargs sed -i 's/var/const/'; pytest")
     assert [*renaming.save(BEFORE.replace("var", "const"))] == ["a"]
     renaming.path, renaming.text = (
@@ -153,14 +157,14 @@ def test_a_script_that_searches_for_files_is_over_soon_after_its_text_has_arrive
     assert renaming.save(text, later_s=later_s) == {writer: [text]}
 
 
-def test_a_script_that_also_starts_programs_is_not_over_when_its_text_has_arrived(scene):
+def test_a_script_that_starts_programs_remains_a_candidate_after_its_write(scene):
     codemod = scene(python("for f in glob('*.py'): write(f, read(f).replace('var', 'const'))\nsubprocess.run('make')"))
     codemod.save(BEFORE.replace("var", "const"))
     codemod.path, codemod.text = codemod.path.replace("app.py", "notes.txt"), ""
     assert codemod.save(LINE, later_s=5) == {"a": [LINE]}
 
 
-def test_the_blank_lines_before_an_appended_function_are_its_writers(scene):
+def test_blank_lines_before_an_appended_function_belong_to_its_writer(scene):
     first, second = "\n\ndef start(server):\n    server.listen(80)\n", "\n\ndef stop(client):\n    client.close(1)\n"
     both = scene(appending(first), appending(second))
     changed = ObservedChange(both.path, True, time.time(), time.time(), 0.0, worktree=ChangedWorktree(both.root))
@@ -185,12 +189,12 @@ def test_a_commit_message_is_no_evidence(scene):
         ),
     ],
 )
-def test_the_words_that_changed_count_and_those_that_stayed_do_not(scene, command, old, new):
+def test_only_the_changed_words_of_a_line_are_evidence(scene, command, old, new):
     rival = python("s = open('app.py').read().replace('var limit = readLimit(3)', 'x'); open('app.py', 'w').write(s)")
     assert [*scene(rival, command).save(BEFORE.replace(old, new))] == ["b"]
 
 
-def test_a_removal_is_of_the_call_that_quotes_the_line(scene):
+def test_a_removal_belongs_to_the_call_that_quotes_the_line(scene):
     removing = python("p = Path('app.py'); p.write_text(p.read_text().replace('import os\\n', ''))")
     assert scene(appending("x = 1"), removing).save(BEFORE.replace("import os\n", "")) == {"b": []}
 
@@ -206,7 +210,7 @@ def test_a_removal_is_of_the_call_that_quotes_the_line(scene):
     ],
 )
 @pytest.mark.parametrize("rival", ["sed -i 's/alpha/beta/' app.py; pytest", appending("unrelated = True")])
-def test_a_change_without_plain_new_words_is_of_the_script_that_quotes_its_place(scene, rival, edit, old, new):
+def test_a_change_without_new_words_belongs_to_the_script_that_quotes_its_context(scene, rival, edit, old, new):
     command = python(f"p = Path('app.py'); s = p.read_text(); p.write_text({edit})")
     assert [*scene(rival, command).save(BEFORE.replace(old, new))] == ["b"]
 
@@ -215,7 +219,8 @@ def test_a_change_without_plain_new_words_is_of_the_script_that_quotes_its_place
     "command",
     ["sed -i 4d app.py; pytest", python("p = Path('app.py'); p.write_text(re.sub('var name.*', '', p.read_text()))")],
 )
-def test_a_script_that_only_removes_lines_is_done_afterwards_too(scene, command):
+def test_a_script_counts_as_finished_after_it_has_removed_lines(scene, command):
+    """Emptying the file does not count, since the script may still be about to write the new content."""
     shorter = BEFORE.replace("var name = 'shop'\n", "")
     removal, truncation = scene(command), scene(command)
     assert removal.save(shorter) == {"a": []}
@@ -249,7 +254,7 @@ def test_a_script_that_has_written_the_file_is_not_suspected_again(scene):
     assert alone.save(f"# todo\n{WITH_LINE}") == {"": ["# todo"]}
 
 
-def test_the_person_saves_at_the_same_moment_as_a_script(scene):
+def test_a_simultaneous_save_is_split_between_the_user_and_a_script(scene):
     assert scene(appending(LINE)).save(f"# todo\n{WITH_LINE}") == {"": ["# todo"], "a": [LINE]}
 
 
@@ -258,7 +263,7 @@ def test_computed_lines_stay_with_the_script_that_quotes_the_rest(scene):
     assert [*scene(moving, "make").save(f"from_elsewhere = 1\n{WITH_LINE}")] == ["a"]
 
 
-def test_a_reformatted_line_is_still_the_scripts(scene):
+def test_a_reformatted_line_still_belongs_to_the_script(scene):
     wrapped = BEFORE + "retry_limit = max(\n    5,\n    limit,\n)\n"
     assert [*scene(f"{appending(LINE)}; ruff format .", "ruff format .").save(wrapped)] == ["a"]
 

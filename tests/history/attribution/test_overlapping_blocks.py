@@ -1,4 +1,4 @@
-"""Two agents' calls are open for one file, whose blocks share boilerplate. No hub takes part."""
+"""Two agents' calls change blocks of one file, and the blocks share boilerplate. These tests need no hub."""
 
 import os
 import random
@@ -46,7 +46,11 @@ def edit(old, new):
 
 @pytest.fixture
 def shares(tmp_path):
-    """For each writer in turn: its names, whether that is final without a hook, and the file after its lines."""
+    """A function that splits a change among the running calls, and returns a tuple for each writer.
+
+    The tuple has the writer's name, whether the attribution is final without confirmation by a hook, and the file's
+    text once that writer's lines are applied too.
+    """
     root = str(tmp_path)
     (tmp_path / "app.py").touch()
 
@@ -94,7 +98,7 @@ def test_each_of_two_blocks_stays_whole(shares, style, tools, section):
 
 
 @pytest.mark.parametrize("seed", range(60))
-def test_blocks_that_are_added_replaced_and_deleted(shares, seed):
+def test_random_block_changes_are_attributed_to_their_writers(shares, seed):
     chance = random.Random(seed)
     style = chance.choice([*STYLES])
     old = sections(style)
@@ -116,7 +120,7 @@ def test_blocks_that_are_added_replaced_and_deleted(shares, seed):
 
 @pytest.mark.parametrize("tools", [(script, patch), (patch, script), (script, script)])
 @pytest.mark.parametrize("replacement", ["", "timeout = seconds(30)\n"])
-def test_a_deletion_right_beside_anothers_change_is_its_writers(shares, tools, replacement):
+def test_a_deletion_next_to_another_agents_change_keeps_its_writer(shares, tools, replacement):
     first, second = "retries = read_setting('retries')\n", "logger = make_logger(name)\n"
     old = f"import os\n{first}{second}main()\n"
     only_a = old.replace(first, "")
@@ -136,14 +140,14 @@ def test_an_edit_does_not_own_the_context_that_it_quotes(shares, tool):
 
 
 @pytest.mark.parametrize("rival", [patch, script])
-def test_a_computed_block_keeps_the_lines_that_another_call_has_too(shares, rival):
+def test_a_generated_block_keeps_lines_that_another_call_also_quotes(shares, rival):
     old = sections()
     new = old + block("generated")
     found = shares(old, new, a=rival(*insertion("alpha", "token")), b="./generate >>app.py")
     assert without_finality(found) == [("b", new)]
 
 
-def test_a_failed_patch_does_not_take_what_a_formatter_changes(shares):
+def test_a_failed_patch_is_not_credited_with_a_formatters_changes(shares):
     new = sections().replace("    ", "\t")
     found = shares(sections(), new, a=patch(*insertion("alpha", "token")), b="ruff format .")
     assert without_finality(found) == [("b", new)]
@@ -154,18 +158,20 @@ def test_a_failed_patch_does_not_take_what_a_formatter_changes(shares):
     [insertion("alpha", "token"), (block("beta"), ""), ("    return beta_of(value)\n", "    return -beta_of(value)\n")],
 )
 @pytest.mark.parametrize("unasked", [True, False])
-def test_a_whole_patch_needs_no_hook_unless_it_can_be_declined(shares, change, unasked):
+def test_a_fully_applied_patch_is_final_unless_it_needed_approval(shares, change, unasked):
     new = sections().replace(*change)
     assert shares(sections(), new, a=patch(*change), unasked=unasked) == [("a", unasked, new)]
 
 
 @pytest.mark.parametrize("typed", ["def token(value):\n", block("token").replace("not value", "value")])
-def test_a_part_of_a_patch_may_be_the_persons(shares, typed):
+def test_a_partial_match_of_a_patch_is_only_provisional(shares, typed):
+    """The user may have typed those lines."""
     new = sections() + typed
     assert shares(sections(), new, a=patch(*insertion("alpha", "token"))) == [("a", False, new)]
 
 
-def test_a_save_beside_a_whole_patch_may_be_the_persons(shares):
+def test_extra_lines_beside_an_applied_patch_are_only_provisional(shares):
+    """The user may have saved those lines."""
     patched = sections().replace(*insertion("alpha", "token"))
     found = shares(sections(), f"{patched}# by hand\n", a=patch(*insertion("alpha", "token")))
     assert found == [("a", True, patched), ("a", False, f"{patched}# by hand\n")]
@@ -193,7 +199,7 @@ MOVERS = {
     [("top\n", f"top\n{ADDED}"), ("bottom\n", f"{ADDED}bottom\n"), ("top\n", ADDED), ("bottom\n", ADDED)],
     ids=["added above", "added below", "replaced above", "replaced below"],
 )
-def test_both_halves_of_a_move_beside_anothers_change_are_the_movers(shares, mover, tool, change):
+def test_a_move_next_to_another_agents_change_belongs_wholly_to_the_mover(shares, mover, tool, change):
     old, moved = f"top\n{LONG}{SHORT}bottom\n", f"top\n{SHORT}{LONG}bottom\n"
     both = moved.replace(*change)
     found = shares(old, both, a=MOVERS[mover], b=tool(*change))

@@ -1,4 +1,4 @@
-"""A lock file or snapshot belongs to the agent whose command writes it. No hub takes part."""
+"""A lock file or snapshot belongs to the agent whose command writes it. These tests need no hub."""
 
 import pytest
 
@@ -38,7 +38,7 @@ def manifest_of(agent, changed_at=BEGAN - 1):
         ("npx playwright test", "e2e/cart.spec.ts-snapshots/cart.png"),
     ],
 )
-def test_a_by_product_is_the_callers_also_beside_a_neighbours_build(calls, command, path):
+def test_a_by_product_belongs_to_the_caller_even_while_another_agent_builds(calls, command, path):
     call = calls.begin(command)
     assert calls.names(path) == ["claude-1"]
     assert Job(call, (NOW,)).wrote(calls.changed(path))
@@ -59,12 +59,12 @@ def test_a_by_product_is_the_callers_also_beside_a_neighbours_build(calls, comma
         ("git push", SNAPSHOT),
     ],
 )
-def test_what_the_command_would_not_write_is_the_persons(calls, command, path):
+def test_a_file_that_the_command_would_not_write_belongs_to_the_user(calls, command, path):
     calls.begin(command)
     assert calls.names(path) == ["you"]
 
 
-def test_any_tests_may_update_the_lock_file_of_their_agents_manifest(calls):
+def test_a_test_run_may_update_the_lock_file_of_its_agents_manifest(calls):
     calls.begin("make test")
     for path in filter(package_managers.is_lock_file, package_managers.PATTERNS):
         assert calls.names(path, manifests=manifest_of("claude-1")) == ["claude-1"]
@@ -84,7 +84,7 @@ def test_any_tests_may_update_the_lock_file_of_their_agents_manifest(calls):
         ("deno test", "deno.lock"),
     ],
 )
-def test_lock_lines_written_on_the_way_belong_to_the_only_writer_of_the_manifests(calls, command, path):
+def test_an_incidental_lock_file_update_belongs_to_the_manifests_sole_writer(calls, command, path):
     calls.begin(command)
     yours = [Manifest("/other", BEGAN - 1, frozenset({PERSON}))]
     assert calls.names(path, manifests=manifest_of("ana")) == ["ana"]
@@ -103,7 +103,7 @@ def test_lock_lines_written_on_the_way_belong_to_the_only_writer_of_the_manifest
         ("make update", "Cargo.lock"),
     ],
 )
-def test_lock_lines_written_on_purpose_stay_with_the_caller(calls, command, path):
+def test_a_deliberate_lock_file_update_belongs_to_the_caller(calls, command, path):
     calls.begin(command)
     assert calls.names(path, manifests=manifest_of("ana")) == ["claude-1"]
 
@@ -117,13 +117,13 @@ def test_go_mod_vendor_writes_the_vendor_directory_and_no_other_source(calls, tm
     assert calls.names("main.go") == calls.names("web/vendor/a.js") == ["you"]
 
 
-def test_the_persons_install_or_checkout_during_tests_is_theirs(calls):
+def test_the_users_install_or_checkout_during_a_test_run_belongs_to_the_user(calls):
     calls.begin("cargo test")
     assert calls.names("Cargo.lock", manifests=manifest_of("claude-1", NOW)) == ["you"]
     assert calls.names("Cargo.lock", clean=True) == ["you"]
 
 
-def test_of_two_builds_that_of_the_manifests_writer_gets_the_lock_file(calls):
+def test_the_manifests_writer_gets_the_lock_file_when_two_agents_build(calls):
     calls.begin("cargo build")
     calls.begin("cargo test")
     assert calls.names("Cargo.lock", manifests=manifest_of("claude-2")) == ["claude-2"]
@@ -131,7 +131,7 @@ def test_of_two_builds_that_of_the_manifests_writer_gets_the_lock_file(calls):
 
 
 @pytest.mark.parametrize("neighbour", ["npm run build", "npm ci && npm test", "uv sync", "make generate", "git pull"])
-def test_an_install_beside_a_neighbours_command_is_the_installers(calls, neighbour):
+def test_an_install_belongs_to_the_installer_while_another_command_runs(calls, neighbour):
     calls.begin(neighbour)
     calls.begin("npm install mail")
     assert calls.names("package.json") == calls.names("package-lock.json") == ["claude-2"]

@@ -34,7 +34,7 @@ def test_both_blocks_stay_whole(deletes_first):
     assert alone(lines, "adder") == functions("first", "old", "new", "last")
 
 
-def test_the_deleted_function_itself_still_comes_back():
+def test_restoring_the_deleted_function_still_undoes_the_deletion():
     head = functions("first", "old", "last")
     lines, _ = write(line_owners.from_head(head), "deleter", functions("first", "last"))
     lines, undone = write(lines, "adder", head)

@@ -1,4 +1,4 @@
-"""Line owners where a diff is ambiguous or a file is unusual. Pure."""
+"""Line owners where a diff is ambiguous or a file is unusual. These tests use no repository."""
 
 from __future__ import annotations
 
@@ -62,7 +62,7 @@ def test_a_formatter_keeps_the_owners_of_uncommitted_lines(written, formatted):
     assert file.of(ANA) == f"top\n{formatted}end\n"
 
 
-def test_what_a_formatter_does_to_committed_lines_is_its_writers():
+def test_reformatting_committed_lines_belongs_to_the_formatters_writer():
     file = File("old\nend\n").write(ANA, "old\nend\nnew\n").write(BEN, "  old\nend\n  new\n")
     assert (file.of(ANA), file.of(BEN)) == ("old\nend\n  new\n", "  old\nend\n")
 
@@ -92,7 +92,7 @@ def test_indenting_a_committed_line_does_not_hide_the_removal_of_an_equal_one():
     assert (file.owners(), file.undone) == (["ben"], ["ana"])
 
 
-def test_nested_blocks_that_get_their_indentation_back_are_nobodys():
+def test_restoring_the_indentation_of_nested_blocks_leaves_no_owner():
     head = "if hot\n  if dry\n    pour\n  end\nend\n"
     assert File(head).write(ANA, indent(head, "  ")).write(BEN, head).owners() == []
 
@@ -102,7 +102,7 @@ def test_lines_of_two_writers_that_are_joined_belong_to_both():
     assert file.of(ANA) == file.of(BEN) == "first, second\n"
 
 
-def test_a_guess_takes_over_no_line_but_an_edit_does():
+def test_only_a_certain_writer_takes_over_an_edited_line():
     def edited(writer):
         return File("").write(ANA, "timeout = 10\n").write(writer, "timeout = 20\n")
 
@@ -125,24 +125,24 @@ def test_a_block_that_ends_like_its_neighbour_does_not_split_it():
     assert (file.of(ANA), file.of(BEN)) == (f"top\n{first}", f"top\n{second}")
 
 
-def test_of_equal_lines_a_writer_removes_its_own():
+def test_a_writer_removes_its_own_copy_of_two_equal_lines():
     file = File("x\n").write(ANA, "x\nsame\n").write(BEN, "x\nsame\nsame\n").write(BEN, "x\nsame\n")
     assert (file.owners(), file.undone) == (["ana"], ["ben"])
 
 
-def test_no_writer_gets_two_lines_run_together_for_want_of_a_final_newline():
+def test_a_missing_final_newline_never_joins_two_lines():
     file = File("last").write(ANA, "last\nana").write(BEN, "last\nana\nben")
     assert (file.of(ANA, BEN), file.undone) == ("last\nana\nben", [])
     assert file.of(ANA).split() == ["last", "ana"]
     assert file.of(BEN).split() == ["last", "ben"]
 
 
-def test_moving_new_lines_past_a_committed_one_does_not_change_that():
+def test_moving_new_lines_past_a_committed_line_changes_no_owner():
     file = File("head\n").write(ANA, "one\ntwo\nhead\n").write(BEN, "head\none\ntwo\n")
     assert (file.owners(), file.undone) == (["ana"], [])
 
 
-def test_a_line_that_gets_its_indentation_back_is_nobodys():
+def test_restoring_a_lines_indentation_leaves_it_without_an_owner():
     file = File("a\nb\n").write(ANA, "  a\n  b\n").write(BEN, "  a\nnew\n  b\n").write(CY, "a\nnew\nb\n")
     assert file.owners() == ["ben"]
 
@@ -158,7 +158,8 @@ VERSIONS = st.lists(st.sampled_from(["a\n", "  a\n", "b\n", "f(a, b)\n", "f(\n",
 
 @settings(max_examples=300, derandomize=True)
 @given(VERSIONS, st.lists(st.tuples(st.sampled_from([ANA, BEN, GUESS]), VERSIONS, st.booleans()), max_size=5))
-def test_with_repeated_lines_nobodys_changes_give_head_and_everybodys_the_file(head, writes):
+def test_selecting_no_writer_gives_head_and_all_writers_the_file(head, writes):
+    """This holds for random versions with repeated lines, and the owners survive being packed for storage."""
     file = File("".join(head))
     for writer, texts, exact in writes:
         file.write(writer, "".join(texts), exact=exact)

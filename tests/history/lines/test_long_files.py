@@ -1,4 +1,4 @@
-"""The passes over all lines of a file are written for speed. They give what the plain forms give."""
+"""The optimized passes over all lines of a file give the same results as straightforward versions."""
 
 import random
 import re
@@ -68,7 +68,7 @@ def random_versions(dice):
 
 
 @pytest.mark.parametrize("margin", [2, 5, diff_window._MARGIN])
-def test_the_diff_of_a_window_is_that_of_the_whole_file(monkeypatch, margin):
+def test_a_windowed_diff_equals_the_diff_of_the_whole_file(monkeypatch, margin):
     monkeypatch.setattr(diff_window, "_MARGIN", margin)
     monkeypatch.setattr(diff_window, "_MIN_LEFT_OUT", 1)
     dice, cases, shortened = random.Random(margin), times(1000, 20_000), 0

@@ -5,13 +5,14 @@ from synapse_git.history.lines import same_file
 OLD = [b"a = 'x'\n", b"b = 2\n", b"}\n", b"c = 3\n", b"d = 4\n"]
 
 
-def test_half_of_the_lines_with_words_are_enough_in_any_layout():
+def test_files_match_if_half_their_lines_with_words_match_in_any_layout():
     assert same_file.is_same(OLD, [b"  b=2;\r\n", b'a = "x"'])
     assert not same_file.is_same(OLD, [b"b = 2\n", b"}\n"])
     assert not same_file.is_same([], [])
 
 
-def test_a_file_that_has_more_than_doubled_is_another_one_to_git():
+def test_a_more_than_doubled_file_matches_only_if_growth_is_allowed():
+    """To Git, such a file is a different one."""
     grown = [*OLD, *(b"more %d\n" % number for number in range(5))]
     assert same_file.is_same(OLD, grown)
     assert same_file.likeness(OLD, grown, may_grow=False) == 0

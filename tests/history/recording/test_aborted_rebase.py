@@ -1,4 +1,4 @@
-"""An aborted rebase applies its autostash."""
+"""Lines keep their writers when an aborted rebase applies its autostash."""
 
 import pytest
 

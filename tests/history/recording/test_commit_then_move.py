@@ -1,4 +1,4 @@
-"""A pass may see the files between the commit and the move of one call."""
+"""One call commits a file and then moves it. The recorder may scan the files between the two steps."""
 
 import os
 import time
@@ -8,7 +8,7 @@ from synapse_git.history.attribution.writing_steps import Purpose, StepKind, Wri
 from synapse_git.history.recording.calls import Calls
 
 
-def test_a_move_after_a_commit_is_not_in_doubt(here):
+def test_a_move_after_a_commit_is_attributed_with_certainty(here):
     here.by("ana", "echo 'total = price(cart)' >old")
     recorder = here.driver.recorder
     root = recorder.tree.root

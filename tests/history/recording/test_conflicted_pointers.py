@@ -13,7 +13,8 @@ COMMITTED = "".join(f"rate {number}\n" for number in range(1, 13))
 STASHED = COMMITTED.replace("rate 9\n", "")
 
 
-def test_an_agent_that_only_deletes_the_markers_owns_the_result_and_the_stashed_change_survives(box, repo):
+def test_deleting_only_the_conflict_markers_keeps_the_stashed_change_recoverable(box, repo):
+    """The agent that deletes the markers owns the result, which consists of both pointers."""
     box.write(FILE, COMMITTED)
     box.done("sh", "-c", f"git lfs install --skip-repo && git lfs track {FILE} && git add . && git commit -qm rates")
     box.done("synapse-git", "agents", "install", "claude")

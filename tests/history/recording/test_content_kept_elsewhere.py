@@ -8,7 +8,7 @@ needs_lfs = pytest.mark.skipif(not shutil.which("git-lfs"), reason="git-lfs is n
 
 
 @pytest.mark.parametrize("omitted", ["blob:none", "tree:0"])
-def test_a_fetched_commit_that_a_partial_clone_lacks_does_not_hide_a_loss(here, omitted):
+def test_missing_objects_in_a_partial_clone_do_not_hide_a_loss(here, omitted):
     here.by("ana", "echo 'work = of(ana)' >>a")
     here.sh(f"""
         git clone -q . ../remote && git remote add origin "file://$PWD/../remote"
@@ -28,7 +28,7 @@ def in_lfs(here):
 
 
 @needs_lfs
-def test_a_text_in_lfs_is_shared_by_its_writers_and_a_reset_takes_it_from_each(in_lfs):
+def test_writers_share_an_lfs_text_file_and_a_reset_loses_the_others_work(in_lfs):
     in_lfs.by("ana", "echo 'work = of(ana)' >>a")
     in_lfs.by("ben", "perl -pi -e 's/second/other = of(ben)/' a")
     in_lfs.by("ana", "echo 'more = of(ana)' >>a", exact=True)
@@ -53,7 +53,7 @@ def test_a_script_that_may_undo_a_change_of_a_file_in_lfs_is_a_loss(in_lfs, work
 
 
 @needs_lfs
-def test_a_text_in_lfs_stays_shared_when_the_person_corrects_one_of_an_agents_lines(in_lfs):
+def test_an_lfs_text_file_stays_shared_when_the_user_removes_an_agents_line(in_lfs):
     in_lfs.by("ana", "echo 'work = of(ana)' >>a; echo 'print(debug)' >>a")
     in_lfs.by_person("perl -ni -e 'print unless /debug/' a")
     assert in_lfs.owners("a") == ["", "ana"]
@@ -61,7 +61,7 @@ def test_a_text_in_lfs_stays_shared_when_the_person_corrects_one_of_an_agents_li
 
 @needs_lfs
 @pytest.mark.parametrize(("line", "is_kept"), [("by hand", True), ("second", False)])
-def test_an_edit_that_replaces_your_line_in_a_file_in_lfs_is_kept_for_recover(in_lfs, line, is_kept):
+def test_the_users_replaced_line_in_an_lfs_file_is_kept_for_recover(in_lfs, line, is_kept):
     in_lfs.by_person("echo 'by hand' >>a")
     in_lfs.by("ana", f"perl -pi -e 's/{line}/work = of(ana)/' a", exact=True)
     assert any(stored.entry.deliberate for stored in in_lfs.driver.store.removals()) == is_kept

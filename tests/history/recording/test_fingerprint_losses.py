@@ -1,4 +1,4 @@
-"""The loss of a nested repository or of a large file is on record, and what only moves or touches one is no loss."""
+"""Losing a nested repository or a large file is recorded. Moving or touching one is not a loss."""
 
 import pytest
 
@@ -20,7 +20,7 @@ def here(here, monkeypatch):
 
 
 def listed(here):
-    """What `recover` lists: by path, whether there is a copy."""
+    """Map each path that `recover` lists to whether a copy of it is kept."""
     return {version.path: version.is_kept for version in Archive(here.driver.store, f"{here.root}/.git").lost()}
 
 
@@ -38,7 +38,7 @@ def listed(here):
         (f"{LARGE} >a", f"{LARGE} >a", "a"),
     ],
 )
-def test_a_loss_without_a_copy_is_on_record(here, made, destroyed, path):
+def test_a_loss_is_recorded_although_no_copy_is_kept(here, made, destroyed, path):
     here.by("ana", made)
     here.by("ben", destroyed)
     assert (here.lost(), listed(here)) == ([(path, "ana")], {path: False})
@@ -59,13 +59,13 @@ def test_a_loss_without_a_copy_is_on_record(here, made, destroyed, path):
         (f"{LARGE} >run.log", f"{LARGE} >run.log"),
     ],
 )
-def test_what_destroys_nobodys_work_is_no_loss(here, made, changed):
+def test_a_change_that_destroys_no_work_is_not_a_loss(here, made, changed):
     here.by("ana", made)
     here.by("ben", changed)
     assert (here.lost(), listed(here)) == ([], {})
 
 
-def test_an_agent_may_throw_away_its_own(here):
+def test_an_agent_discarding_its_own_work_is_not_a_loss(here):
     here.by("ana", f"{CLONE}; {LARGE} >data")
     here.by("ana", f"rm -rf inner; {LARGE} >data")
     assert (here.lost(), listed(here)) == ([], {})
@@ -81,27 +81,27 @@ def test_a_moved_directory_keeps_its_owners(here):
     assert (here.owners("new/inner"), here.owners("new/data"), here.lost()) == (["ana"], ["ana"], [])
 
 
-def test_a_large_file_may_go_once_it_is_copied(here):
+def test_deleting_a_large_file_after_copying_it_is_not_a_loss(here):
     here.by("ana", f"{LARGE} >data")
     here.by("ben", "cp data data.bak")
     here.by("ben", "rm data")
     assert here.lost() == []
 
 
-def test_a_small_file_that_a_large_one_replaces_has_its_copy(here):
+def test_a_small_file_replaced_by_a_large_one_stays_recoverable(here):
     here.by("ana", "echo note | tee replaced >extended")
     here.by("ben", f"{LARGE} | tee replaced >>extended")
     assert (here.lost(), listed(here)) == ([("replaced", "ana")], {"replaced": True})
 
 
-def test_a_repository_made_around_anothers_files_is_theirs_too(here):
+def test_deleting_a_repository_created_around_another_agents_files_is_their_loss(here):
     here.by("ana", "mkdir inner; echo note >inner/note")
     here.by("ben", "git init -q inner")
     here.by("ben", "rm -rf inner")
     assert (here.lost(), listed(here)) == ([("inner", "ana")], {"inner": False, "inner/note": True})
 
 
-def test_a_report_says_what_has_no_copy(here):
+def test_a_loss_report_names_the_paths_without_a_copy(here):
     here.by("ana", f"{CLONE}; echo note >note")
     here.by("ben", "rm -rf inner note")
     (loss,) = losses.grouped(here.driver.store, here.driver.store.removals())

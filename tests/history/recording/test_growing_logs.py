@@ -24,7 +24,7 @@ def test_a_log_is_copied_again_after_the_interval(here, monkeypatch):
     assert here.lost() == []
 
 
-def test_a_tracked_file_a_table_and_one_that_grows_elsewhere_are_always_copied(here):
+def test_tracked_files_tables_and_files_changed_before_their_end_are_always_copied(here):
     for number in range(6):
         here.by_person(f"echo line {number} | tee -a data.csv >>a; (seq 10 1{number}; echo the last line) >draft.log")
     assert has_current_copy(here, "a")

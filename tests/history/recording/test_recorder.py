@@ -10,7 +10,7 @@ from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.history.lines.writers import Cause, Writer, names
 
 
-def test_a_line_that_its_destroyer_writes_again_belongs_to_both(here):
+def test_a_line_retyped_by_the_agent_that_destroyed_it_belongs_to_both(here):
     here.by("ana", "echo 'import os' >>a")
     here.by("ben", "git checkout -q a")
     here.by("ben", "echo 'import os' >>a", exact=True)
@@ -28,7 +28,7 @@ def test_line_endings_that_git_converts_are_no_change(here, setup):
     assert (here.owners("a"), here.lost()) == (["ana", "ben"], [])
 
 
-def test_what_a_clean_filter_strips_is_no_change(here):
+def test_lines_that_a_clean_filter_strips_are_no_change(here):
     here.sh("git config filter.strip.clean 'grep -v output'; echo 'a filter=strip' >.git/info/attributes")
     here.by("ana", "echo output >>a")
     assert here.owners("a") == []
@@ -46,7 +46,7 @@ def test_a_binary_file_has_one_owner_and_is_lost_whole(here):
     assert (here.owners("moved"), here.lost()) == (["ben"], [("moved", "ana")])
 
 
-def test_a_huge_file_is_shared_by_all_who_touched_it_and_its_loss_is_known(here):
+def test_a_huge_file_is_shared_by_its_writers_and_its_loss_is_recorded(here):
     here.by("ana", f"yes | head -c {HISTORY_MAX_FILE_BYTES + 2} >data")
     here.by("ben", "echo more >>data")
     assert (here.owners("data"), here.state("data").ownership.runs, here.lost()) == (["ana", "ben"], None, [])
@@ -54,7 +54,7 @@ def test_a_huge_file_is_shared_by_all_who_touched_it_and_its_loss_is_known(here)
     assert here.lost() == [("data", "ana"), ("data", "ben")]
 
 
-def test_a_change_of_mode_has_an_owner_beside_the_lines(here):
+def test_a_mode_change_is_owned_separately_from_the_lines(here):
     here.by("ana", "echo ana >>a")
     here.by("ben", "chmod +x a")
     assert (here.owners("a"), names(here.state("a").ownership.whole)) == (["ana", "ben"], ["ben"])
@@ -89,7 +89,7 @@ def test_a_removal_is_lost_with_its_stash(here):
     assert here.lost() == [("a", "ana"), ("b", "ana")]
 
 
-def test_of_a_dropped_stash_only_what_has_not_come_back_is_lost(here):
+def test_dropping_a_stash_loses_only_the_lines_that_are_not_back(here):
     here.by("ana", "echo ana >>a")
     here.by("ben", "echo ben >>a")
     here.by("cy", "git stash -q")
@@ -97,7 +97,7 @@ def test_of_a_dropped_stash_only_what_has_not_come_back_is_lost(here):
     assert (here.owners("a"), here.lost()) == (["cy"], [("a", "ben")])
 
 
-def test_removing_a_line_whose_removal_was_stashed_is_ones_own_work(here):
+def test_repeating_a_stashed_removal_belongs_to_the_new_writer(here):
     here.by("ana", "printf 'first\\nthird\\n' >a")
     here.by("cy", "git stash -q")
     here.by("ben", "printf 'first\\nunrelated\\n' >a")
@@ -134,7 +134,7 @@ def test_a_formatter_that_undoes_another_formatters_wrapping_loses_nothing(here)
     assert (here.owners("a"), here.lost()) == (["ana"], [])
 
 
-def test_a_formatter_that_wraps_a_committed_line_as_it_was_loses_nothing(here):
+def test_restoring_the_committed_wrapping_of_a_line_loses_nothing(here):
     here.by("cy", "printf 'if one(\\n  a) or two(\\n  b):\\n' >a; git commit -qam wrapped")
     here.by("ana", "printf 'if one(a) or two(b):\\nvalue = 0XFF\\n' >a")
     here.by("ben", "printf 'if one(\\n  a) or two(\\n  b):\\nvalue = 0xFF\\n' >a")
@@ -162,13 +162,13 @@ def test_work_that_autostash_has_put_aside_is_not_lost(here, start, finish):
     ("written", "destroyed", "path"),
     [("echo 'debug = True' | tee -a a >>b", "git checkout -q a", "a"), ("echo 'debug = True' | tee c >d", "rm c", "c")],
 )
-def test_the_same_line_of_its_owner_in_another_file_hides_no_loss(here, written, destroyed, path):
+def test_an_equal_line_in_another_file_does_not_hide_a_loss(here, written, destroyed, path):
     here.by("ana", written)
     here.by("ben", destroyed)
     assert here.lost() == [(path, "ana")]
 
 
-def test_what_was_copied_before_it_was_cut_is_not_lost(here):
+def test_lines_copied_before_they_are_removed_are_not_lost(here):
     here.by("ana", "echo 'debug = True' >>a; echo 'level = 3' >c")
     here.by("ben", "tail -n 1 a >>b; cp c d")
     here.by("ben", "git checkout -q a; rm c")
@@ -183,7 +183,8 @@ def test_what_was_copied_before_it_was_cut_is_not_lost(here):
         ("import os\\nimport re\\nimport sys", "ben"),
     ],
 )
-def test_a_copy_goes_to_the_owner_of_the_cut_original_unless_it_may_be_chance(here, lines, owner):
+def test_a_copy_goes_to_the_originals_owner_once_the_original_is_removed(here, lines, owner):
+    """Short or common lines may be equal by chance, and so stay with the writer of the copy."""
     here.by("ana", f"printf '{lines}\\n' >>a")
     here.by("ben", f"printf '{lines}\\n' >>b")
     assert here.owners("b") == ["ben"]
@@ -191,7 +192,7 @@ def test_a_copy_goes_to_the_owner_of_the_cut_original_unless_it_may_be_chance(he
     assert here.owners("b") == [owner]
 
 
-def test_a_cut_does_not_put_back_the_record_of_a_copy_that_is_partly_committed_meanwhile(here):
+def test_a_partly_committed_copy_keeps_its_owner_when_the_original_is_removed(here):
     lines = "debug = True\\nlevel = 3\\nport = 80\\n"
     here.by("ana", f"printf '{lines}' >>a")
     here.by("ben", f"printf '{lines}last = 1\\n' >>b")
@@ -200,7 +201,7 @@ def test_a_cut_does_not_put_back_the_record_of_a_copy_that_is_partly_committed_m
     assert here.owners("b") == ["ben"]
 
 
-def test_of_equal_lines_in_a_copy_the_one_in_the_same_surroundings_goes_to_its_owner(here):
+def test_context_decides_which_equal_line_of_a_copy_keeps_its_owner(here):
     here.by("cy", "printf 'def one():\\n  run()\\n\\ndef two():\\n  stop()\\n' >a; git commit -qam two")
     here.by("ana", "printf '\\n  run()\\n' >>a")
     here.by("ben", "(tail -n 4 a; echo; head -n 2 a) >new")
@@ -223,7 +224,7 @@ def test_a_file_that_git_has_removed_for_a_moment_loses_nothing(here):
     assert here.lost() == []
 
 
-def test_an_agent_s_recovery_loses_what_the_person_saved_over_its_work(here):
+def test_an_agents_recovery_over_the_users_save_is_the_users_loss(here):
     here.by("ana", "echo 'debug = True' >>a; cp a ../with-ana")
     here.sh("git show HEAD:a | sed '1s/.*/typed by hand/' >a")
     here.driver.record(Cause())
@@ -233,7 +234,7 @@ def test_an_agent_s_recovery_loses_what_the_person_saved_over_its_work(here):
     assert here.lost() == [("a", "")]
 
 
-def test_a_file_that_comes_back_settles_no_loss_of_the_same_line_in_another(here):
+def test_restoring_one_file_leaves_an_equal_files_loss_open(here):
     here.by("ana", "echo 'debug = True' | tee c >d")
     here.by("ben", "rm c d")
     here.by("ana", "echo 'debug = True' >e")
@@ -243,7 +244,7 @@ def test_a_file_that_comes_back_settles_no_loss_of_the_same_line_in_another(here
     assert (here.owners("d"), here.lost()) == (["ana"], [])
 
 
-def test_more_files_than_one_pass_copies_come_back_with_their_owners(here, monkeypatch):
+def test_owners_return_for_more_files_than_one_pass_copies(here, monkeypatch):
     here.by("ana", "for n in 1 2 3 4; do echo work $n >new-$n; done")
     here.by("ben", "git stash -qu")
     monkeypatch.setattr("synapse_git.history.recording.checkout.reading._MAX_NEW_FILES", 2)
@@ -252,7 +253,7 @@ def test_more_files_than_one_pass_copies_come_back_with_their_owners(here, monke
     assert here.lost() == []
 
 
-def test_a_replaced_line_stays_its_writers_when_another_commits_the_files_rename(here):
+def test_a_line_keeps_its_writer_when_another_agent_commits_a_rename(here):
     here.by("ana", "printf 'first\\nby hand\\nthird\\n' >a")
     here.by("ben", "git mv a renamed")
     here.by("ben", "git commit -qm rename")

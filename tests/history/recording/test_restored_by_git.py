@@ -1,4 +1,7 @@
-"""What a reset, an amend or the stash brings back is not the work of whoever ran Git."""
+"""Changes that a reset, an amend or the stash brings back are not attributed to the one who ran Git.
+
+A commit or stash entry is *unseen* if its changes were never recorded as uncommitted work. The owner '' is the user.
+"""
 
 import os
 import time
@@ -28,7 +31,7 @@ def start_session(name):
         "git reset -q HEAD~1 -- .; git commit -q --amend --allow-empty -m less",
     ],
 )
-def test_an_unseen_commit_comes_back_as_the_persons(here, command):
+def test_resetting_an_unseen_commit_gives_its_changes_to_the_user(here, command):
     here.by_person("echo hand >>a; rm b; printf 'x\\0' >image; echo new >c; git add -A; git commit -qm mine")
     here.by("ana", command)
     assert [here.owners(path) for path in ("a", "b", "c", "image")] == [[""]] * 4
@@ -53,7 +56,7 @@ def test_each_line_of_several_commits_comes_back_to_its_writer(here):
     assert (here.owners("image"), here.owners("b"), here.lost()) == (["ana"], ["ana"], [])
 
 
-def test_the_same_line_in_a_commit_that_stays_names_no_writer(here):
+def test_an_equal_line_in_an_older_commit_does_not_determine_the_writer(here):
     here.by("ana", "echo 'return None' >>a")
     here.by("ana", "git commit -qam one")
     here.by_person("echo 'return None' >>a; git commit -qam two")
@@ -61,19 +64,19 @@ def test_the_same_line_in_a_commit_that_stays_names_no_writer(here):
     assert here.owners("a") == [""]
 
 
-def test_what_the_same_command_writes_after_a_reset_is_its_own(here):
+def test_lines_written_after_a_reset_in_one_command_belong_to_the_agent(here):
     here.by_person("echo hand >>a; git commit -qam mine")
     here.by("ana", "git reset -q HEAD~1; echo ana >>a; echo ana >>b")
     assert (here.of("ana", "a"), here.of("", "a"), here.owners("b")) == (f"{BASE}ana\n", f"{BASE}hand\n", ["ana"])
 
 
-def test_an_edit_after_a_switch_is_the_editors(here):
+def test_an_edit_after_a_switch_belongs_to_the_editing_agent(here):
     here.by_person("git switch -qc side; echo hand >>a; git commit -qam mine")
     here.by("ana", "git switch -q -; echo ana >>a")
     assert here.owners("a") == ["ana"]
 
 
-def test_a_later_session_with_the_same_name_only_inherits_the_commit(here):
+def test_a_later_session_with_the_same_name_does_not_own_a_reset_commit(here):
     start_session("claude-1")
     here.by("claude-1", "echo early >>a")
     here.by("claude-1", "git commit -qam early")
@@ -86,7 +89,7 @@ def test_a_later_session_with_the_same_name_only_inherits_the_commit(here):
     assert here.owners("a") == [""]
 
 
-def test_a_session_inherits_what_it_takes_out_of_an_ended_sessions_commit(here):
+def test_resetting_an_ended_sessions_commit_inherits_its_changes(here):
     start_session("claude-1")
     here.by("claude-1", "echo early >>a")
     here.by("claude-1", "git commit -qam early")
@@ -97,13 +100,13 @@ def test_a_session_inherits_what_it_takes_out_of_an_ended_sessions_commit(here):
 
 
 @pytest.mark.parametrize("verb", ["pop", "apply"])
-def test_a_stash_entry_that_was_never_seen_as_files_is_the_persons(here, verb):
+def test_an_unseen_stash_entry_belongs_to_the_user(here, verb):
     here.by_person("echo hand >>a; rm b; printf 'x\\0' >image; echo new >c; git stash -qu")
     here.by("ana", f"git stash {verb} -q")
     assert [here.owners(path) for path in ("a", "b", "c", "image")] == [[""]] * 4
 
 
-def test_an_unseen_stash_entry_is_the_persons_also_under_the_files_other_name(here):
+def test_an_unseen_stash_entry_belongs_to_the_user_across_a_rename(here):
     here.by_person("git switch -qc side; git mv a moved; git commit -qm move")
     here.by_person("echo hand >>moved; git stash -q; git switch -q -")
     begin_call(here)
@@ -112,7 +115,7 @@ def test_an_unseen_stash_entry_is_the_persons_also_under_the_files_other_name(he
 
 
 @pytest.mark.parametrize("is_seen", [True, False])
-def test_a_pop_onto_other_work_and_before_an_edit_gives_only_the_stashed_lines_away(here, is_seen):
+def test_a_pop_and_an_edit_in_one_command_keep_separate_writers(here, is_seen):
     if is_seen:
         here.by_person("sed -i.bak 's/first/by hand/' a; rm a.bak")
     here.by_person("sed -i.bak 's/first/by hand/' a; rm a.bak; git stash -q")
@@ -130,14 +133,14 @@ def test_a_pop_onto_other_work_and_before_an_edit_gives_only_the_stashed_lines_a
         "sed -i.bak 's/^/ /' a; rm a.bak; git stash -q; git stash apply -q",
     ],
 )
-def test_reformatting_committed_lines_that_an_old_stash_entry_has_too_is_the_agents_work(here, stashed_and_committed):
+def test_reformatting_belongs_to_the_agent_despite_a_similar_old_stash_entry(here, stashed_and_committed):
     here.by_person(f"{stashed_and_committed}; git commit -qam mine")
     begin_call(here)
     here.by("ana", "sed -i.bak 's/^/    /' a; rm a.bak")
     assert here.owners("a") == ["ana"]
 
 
-def test_what_a_call_writes_stashes_and_pops_is_its_own(here):
+def test_lines_that_a_call_writes_stashes_and_pops_belong_to_its_agent(here):
     begin_call(here)
     here.by("ana", "echo ana >>a; git stash -q")
     here.by("ana", "git stash pop -q")
@@ -145,7 +148,7 @@ def test_what_a_call_writes_stashes_and_pops_is_its_own(here):
 
 
 @pytest.mark.parametrize("command", ["git cherry-pick -n side", "git merge -q --squash side"])
-def test_commits_that_are_applied_without_committing_are_gits(here, command):
+def test_commits_applied_without_committing_are_attributed_to_git(here, command):
     here.by_person("git switch -qc side; echo hand >>a; git commit -qam mine; git switch -q -")
     here.by("ana", f"{command}; echo ana >>b")
     hows = [{owner.how for owner in here.state(path).ownership.owners} for path in ("a", "b")]
@@ -158,7 +161,7 @@ def test_a_dropped_entry_that_git_has_pruned_does_not_stop_the_recording(here):
     assert here.owners("b") == ["ana"]
 
 
-def test_a_removal_stays_its_writers_through_a_formatter_and_the_stash(here):
+def test_a_removal_keeps_its_writer_through_a_formatter_and_the_stash(here):
     here.by_person("printf 'first\\nby hand\\n' >a")
     here.by("ana", "printf '  first\\n  by hand\\n' >a")
     here.by_person("git stash -q")
@@ -176,7 +179,7 @@ def test_formatting_a_renamed_file_after_a_pop_is_the_formatters_work(here):
     assert here.owners("moved") == ["ana", "bob"]
 
 
-def test_your_deletion_of_an_agents_file_is_yours_after_a_commit_and_a_reset(here):
+def test_the_users_deletion_keeps_its_owner_after_a_commit_and_a_reset(here):
     here.by("ana", "echo ana >>a")
     here.by_person("git rm -qf a; git commit -qm gone")
     here.by_person("git reset -q --soft HEAD~1")

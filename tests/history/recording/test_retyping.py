@@ -1,4 +1,4 @@
-"""A line that is typed again is its typist's. Work that is put back keeps its owner."""
+"""A retyped line belongs to the writer who retyped it. Work that is restored keeps its owner."""
 
 import pytest
 
@@ -17,7 +17,7 @@ def report_losses(here):
 @pytest.mark.parametrize(
     ("write", "discard"), [(ONE, "git checkout -q a"), (TWO, "git checkout -q a"), ("echo 'import os' >c", "rm c")]
 )
-def test_the_person_types_what_an_agent_has_discarded(here, write, discard):
+def test_the_user_owns_retyped_lines_that_an_agent_had_discarded(here, write, discard):
     here.by("ana", write)
     here.by("ana", discard)
     here.by_person(write)
@@ -26,7 +26,7 @@ def test_the_person_types_what_an_agent_has_discarded(here, write, discard):
 
 @pytest.mark.parametrize("away", ["git checkout -q a", "git stash -q"])
 @pytest.mark.parametrize(("typist", "exact"), [("ben", True), ("ben", False), ("", False)])
-def test_somebody_types_a_line_that_the_person_has_taken_from_an_agent(here, away, typist, exact):
+def test_a_line_retyped_after_a_reported_loss_belongs_to_the_typist(here, away, typist, exact):
     here.by("ana", ONE)
     here.by_person(away)
     report_losses(here)
@@ -60,7 +60,7 @@ def test_a_recovered_line_keeps_its_owner(here):
     assert here.owners("a") == ["ana"]
 
 
-def test_a_deletion_is_not_that_of_an_agent_that_once_moved_the_file_away_and_back(here):
+def test_an_earlier_move_and_return_does_not_affect_who_owns_a_deletion(here):
     here.by("ana", "git mv a away")
     here.by("ana", "git mv away a")
     here.by("ben", "rm a")

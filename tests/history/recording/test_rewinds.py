@@ -1,4 +1,7 @@
-"""A file that returns between turns to how one of an agent's turns left it is that agent's, and no loss."""
+"""Rewinds: between turns, a file returns to the state in which one of an agent's earlier turns left it.
+
+The change is attributed to that agent, and is not a loss.
+"""
 
 import os
 import time
@@ -41,7 +44,7 @@ def test_a_rewind_over_several_files_and_turns_restores_the_owners(two_turns):
     assert {stored.path for stored in here.driver.store.removals()} == {"a", "b", "c"}  # `recover` has them
 
 
-def test_a_rewind_is_known_although_the_next_turn_has_begun(two_turns):
+def test_a_rewind_is_recognized_although_the_next_turn_has_begun(two_turns):
     two_turns.sh(REWIND)
     begin_turn(two_turns)
     two_turns.by_person("true")
@@ -54,7 +57,7 @@ def test_a_rewind_loses_what_another_agent_has_written_since(two_turns):
     assert two_turns.lost() == [("a", "ben")]
 
 
-def test_the_same_save_during_a_turn_is_a_loss(two_turns):
+def test_restoring_a_checkpoint_during_a_turn_is_a_loss(two_turns):
     begin_turn(two_turns)
     two_turns.by("ana", "echo working >>a")
     two_turns.by_person(REWIND)
@@ -67,7 +70,7 @@ def test_a_discard_by_git_or_of_all_turns_is_a_loss(two_turns, script, path):
     assert two_turns.lost() == [(path, "ana")]
 
 
-def test_a_rewind_past_a_commit_is_the_agents(here):
+def test_a_rewind_past_a_commit_belongs_to_the_agent(here):
     take_turn(here, "echo ana >>b")
     take_turn(here, "cp a ../checkpoint; echo 'second try' >>a")
     here.by("ana", "git commit -qam work")

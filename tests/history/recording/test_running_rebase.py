@@ -1,4 +1,4 @@
-"""A pass may see the files in the middle of a rebase."""
+"""The recorder may scan the files in the middle of a rebase."""
 
 from synapse_git.history.lines.writers import CallKind, Cause, Writer
 

@@ -1,4 +1,7 @@
-"""A file whose stamp has only settled gets the record that the whole recorder would give it."""
+"""The shortcut for a file whose stamp has merely settled gives the same record as a full recording.
+
+A stamp is *settled* once the file is old enough that another write must change its `stat`.
+"""
 
 from contextlib import closing
 from pathlib import Path
@@ -22,7 +25,7 @@ def stamps(**fields):
 
 
 class BothWays(InProcess):
-    """Settles the stamps after each step twice, from the same records."""
+    """After each step, settles the stamps with and without the shortcut, and compares the records."""
 
     def perform(self, step):
         with stamps(settled=False):

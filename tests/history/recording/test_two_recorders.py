@@ -44,7 +44,7 @@ def test_a_loss_is_stored_once(here, other, script):
     assert [one.path for one in here.driver.store.removals()] == ["a"]
 
 
-def test_the_pass_that_is_overtaken_still_stores_what_the_other_has_not(here, other):
+def test_an_overtaken_pass_still_stores_the_changes_that_the_other_missed(here, other):
     here.sh("echo ana >>a; echo ben >>b")
 
     def meanwhile():

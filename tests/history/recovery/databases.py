@@ -10,13 +10,13 @@ CONNECT = "import os, sqlite3, sys; c = sqlite3.connect('dev.db'); c.executescri
 
 
 def sql(repo, writer, script, *, killed=False):
-    """A program that is ``killed`` leaves its transactions in the log."""
+    """Run an SQL script on ``dev.db`` as ``writer``. If ``killed``, its transactions stay in the write-ahead log."""
     repo.box.done(sys.executable, "-c", CONNECT + ("os._exit(0)" if killed else "c.close()"), script)
     repo.record(writer)
 
 
 def rows(repo):
-    """Read from a copy, since opening a database changes its files."""
+    """Return the values in the table. They are read from a copy, since opening a database changes its files."""
     with tempfile.TemporaryDirectory() as folder:
         for file in repo.root.glob("dev.db*"):
             shutil.copy(file, folder)

@@ -13,7 +13,7 @@ from synapse_git.history.storage.blobs import blob_id
 from tests.changes.recorded import Recorded, numbered
 
 
-def test_only_what_recover_would_write_is_confirmed(box):
+def test_a_recovery_is_confirmed_only_if_recover_would_write_that_content(box):
     repo = Recorded(box, {"a": numbered(), "b": numbered(), "c": numbered()})
     repo.edit("you", "a", "line 2", "my first line")
     repo.edit("you", "b", "line 2", "my other line")
@@ -49,7 +49,7 @@ def test_only_what_recover_would_write_is_confirmed(box):
 
 
 @pytest.mark.parametrize(("letter", "expected"), [("x", True), ("y", False)])
-def test_a_large_file_needs_the_announced_content_too(box, letter, expected):
+def test_a_large_file_must_also_match_the_announced_content(box, letter, expected):
     repo = Recorded(box, {"a": "small\n"})
     size = HISTORY_MAX_FILE_BYTES + 1
     full = str(box.write("a", letter * size).resolve())
@@ -67,7 +67,7 @@ def test_a_large_file_needs_the_announced_content_too(box, letter, expected):
     assert answers == {expected}
 
 
-def test_announced_new_lines_stay_the_agents(box, repo, claude):
+def test_new_lines_announced_as_a_recovery_still_belong_to_the_agent(box, repo, claude):
     agent = claude("first")
     agent.run("echo begun >notes")
     file = {"path": f"{repo.resolve()}/new", "blob": blob_id(b"invented\n")}

@@ -1,4 +1,4 @@
-"""A SQLite database and its log come back together, or not at all."""
+"""`recover` restores a SQLite database and its write-ahead log together, or not at all."""
 
 import re
 import shlex
@@ -43,7 +43,7 @@ def with_database(box, ignored="dev.db*"):
         ("dev.db-wal", "dev.db-wal"),
     ],
 )
-def test_a_deleted_database_has_the_rows_of_its_log_again(box, ignored, removed, named):
+def test_a_deleted_database_is_recovered_with_the_rows_in_its_log(box, ignored, removed, named):
     repo = with_database(box, ignored)
     repo.run("bob", f"rm {removed}")
     repo.synapse("recover", *named.split())
@@ -60,7 +60,7 @@ def test_a_log_that_was_checkpointed_does_not_come_back(box):
 
 
 @pytest.mark.parametrize("migrates", [False, True])
-def test_both_files_go_back_in_time_and_forth_again(box, migrates):
+def test_restoring_both_files_to_an_earlier_time_can_be_reversed(box, migrates):
     repo = with_database(box)
     then = finished_second()
     if migrates:
@@ -81,7 +81,7 @@ def test_a_later_log_is_replaced_only_by_force(box):
     assert rows(repo) == [1, 2, 3]
 
 
-def test_a_database_that_a_program_has_open_stays(box):
+def test_a_database_that_a_program_has_open_is_not_replaced(box):
     repo = with_database(box)
     then = finished_second()
     server = [sys.executable, "-c", CONNECT + "print(flush=True); sys.stdin.read()", "insert into t values(4)"]
@@ -102,7 +102,7 @@ def test_undo_leaves_an_ignored_database_with_a_log_to_recover(box):
 
 
 @pytest.mark.parametrize("commands", [["rm dev.db*"], ["rm dev.db-*", "rm dev.db"]])
-def test_the_way_back_has_a_log_whose_deletion_was_recorded_first(box, monkeypatch, commands):
+def test_the_time_given_by_undo_restores_a_log_whose_deletion_was_recorded_first(box, monkeypatch, commands):
     save, change = Recorder._save, Entries.change
 
     def save_log_first(recorder, drafts, *rest):
@@ -123,7 +123,7 @@ def test_the_way_back_has_a_log_whose_deletion_was_recorded_first(box, monkeypat
     assert rows(repo) == [1, 2, 3]
 
 
-def test_undo_does_not_take_a_tracked_database_from_under_its_log(box):
+def test_undo_refuses_to_revert_a_tracked_database_that_has_a_log(box):
     repo = with_database(box, "dev.db-*")
     repo.run("you", "git add dev.db; git commit -qm database")
     sql(repo, "bob", "create index i on t(x)")

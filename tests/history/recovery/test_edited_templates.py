@@ -1,4 +1,4 @@
-"""Your settings come back after an uncommitted template was copied over them."""
+"""`recover` restores the user's settings after an uncommitted template was copied over them."""
 
 import pytest
 
@@ -18,14 +18,14 @@ def overwritten(box, template):
 
 @pytest.mark.parametrize("template", [".env.example", "env.new"])
 @pytest.mark.parametrize("afterwards", ["", "LATER=1\n"])
-def test_your_values_come_back_and_the_new_key_stays(box, template, afterwards):
+def test_the_users_values_come_back_and_the_new_key_stays(box, template, afterwards):
     repo = overwritten(box, template)
     repo.edit("ana", f"app/{template}", "PORT=80\n", "PORT=80\n" + afterwards)
     repo.synapse("recover", "app/.env")
     assert repo.read("app/.env") == MINE + "PORT=80\n"
 
 
-def test_other_ignored_settings_are_no_template(box):
+def test_another_ignored_settings_file_is_not_treated_as_a_template(box):
     repo = overwritten(box, ".env.staging")
     assert box.synapse("recover", "app/.env").code == 4
     assert repo.read("app/.env") == TEMPLATE + "PORT=80\n"
@@ -39,7 +39,7 @@ def test_a_later_value_stays_although_the_file_has_a_copy(box):
     assert "PASSWORD=rotated" in repo.read("app/.env")
 
 
-def test_your_own_copy_of_an_edited_template_can_be_reversed(box):
+def test_the_users_own_copy_of_an_edited_template_can_be_reversed(box):
     repo = Recorded(box, {".env.example": TEMPLATE, ".gitignore": ".env\n"})
     repo.write("you", ".env", MINE)
     repo.write("ana", ".env.example", TEMPLATE + "PORT=80\n")

@@ -46,7 +46,7 @@ def test_later_work_that_touches_the_lost_lines_is_replaced_only_by_force(box):
     assert repo.read("a") == lost
 
 
-def test_a_directory_at_an_earlier_time_names_the_later_changes_that_it_leaves(box):
+def test_restoring_a_directory_to_an_earlier_time_lists_the_files_not_restored(box):
     repo = Recorded(box, dict.fromkeys(("copied", "clean", "reverted"), "base\n"))
     repo.write("ana", "copied", "one\n")
     moment = datetime.now().isoformat(timespec="microseconds")

@@ -1,4 +1,4 @@
-"""What `recover` lists does not depend on how the user likes ``git log``."""
+"""The list that `recover` prints does not depend on the user's settings for ``git log``."""
 
 from tests.support import signing
 

@@ -29,7 +29,7 @@ def test_only_files_of_key_value_lines_are_merged_over_a_template(settings, temp
 
 
 @pytest.mark.parametrize("name", ["env.yaml", "config.yaml"])
-def test_settings_in_another_format_come_back_beside_the_template_and_stay_out_of_git(box, name):
+def test_settings_in_another_format_are_restored_to_an_ignored_copy(box, name):
     template, mine = "host: localhost\nport: 80\nuser: a\npassword: changeme\n", "password: s3cret\nport: 80\nuser: a\n"
     repo = Recorded(box, {"example.yaml": template, ".gitignore": f"/{name}\n"})
     repo.write("you", name, mine)
@@ -45,7 +45,7 @@ def test_settings_in_another_format_come_back_beside_the_template_and_stay_out_o
     assert [row["path"] for row in box.synapse("recover", "--json").json()["lost"]] == [name]
 
 
-def test_a_database_comes_beside_the_present_one_with_its_log(box):
+def test_beside_restores_a_database_together_with_its_log(box):
     repo = Recorded(box, {".gitignore": "dev.db*\n"})
     with closing(sqlite3.connect(repo.root / "dev.db", isolation_level=None)) as database:
         database.executescript("PRAGMA journal_mode = WAL; CREATE TABLE t (n); INSERT INTO t VALUES (7)")
@@ -86,7 +86,7 @@ def test_lost_lines_follow_a_rename_and_keep_their_writer(box, name):
     assert box.synapse("recover", "--json").json()["lost"] == []
 
 
-def test_a_renamed_file_that_cannot_be_merged_is_named(box):
+def test_recover_names_a_renamed_file_that_it_cannot_merge(box):
     repo = with_branch(box, f"git mv old new; sed -i.bak 's/^line 5$/theirs/' new; rm new.bak; {COMMIT}")
     repo.run("bob", "git reset -q --hard theirs")
     refused = box.synapse("recover", "old")
@@ -95,14 +95,14 @@ def test_a_renamed_file_that_cannot_be_merged_is_named(box):
     assert "mine" in repo.read("new.recovered-1")
 
 
-def test_each_new_file_that_looks_like_the_lost_one_is_named(box):
+def test_recover_names_each_new_file_that_resembles_the_lost_one(box):
     repo = with_branch(box, "true")
     repo.run("bob", "for name in one two; do git show HEAD:old >$name; echo $name >>$name; done; rm old")
     said = repo.synapse("recover", "old")
     assert "one is new and looks like it" in said and "two is new and looks like it" in said
 
 
-def test_a_new_file_that_only_looks_like_the_lost_one_is_named_and_not_written(box):
+def test_recover_names_but_does_not_change_a_merely_similar_file(box):
     repo = with_branch(box, "true")
     repo.run("bob", "git show HEAD:old >other; echo more >>other; rm old")
     before = repo.read("other")
@@ -110,7 +110,7 @@ def test_a_new_file_that_only_looks_like_the_lost_one_is_named_and_not_written(b
     assert ("mine" in repo.read("old"), repo.read("other")) == (True, before)
 
 
-def test_an_agent_is_never_handed_force(box):
+def test_an_agent_is_never_advised_to_use_force(box):
     box.cwd = box.init()
     box.done("synapse-git", "install")
     box.done("synapse-git", "agents", "install", "claude", "--user")
@@ -125,7 +125,7 @@ def test_an_agent_is_never_handed_force(box):
     assert (box.cwd / "notes.txt").read_text() == "junk\n"
 
 
-def test_a_file_whose_move_a_reset_has_undone_comes_back_and_its_old_name_is_named(box):
+def test_recovering_a_move_undone_by_a_reset_mentions_the_old_name(box):
     repo = Recorded(box, {"old": numbered(), "unrelated": "other text\n"})
     repo.run("you", "mv old new; rm unrelated; git add -A")
     repo.run("ana", "git reset -q --hard")
@@ -156,7 +156,7 @@ def test_a_loss_that_cannot_be_merged_does_not_hide_an_earlier_one(box):
     ],
     ids=["new name first", "old name first", "at once"],
 )
-def test_the_old_name_is_named_however_it_came_back(box, discards):
+def test_the_old_name_is_mentioned_in_any_order_of_discards(box, discards):
     repo = Recorded(box, {"old": numbered(), "twin": numbered()})
     repo.run("ana", "echo more >>twin; git commit -qam more")
     repo.run("you", "git mv old new; git reset -q; seq 1000 1100 | sed 's/^/added line /' >>new")
@@ -166,7 +166,7 @@ def test_the_old_name_is_named_however_it_came_back(box, discards):
     assert "old looks like it" in said and "twin" not in said
 
 
-def test_a_renamed_file_is_named_although_its_clean_filter_hides_its_lines(box):
+def test_a_renamed_file_is_mentioned_although_a_clean_filter_hides_its_lines(box):
     repo = Recorded(box, {"unrelated": "other text\n"})
     repo.run("you", "git config filter.sum.clean cksum; echo '* filter=sum' >.git/info/attributes")
     repo.write("you", "old", numbered())
@@ -176,7 +176,7 @@ def test_a_renamed_file_is_named_although_its_clean_filter_hides_its_lines(box):
     assert "new is new and looks like it" in repo.synapse("recover", "old")
 
 
-def test_a_file_that_was_never_deleted_is_no_old_name(box):
+def test_a_file_that_was_never_deleted_is_not_suggested_as_the_old_name(box):
     repo = Recorded(box, {"f": numbered()})
     repo.run("ana", "echo 'import something' >package; git add package; git commit -qm package")
     repo.run("you", "cat package f >first; cp first second")

@@ -17,7 +17,10 @@ LINES = 24
 
 
 class Story:
-    """One file. Edits map a committed line's number to the lines in its place. ``apart``: no two edits touch."""
+    """The random edits of one file: those that are lost, those that come with the loss, and later ones.
+
+    Each set of edits maps a committed line's number to the lines that replace it. With ``apart``, no two edits touch.
+    """
 
     def __init__(self, dice, *, apart):
         self._dice = dice

@@ -1,4 +1,4 @@
-"""`recover` without a hub: what was lost is listed, and comes back without anything else being lost."""
+"""`recover` without a hub: it lists lost work, and restores it without losing anything else."""
 
 import errno
 import os
@@ -36,7 +36,7 @@ def refused(box, *words):
 
 
 def test_everything_that_differs_from_head_is_kept(box, place):
-    """Changed, staged, new, ignored, hidden, a link; not what is rebuildable, too large or committed."""
+    """Changed, staged, new, ignored and hidden files and links are kept. Rebuildable and oversized files are not."""
     box.write(".git/info/exclude", "*.o\n.env\nnode_modules/\ncache-of-a-tool/\n")
     box.done("git", "update-index", "--assume-unchanged", "src/a.py")
     box.done("git", "update-index", "--skip-worktree", "docs/guide.md")
@@ -52,19 +52,20 @@ def test_everything_that_differs_from_head_is_kept(box, place):
 
 
 def test_recording_leaves_the_repository_untouched(box, place):
-    """Objects, index, references, logs and configuration: byte for byte, also while the user's own lock stands."""
+    """Objects, index, refs, logs and config stay the same byte for byte, even while the user holds the index lock."""
     box.write("src/a.py")
     box.write("src/new.py")
     box.done("git", "add", "src/new.py")
-    (place / "src/b.py").touch()  # Git would like to write into the index that it looked at it
+    # After this, Git would normally refresh the file's stat data in the index.
+    (place / "src/b.py").touch()
     (place / ".git/index.lock").touch()
     before = picture(place)
     keep(box)
     assert copies(box.env, place) and picture(place) == before
 
 
-def test_work_that_a_reset_took_away_is_listed_and_comes_back_with_its_mode(box, place):
-    """A copy needs nothing of what Git throws away when it cleans up."""
+def test_work_lost_to_a_reset_is_listed_and_restored_with_its_mode(box, place):
+    """The copies do not depend on objects that `git gc` prunes."""
     box.write(".git/info/exclude", ".env\n")
     box.write("src/a.py", "hours of work\n")
     box.write("src/new/run.sh", "new\n").chmod(0o755)
@@ -94,7 +95,7 @@ def test_recovering_twice_does_not_bring_the_loss_back(box, place):
     assert (place / "src/a.py").exists() and "first line" in (place / "src/b.py").read_text()
 
 
-def test_what_is_there_now_is_kept_and_the_printed_command_brings_it_back(box, place):
+def test_the_replaced_version_is_saved_and_the_printed_command_restores_it(box, place):
     box.write(".git/info/exclude", "my notes\n")
     file = box.write("my notes", "mine\n")
     keep(box)
@@ -108,8 +109,8 @@ def test_what_is_there_now_is_kept_and_the_printed_command_brings_it_back(box, p
     assert file.read_text() == "somebody else's\n"
 
 
-def test_every_content_that_a_file_had_can_be_had_again_but_only_on_request(box, place):
-    """No old copy goes over a file that nobody lost."""
+def test_earlier_versions_are_restored_only_on_request(box, place):
+    """Without `--at`, an old copy never overwrites a file that has no recorded loss."""
     for text in ("one\n", "one\ntwo\n"):
         time.sleep(1.01 - time.time() % 1)
         box.write("notes", text)
@@ -122,7 +123,7 @@ def test_every_content_that_a_file_had_can_be_had_again_but_only_on_request(box,
     assert (place / "notes").read_text() == "one\n"
 
 
-def test_what_was_committed_is_not_lost_unless_only_a_tools_ref_has_it(box, place):
+def test_committed_work_is_not_lost_unless_only_a_tools_ref_has_it(box, place):
     box.write("src/a.py", "committed\n")
     keep(box)
     box.done("git", "commit", "-qam", "a")
@@ -142,7 +143,7 @@ def test_what_was_committed_is_not_lost_unless_only_a_tools_ref_has_it(box, plac
     assert lost(box).keys() == {"src/a.py"}
 
 
-def test_a_directory_gets_its_last_loss_back_and_says_what_is_missing(box, place, monkeypatch):
+def test_recovering_a_directory_restores_its_last_loss_and_reports_the_rest(box, place, monkeypatch):
     monkeypatch.setattr("synapse_git.history.recovery.recover._SAME_LOSS_S", 0.5)
     box.write("src/old", "long gone\n")
     keep(box)
@@ -168,7 +169,7 @@ def test_a_directory_gets_its_last_loss_back_and_says_what_is_missing(box, place
 
 
 @pytest.mark.parametrize("removal", ["rm -r 'my lib'", "git rm -qrf 'my lib'"])
-def test_the_command_for_many_committed_files_spares_what_was_recovered(box, place, removal):
+def test_the_suggested_git_restore_does_not_overwrite_recovered_files(box, place, removal):
     for number in range(12):
         box.write(f"my lib/[{number}]", f"{number}\n")
     box.done("sh", "-c", "git add . && git commit -qm lib")
@@ -184,7 +185,7 @@ def test_the_command_for_many_committed_files_spares_what_was_recovered(box, pla
 
 
 def test_the_work_in_a_removed_worktree_is_found(box, place):
-    """With the branch it was on; the file comes back here."""
+    """It is listed with its branch, and is restored into the current worktree."""
     box.done("git", "worktree", "add", "-q", "../linked", "-b", "side")
     linked = place.parent / "linked"
     box.write("src/c.py", "in the linked one\n", cwd=linked)
@@ -196,8 +197,8 @@ def test_the_work_in_a_removed_worktree_is_found(box, place):
     assert (place / "src/c.py").read_text() == "in the linked one\n"
 
 
-def test_nothing_is_written_through_what_is_in_the_way(box, place):
-    """A link that leads out of the worktree, a file where a directory was, a directory where the file was."""
+def test_recover_refuses_a_path_that_something_else_blocks(box, place):
+    """The obstacle is a link out of the worktree, a file in place of a directory, or a directory in place of a file."""
     for path in ("one/file", "two/file", "three"):
         box.write(path, f"lost {path}\n")
     keep(box)
@@ -213,7 +214,7 @@ def test_nothing_is_written_through_what_is_in_the_way(box, place):
 
 
 def test_the_only_copy_is_never_replaced(box, place, monkeypatch):
-    """Where what is there now cannot be kept, it stays."""
+    """If the current content cannot be saved, the file is left as it is."""
 
     def full(*_):
         raise OSError(errno.ENOSPC, "No space left on device")
@@ -228,7 +229,7 @@ def test_the_only_copy_is_never_replaced(box, place, monkeypatch):
     assert (place / "notes").read_text() == "somebody else's\n"
 
 
-def test_what_tools_make_for_a_moment_is_not_lost_work(box, place):
+def test_temporary_files_of_tools_are_not_lost_work(box, place):
     """An editor's drafts, our own temporary directories, the mount points of a sandbox."""
     names = ["src/a.py.tmp.4711.1766620000000", "src/.a.py.swp", "synapse-git-merge-k2_9xw0a/objects/ab/cd"]
     made = [box.write(name, name) for name in (*names, "src/notes.tmp.md")]
@@ -296,7 +297,7 @@ def test_the_history_follows_a_repository_that_was_moved(box, place):
     assert (box.cwd / "notes").read_text() == "new\n" and not place.exists()
 
 
-def test_it_says_when_nothing_was_being_recorded(box, place):
+def test_recover_reports_the_periods_that_were_not_recorded(box, place):
     assert "was not being recorded" in recover(box) and "Nothing was lost" not in recover(box)
     now = time.time()
     with store_of(box.env, place) as store:
@@ -308,7 +309,7 @@ def test_it_says_when_nothing_was_being_recorded(box, place):
 
 
 def test_many_processes_record_at_once(box, place):
-    """Also into a history that none of them has made yet."""
+    """The history does not exist yet when they start."""
     box.done("synapse-git", "install")
     with closing(moved_repository.open_store(box.env, str(place / ".git"), "")) as store:
         shutil.rmtree(store.folder)
@@ -343,14 +344,14 @@ def test_a_deleted_file_whose_name_looks_like_a_pattern_comes_back(box, place):
 
 
 @pytest.mark.parametrize("deleted", ["new", "."])
-def test_it_works_from_a_directory_that_was_deleted(box, place, deleted):
+def test_recover_works_from_a_directory_that_was_deleted(box, place, deleted):
     file = box.write("new/file", "work\n")
     keep(box)
     assert "new/file is back" in box.done("sh", "-c", f"cd new && rm -rf {place / deleted} && synapse-git recover file")
     assert file.read_text() == "work\n"
 
 
-def test_each_save_of_a_binary_file_is_kept_until_it_keeps_changing(box, place):
+def test_each_save_of_a_binary_file_is_kept_up_to_a_limit(box, place):
     def save():
         (place / "art.psd").write_bytes(content := b"\0" + os.urandom(100_000))
         with store_of(box.env, place) as store:
@@ -362,7 +363,7 @@ def test_each_save_of_a_binary_file_is_kept_until_it_keeps_changing(box, place):
     assert "no later copy was kept" in recover(box, "art.psd")
 
 
-def test_the_deletion_of_a_file_that_is_back_with_its_work_is_not_listed(box, place):
+def test_a_file_that_was_moved_away_and_back_is_not_listed(box, place):
     box.write("src/a.py", "work\n")
     for script in ("true", "mv src/a.py ..", "mv ../a.py src"):
         box.done("sh", "-c", script)
@@ -400,7 +401,7 @@ def test_a_log_is_not_listed_but_comes_back_by_name(box, place):
 
 
 @pytest.mark.parametrize("given", [".", "docs"])
-def test_an_undo_of_a_file_in_a_directorys_place_is_reversed(box, repo, given):
+def test_recover_reverses_an_undo_that_replaced_a_file_with_a_directory(box, repo, given):
     claude = SimulatedAgent.started(box)
     claude.run_script("rm -r docs; echo file >docs")
     box.done("synapse-git", "undo", claude.name)

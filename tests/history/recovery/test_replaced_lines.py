@@ -1,4 +1,7 @@
-"""An edit that quotes the person's uncommitted lines is no loss, but `recover` names it and the way back."""
+"""An edit that quotes and replaces the user's uncommitted lines is not a loss.
+
+`recover` still lists such an edit, with a command that restores the user's version.
+"""
 
 import json
 import re
@@ -8,7 +11,7 @@ from synapse_git.history.lines.writers import Cause, Writer
 from tests.changes.recorded import Recorded, numbered
 
 
-def test_each_edit_that_replaced_your_line_is_listed_with_a_command_that_gets_your_version(box):
+def test_each_replaced_user_line_is_listed_with_a_command_to_restore_it(box):
     repo = Recorded(box, {"f": numbered()})
     repo.write("you", "f", f"first = by_hand(1)\n{numbered()}second = by_hand(2)\n")
     versions = []
@@ -33,7 +36,7 @@ def test_neither_a_committed_line_nor_one_that_is_back_is_listed(box):
     assert json.loads(repo.synapse("recover", "--json"))["replaced"] == []
 
 
-def test_a_line_that_was_saved_while_another_agents_call_waited_for_permission_is_listed(box):
+def test_a_line_saved_while_another_agent_awaited_permission_is_listed(box):
     repo = Recorded(box, {"f": numbered()})
     box.write("f", f"{numbered()}mine = by_hand(1)\n")
     waiting = Cause(Writer(("ben",), "probably", seen=time.time()))

@@ -1,4 +1,4 @@
-"""`recover` reverses one loss, and leaves what came with it."""
+"""`recover` reverses one loss, and keeps the other changes that arrived with it."""
 
 import itertools
 import os
@@ -11,7 +11,7 @@ from tests.hub.watch.watching import lost
 
 
 def after_reset(box, mine, theirs):
-    """A reset has taken what the script ``mine`` did, and brought a commit of what ``theirs`` did."""
+    """Return a repository in which a reset has discarded the script ``mine``'s changes and brought in ``theirs``."""
     repo = Recorded(box, {"a": numbered()})
     box.done("sh", "-ec", f"{theirs}; git add -A; git commit -qm theirs; git branch theirs; git reset -q --hard HEAD^")
     repo.run("you", mine)
@@ -30,7 +30,7 @@ def after_reset(box, mine, theirs):
         ("new", "ln -s a new", "ln -s colleague new"),
     ],
 )
-def test_only_force_replaces_what_a_commit_has_put_in_the_same_place(box, path, mine, theirs):
+def test_conflicting_committed_content_is_replaced_only_by_force(box, path, mine, theirs):
     repo = after_reset(box, mine, theirs)
     refused = box.synapse("recover", path)
     assert refused.code == 4 and "--force" in refused.err and repo.status() == []
@@ -114,7 +114,7 @@ def test_each_undo_is_reversed_by_itself_in_any_order(box, order):
         [r"printf '1\0' >a.txt", r"printf '2\0' >a.txt"],
     ],
 )
-def test_a_reversal_that_needs_another_names_it_and_changes_nothing(box, scripts):
+def test_a_reversal_that_depends_on_another_is_refused_and_names_it(box, scripts):
     repo, picture, ids = undone_turns(box, scripts)
     refused = box.synapse("recover", ".", "--undo", ids[1])
     assert refused.code == 4 and repo.status() == []
