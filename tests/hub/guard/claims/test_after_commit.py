@@ -1,4 +1,4 @@
-"""A commit ends its claims, also if the hub notices it while Git's next command is rewriting the files."""
+"""Tests that a commit ends its claims, even if the hub notices it while the next Git command rewrites files."""
 
 from synapse_git.client import hub_client
 from tests.hub.guard.commanding import box, repo
@@ -24,7 +24,7 @@ def test_a_commit_that_is_noticed_during_a_switch_ends_its_claim(box, repo):
     assert claimed(box) == {"new.py"}
 
 
-def test_the_stashed_rest_of_a_partly_committed_file_keeps_its_claim_after_a_switch(box, repo):
+def test_a_partly_committed_file_stays_claimed_while_the_rest_is_stashed(box, repo):
     agent = SimulatedAgent(box, repo)
     assert agent.write("src/a.py").ok
     assert agent.run("git add src/a.py && echo rest >>src/a.py && git commit -qm x").ok

@@ -1,4 +1,4 @@
-"""An automatic claim ends when the person throws its edit away."""
+"""Tests that an automatic claim ends when the user discards the agent's edit."""
 
 from synapse_git.client import hub_client
 from tests.hub.guard.commanding import box, repo, sh
@@ -8,7 +8,7 @@ from tests.support.waiting import until
 __all__ = ["box", "repo"]
 
 
-def test_only_the_files_whose_edits_are_gone_for_good_become_free(box, repo):
+def test_only_files_whose_edits_were_discarded_for_good_are_released(box, repo):
     agent = SimulatedAgent(box, repo)
     for path in ("src/a.py", "src/b.py", "docs/guide.md", "new.py", "kept.py"):
         assert agent.write(path, f"written into {path}\n").ok

@@ -1,4 +1,4 @@
-"""A claim in the person's own name asks their agents, who then work under it."""
+"""Tests claims in the user's own name: the user's agents need approval, and then work under the claim."""
 
 import pytest
 
@@ -13,7 +13,7 @@ def claim(box, *options):
 
 
 @pytest.mark.parametrize("is_member", [False, True])
-def test_one_yes_covers_the_sessions_edits_and_commits_under_that_claim(box, claude):
+def test_one_approval_covers_the_sessions_edits_and_commits_under_that_claim(box, claude):
     agent = claude("one")
     claim(box)
     assert "has claimed src (task rewrite)" in agent.append("src/a.py", check=False).question
@@ -33,7 +33,7 @@ def test_one_yes_covers_the_sessions_edits_and_commits_under_that_claim(box, cla
     assert agent.append("src/a.py", check=False).question
 
 
-def test_each_session_is_asked_and_keeps_off_the_others_lines(box, claude):
+def test_each_session_needs_approval_and_cannot_change_the_others_lines(box, claude):
     first, second = claude("one"), claude("two")
     claim(box)
     first.edit("src/a.py", "a = 1\n", "a = 1\nfirst = 1\n", yes=True)
@@ -42,14 +42,14 @@ def test_each_session_is_asked_and_keeps_off_the_others_lines(box, claude):
     assert "SCOPE_CONFLICT" in second.run("git commit -qam both", check=False).text
 
 
-def test_an_agent_is_not_told_that_the_person_is_in_its_way(box, claude):
+def test_an_agent_is_not_warned_of_refusals_because_of_the_users_claim(box, claude):
     claim(box)
     agent = claude("one")
     agent.run("git switch -c rewrite")
     assert "refused" not in agent.heard()
 
 
-def test_an_agents_landing_into_the_claim_needs_a_yes(box, claude):
+def test_landing_changes_to_claimed_paths_needs_approval(box, claude):
     box.done("git", "config", "synapse.land.agents", "allow")
     box.done("sh", "-ec", "git switch -qc fix; echo fix >>src/a.py; git commit -qam fix; git switch -q main")
     claim(box)
@@ -59,12 +59,12 @@ def test_an_agents_landing_into_the_claim_needs_a_yes(box, claude):
     assert "fix" in box.done("git", "show", "main:src/a.py")
 
 
-def test_a_chosen_name_still_denies(box, claude):
+def test_a_claim_under_an_explicit_agent_name_still_refuses_edits(box, claude):
     claim(box, "--agent", "ana")
     assert "SCOPE_CONFLICT" in claude("one").append("src/a.py", check=False).refusal
 
 
-def test_a_commit_asks_too_and_that_question_also_names_the_persons_edits(box, claude):
+def test_a_commit_needs_approval_and_the_question_names_the_users_edits(box, claude):
     agent = claude("one")
     claim(box)
     agent.run_script("echo unseen >>src/a.py")
@@ -79,7 +79,8 @@ def test_a_commit_asks_too_and_that_question_also_names_the_persons_edits(box, c
     assert box.done("git", "status", "--porcelain") == " M docs/guide.md\n"
 
 
-def test_an_agent_that_cannot_ask_waits_for_allow_which_shows_all_that_is_at_stake(box, repo):
+def test_an_agent_that_cannot_ask_is_refused_until_the_user_runs_allow(box, repo):
+    """`synapse-git allow` shows both the claim and the work that would be discarded."""
     box.done("synapse-git", "agents", "install", "codex")
     agent = SimulatedAgent(box, repo, program="codex", route=InstalledHooks)
     claim(box)
@@ -92,7 +93,8 @@ def test_an_agent_that_cannot_ask_waits_for_allow_which_shows_all_that_is_at_sta
     assert not agent.begin_edit(repo / "src/b.py").refusal
 
 
-def test_in_a_locking_team_a_members_claim_keeps_colleagues_out_and_status_shows_theirs(box, tmp_path):
+def test_a_team_members_claim_keeps_colleagues_agents_out(box, tmp_path):
+    """The team uses locking. Plain `status` shows a colleague's claim once the member edits a file in it."""
     with pair(box, tmp_path / "team") as (owner, member):
         claim(member)
         agent = SimulatedAgent(member)

@@ -1,4 +1,4 @@
-"""What coding agents send to our hooks, as it was recorded or is documented, and what we read in it."""
+"""Tests the parsing of the recorded or documented payloads that coding agents send to our hooks."""
 
 from __future__ import annotations
 
@@ -16,8 +16,8 @@ RECORDED = [*map(json.loads, Path(__file__).with_name("recorded.jsonl").read_tex
 
 
 @pytest.mark.parametrize("one", RECORDED, ids=lambda one: f"{one['hook']} {one['says'].get('tool_name', '')}")
-def test_what_an_agent_sends_is_understood(one: dict[str, Any]) -> None:
-    """Whose session it is, which files its tool edits, and what its shell runs."""
+def test_each_payload_is_parsed_into_the_expected_event(one: dict[str, Any]) -> None:
+    """The event has the right session, edited files and shell command."""
     harness, event = one["hook"].split()
     found = dialect_of(harness, one["says"]).read(one["says"], event)._asdict()
     declined = found["harness"] == "claude" and found["moment"] in ("before", "end")
@@ -28,8 +28,8 @@ def test_what_an_agent_sends_is_understood(one: dict[str, Any]) -> None:
 
 
 @pytest.mark.parametrize(("harness", "event"), [("cursor", "preToolUse"), ("claude", "PreToolUse")])
-def test_cursor_is_told_that_a_tool_may_run(harness: str, event: str, tmp_path: Path) -> None:
-    """Through its own hooks and Claude Code's, and also when the call could not be checked: it blocks on `{}`."""
+def test_cursor_gets_an_explicit_allow_even_for_an_unchecked_call(harness: str, event: str, tmp_path: Path) -> None:
+    """Cursor blocks a tool if the answer is `{}`. It calls both its own hooks and those of Claude Code."""
     payload = {"cursor_version": "3.0", "conversation_id": "c1", "workspace_roots": [str(tmp_path)]}
     payload |= {"tool_name": "Shell", "tool_input": {"command": "ls"}}
     found = dialect_of(harness, payload).read(payload, event)
@@ -50,5 +50,5 @@ def test_cursor_is_told_that_a_tool_may_run(harness: str, event: str, tmp_path: 
         ("codex", {"tool_name": "spawn_agent", "tool_input": {"message": "work"}}, False),
     ],
 )
-def test_another_senders_arguments_are_told_from_a_models_mistake(harness, call, is_unreadable) -> None:
+def test_foreign_argument_formats_are_unreadable_but_a_models_mistakes_are_not(harness, call, is_unreadable) -> None:
     assert bool(dialect_of(harness, call).read(call, "PreToolUse").unreadable) == is_unreadable

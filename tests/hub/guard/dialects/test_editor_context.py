@@ -1,4 +1,4 @@
-"""What an editor adds to a prompt is not the person's."""
+"""Tests that the context which an editor adds to a prompt is not taken for the user's words."""
 
 import pytest
 
@@ -20,6 +20,6 @@ TABS = "# Context from my IDE setup:\n\n## Open tabs:\n- a.py\n\n## My request f
         (codex, "# Plan\nundo", "# Plan\nundo"),
     ],
 )
-def test_the_prompt_is_what_the_person_typed(program, prompt, words):
+def test_editor_context_is_removed_from_the_prompt(program, prompt, words):
     payload = {"session_id": "one", "cwd": "/", "prompt": prompt}
     assert program.DIALECT.read(payload, "UserPromptSubmit").prompt == words

@@ -1,4 +1,4 @@
-"""Agent programs stop a long command at a timeout, or report the end of its call while it goes on."""
+"""Tests long commands: a coding agent stops them at a timeout, or ends the call while they keep running."""
 
 import json
 import shlex
@@ -38,7 +38,7 @@ COMPLETED = "<shellId: 0 completed with exit code 0>"
         ("grok", "run_terminal_command", {"timeout": 30_000}, 0),  # it moves a long command to the background
     ],
 )
-def test_timeout_of_a_command(program, tool, given, timeout_s):
+def test_a_commands_timeout_is_read_from_the_payload(program, tool, given, timeout_s):
     payload = {"session_id": "s", "cwd": "/r", "tool_name": tool, "tool_input": {"command": "make", **given}}
     event = DIALECTS[program].read(payload, "PreToolUse")
     assert (event.command, event.timeout_s) == ("make", timeout_s)
@@ -56,13 +56,13 @@ def test_timeout_of_a_command(program, tool, given, timeout_s):
         (None, False),
     ],
 )
-def test_copilots_result_tells_whether_the_command_goes_on(result, goes_on):
+def test_copilots_result_shows_whether_the_command_is_still_running(result, goes_on):
     call = {"sessionId": "s", "cwd": "/r", "toolName": "bash", "toolArgs": {"command": "make"}}
     event = DIALECTS["copilot"].read(call | {"toolResult": {"textResultForLlm": result}}, "postToolUse")
     assert event.background is goes_on
 
 
-def test_copilots_notice_of_a_commands_end_is_no_request():
+def test_copilots_completion_notice_is_not_a_user_request():
     def is_request(prompt):
         return DIALECTS["copilot"].read({"sessionId": "s", "prompt": prompt}, "userPromptSubmitted").is_request
 
@@ -71,7 +71,10 @@ def test_copilots_notice_of_a_commands_end_is_no_request():
 
 
 class LateCommit:
-    """A Copilot whose call has returned. Its command waits for `finish`, and then writes a file and commits it."""
+    """A Copilot session whose call has returned while its command keeps running.
+
+    The command waits for `finish`, and then writes a file and commits it.
+    """
 
     def __init__(self, box):
         box.cwd = box.init("repo")
@@ -115,6 +118,6 @@ def test_headless_copilot_keeps_its_session_while_it_waits_for_a_command(box):
     assert open_sessions(box) == []
 
 
-def test_copilots_session_ends_at_an_exit_beside_its_command(box):
+def test_user_exit_ends_copilots_session_despite_a_running_command(box):
     LateCommit(box).agent.end_session(reason="user_exit")
     assert open_sessions(box) == []

@@ -1,4 +1,4 @@
-"""What each coding agent sends, as recorded from the real ones, is understood."""
+"""Tests the parsing of hook payloads that were recorded from real coding agents."""
 
 from __future__ import annotations
 
@@ -21,8 +21,8 @@ MOMENTS = {
 
 
 @pytest.mark.parametrize("file", PAYLOADS, ids=lambda file: file.stem)
-def test_what_a_real_agent_sent_is_understood(file: Path) -> None:
-    """When it was, which session and subagent, which file was edited or what was run."""
+def test_each_recorded_payload_is_parsed(file: Path) -> None:
+    """The event has the right moment, session and subagent, and the edited file or the command."""
     variant, _, rest = file.stem.partition("-")
     rest = rest.removeprefix("gpt-").removeprefix("code-")
     event, _, tool = rest.removesuffix("-subagent").partition("-")
@@ -42,7 +42,7 @@ def test_what_a_real_agent_sent_is_understood(file: Path) -> None:
 
 
 @pytest.mark.parametrize("file", PAYLOADS, ids=lambda file: file.stem)
-def test_the_sender_is_known_in_its_own_hook_and_in_claude_codes(file: Path) -> None:
+def test_the_sender_is_recognised_in_its_own_and_claude_codes_hooks(file: Path) -> None:
     sender = file.stem.partition("-")[0].removesuffix("2")
     payload = json.loads(file.read_text())
     assert dialect_of(sender, payload).name == sender
@@ -51,7 +51,7 @@ def test_the_sender_is_known_in_its_own_hook_and_in_claude_codes(file: Path) -> 
 
 
 def test_subagents_belong_to_the_session_that_started_them() -> None:
-    """Copilot gives them a session of their own."""
+    """Copilot gives each subagent a separate session id."""
     folder = Path(__file__).parent / "payloads"
     for name in ("copilot-postToolUse-edit-subagent", "copilot-gpt-preToolUse-apply_patch-subagent"):
         payload = json.loads((folder / f"{name}.json").read_text())
@@ -60,7 +60,8 @@ def test_subagents_belong_to_the_session_that_started_them() -> None:
         assert found.subagent == payload["agentId"]
 
 
-# VS Code's own agent runs the hooks of Claude Code and of Copilot's command line, which runs those of Claude Code.
+# VS Code's built-in agent runs the hooks of both Claude Code and the Copilot CLI. The Copilot CLI also runs the hooks
+# of Claude Code.
 BORROWED = [
     ({"session_id": "s", "tool_name": "Edit", "tool_input": {"path": "/r/a"}}, ("/r/a",), ""),
     ({"session_id": "s", "tool_name": "Edit", "tool_input": "*** Begin Patch\n*** Add File: /r/a\n"}, ("/r/a",), ""),
@@ -87,10 +88,10 @@ BORROWED = [
 
 @pytest.mark.parametrize("harness", ["claude", "copilot"])
 @pytest.mark.parametrize(("payload", "edits", "command"), BORROWED)
-def test_copilot_is_itself_in_whichever_hook(
+def test_copilot_is_recognised_in_either_programs_hooks(
     harness: str, payload: dict[str, object], edits: tuple[str, ...], command: str
 ) -> None:
-    """One session is one agent, whoever's hooks report it; and it is answered as these hooks answer."""
+    """A session is one agent, whichever program's hooks report it. The answer has the format of these hooks."""
     event = "hookEventName" if "sessionId" in payload else "hook_event_name"
     payload = payload | {event: "PreToolUse", "timestamp": "2026-12-17T13:10:10.474Z", "cwd": "/r"}
     dialect = dialect_of(harness, payload)

@@ -1,4 +1,4 @@
-"""What follows from a commit: claims end with it, and others are told of what moved under their hands."""
+"""Tests what follows a commit, merge or push: claims are released, and holders are notified of changes."""
 
 from __future__ import annotations
 
@@ -18,18 +18,18 @@ SETTLED_S = 15.0
 
 
 def _held(box: Box, agent: str = "ana") -> dict[str, list[str]]:
-    """What ``agent`` holds: the paths of each task."""
+    """Return the paths that ``agent`` holds, by task."""
     claims = hub_client.claims(box.env)
     return {claim["task_id"]: claim["paths"] for claim in claims if claim["owner"] == agent}
 
 
 def _await(box: Box, expected: dict[str, list[str]], agent: str = "ana") -> None:
-    """Nobody waits for what the hub does after a commit, but a test does."""
+    """Wait until ``agent`` holds exactly ``expected``. The hub releases claims after Git has returned."""
     until(lambda: _held(box, agent) == expected, SETTLED_S)
 
 
 def _denials(box: Box, number: int) -> list[dict[str, Any]]:
-    """The evidence in this repository, as soon as there are ``number`` pieces of it."""
+    """Wait until this repository has at least ``number`` `guard_denial` events, and return them."""
     project = "local:" + checkout_ids.lookup(str(box.cwd / ".git"), "repository")
 
     def denials() -> list[dict[str, Any]]:
@@ -42,7 +42,7 @@ def _denials(box: Box, number: int) -> list[dict[str, Any]]:
 
 @pytest.fixture
 def releasing(box: Box, repo: Path) -> Path:
-    """A guarded repository whose claims go back on a commit."""
+    """A guarded repository in which a commit releases claims."""
     box.done("git", "config", "synapse.guard.releaseOn", "commit")
     return repo
 
@@ -50,8 +50,8 @@ def releasing(box: Box, repo: Path) -> Path:
 # ---- release_on = commit ----
 
 
-def test_what_is_committed_goes_back_and_the_rest_is_kept(box: Box, releasing: Path) -> None:
-    """A claim on files narrows to those that were not committed, and goes with the last of them."""
+def test_a_commit_releases_committed_files_and_keeps_the_rest(box: Box, releasing: Path) -> None:
+    """A claim on files shrinks to those that were not committed, and ends with the last of them."""
     claim(box, "ana", "src/a.py", "src/b.py", "new.txt")
     box.write("src/a.py")
     allowed(box.git("commit", "-qam", "x", agent="ana"))
@@ -67,22 +67,23 @@ def test_what_is_committed_goes_back_and_the_rest_is_kept(box: Box, releasing: P
     _await(box, {})
 
 
-def test_a_directory_goes_back_when_nothing_in_it_is_left(box: Box, releasing: Path) -> None:
-    """Neither changed nor untracked; what Git ignores does not count."""
+def test_a_directory_is_released_once_all_its_changes_are_committed(box: Box, releasing: Path) -> None:
+    """Modified and untracked files keep the claim. Ignored files do not."""
     claim(box, "ana", "src", "docs/guide.md")
     box.write(".git/info/exclude", "*.log\n")
     for path in ("src/a.py", "src/b.py", "src/new.py", "src/noise.log", "docs/guide.md"):
         box.write(path)
     allowed(box.git("commit", "-qm", "x", "src/a.py", agent="ana"))
     allowed(box.git("commit", "-qm", "x", "src/b.py", "docs/guide.md", agent="ana"))
-    _await(box, {"t1": ["src"]})  # the file's end shows that the hub has seen this commit
+    # The release of docs/guide.md shows that the hub has seen this commit.
+    _await(box, {"t1": ["src"]})
     box.done("git", "add", "src/new.py")
     allowed(box.git("commit", "-qm", "x", agent="ana"))
     _await(box, {})
 
 
-def test_others_and_other_checkouts_keep_theirs(box: Box, releasing: Path) -> None:
-    """A commit gives back what its author holds where it was made, and nothing else."""
+def test_other_agents_and_other_checkouts_keep_their_claims(box: Box, releasing: Path) -> None:
+    """A commit releases only its author's claims, and only in the checkout where it was made."""
     box.done("git", "worktree", "add", "-q", "../linked", "-b", "side")
     claim(box, "ana", "src/a.py", cwd=releasing.parent / "linked", task="there")
     claim(box, "ana", "src/a.py", task="here")
@@ -93,8 +94,8 @@ def test_others_and_other_checkouts_keep_theirs(box: Box, releasing: Path) -> No
     assert _held(box, "bob") == {"bobs": ["src/b.py"]}
 
 
-def test_by_default_only_automatic_claims_go_back(box: Box, repo: Path) -> None:
-    """What somebody took by name stays until it is given back by name."""
+def test_by_default_a_commit_releases_only_automatic_claims(box: Box, repo: Path) -> None:
+    """An explicit claim stays until it is explicitly released."""
     claim(box, "ana", "src/a.py", task="login")
     claim(box, "ana", "src/b.py", task=constants.AUTOMATIC + "1")
     for path in ("src/a.py", "src/b.py"):
@@ -103,16 +104,16 @@ def test_by_default_only_automatic_claims_go_back(box: Box, repo: Path) -> None:
     _await(box, {"login": ["src/a.py"]})
 
 
-def test_a_claim_on_the_shared_tree_goes_back_too(box: Box, releasing: Path) -> None:
-    """It stands for the work in whichever checkout commits it."""
+def test_a_commit_also_releases_a_shared_claim(box: Box, releasing: Path) -> None:
+    """A shared claim stands for the work in whichever checkout commits it."""
     allowed(box.synapse("claim", "--shared", "-t", "t1", "--", "src/a.py", agent="ana"))
     box.write("src/a.py")
     allowed(box.git("commit", "-qam", "x", agent="ana"))
     _await(box, {})
 
 
-def test_a_rebase_gives_back_at_its_end(box: Box, releasing: Path) -> None:
-    """Not in between, when the next commit may need the claim."""
+def test_a_rebase_releases_claims_at_its_end(box: Box, releasing: Path) -> None:
+    """An earlier release would be wrong, because the next commit of the rebase may need the claim."""
     claim(box, "ana", "src/b.py")
     box.done("git", "checkout", "-q", "-b", "side")
     for number in range(2):
@@ -130,8 +131,8 @@ def test_a_rebase_gives_back_at_its_end(box: Box, releasing: Path) -> None:
 # ---- release_on = merge ----
 
 
-def test_what_is_merged_goes_back_in_the_checkout_it_came_from(box: Box, repo: Path) -> None:
-    """Committing keeps it; when the branch is part of where the merge was made, it goes."""
+def test_a_merge_releases_claims_in_the_merged_branchs_checkout(box: Box, repo: Path) -> None:
+    """The commit keeps the claim. The file is released once its branch has been merged."""
     box.done("git", "config", "synapse.guard.releaseOn", "merge")
     linked = repo.parent / "linked"
     box.done("git", "worktree", "add", "-q", linked, "-b", "side")
@@ -145,8 +146,8 @@ def test_what_is_merged_goes_back_in_the_checkout_it_came_from(box: Box, repo: P
 
 
 @pytest.mark.parametrize("merged_in", ["submodule", "worktree"])
-def test_what_is_merged_in_a_submodule_goes_back_in_its_checkouts(box: Box, repo: Path, merged_in: str) -> None:
-    """In the superproject's tree that it is a part of, and in a worktree of its repository that lies elsewhere."""
+def test_a_merge_in_a_submodule_releases_claims_in_both_its_checkouts(box: Box, repo: Path, merged_in: str) -> None:
+    """One checkout lies in the superproject's tree. The other is a linked worktree of the submodule."""
     box.done("git", "-c", "protocol.file.allow=always", "submodule", "--quiet", "add", box.init("../seed"), "lib")
     allowed(box.synapse("install"))
     box.done("git", "config", "synapse.guard.releaseOn", "merge")
@@ -191,8 +192,10 @@ def moved(box: Box, repo: Path) -> Path:
     ],
     ids=" ".join,
 )
-def test_what_moves_under_its_holder_is_on_record(box: Box, moved: Path, command: list[str]) -> None:
-    """Nothing stops it and nothing is printed. There is evidence, and the holder is told."""
+def test_moving_head_over_a_claimed_file_is_logged_and_notifies_the_holder(
+    box: Box, moved: Path, command: list[str]
+) -> None:
+    """The command is allowed, and prints no warning."""
     assert allowed(box.git(*command, agent="ana")).err == ""
     (event,) = _denials(box, 1)
     assert (event["action"], event["paths"], event["moved"]) == ("ref", ["src/b.py"], True)
@@ -212,17 +215,16 @@ def test_what_moves_under_its_holder_is_on_record(box: Box, moved: Path, command
     ],
     ids=" ".join,
 )
-def test_what_moves_nothing_leaves_no_evidence(box: Box, moved: Path, command: list[str]) -> None:
-    """Only a commit with other content in the held paths moves them."""
+def test_commands_that_move_no_claimed_file_are_not_logged(box: Box, moved: Path, command: list[str]) -> None:
+    """A claimed file moves only if a commit with other content for that file is checked out."""
     assert allowed(box.git(*command, agent="ana")).err == ""
-    # What comes after it is seen with it.
+    # Cause a later event to wait for. Once the hub has logged it, the hub has also seen the command above.
     box.write("src/b.py", "past the guard\n")
     box.done("git", *PAST, "commit", "-qm", "x", "src/b.py", agent="ana")
     assert [event["action"] for event in _denials(box, 1)] == ["commit"]
 
 
-def test_what_was_committed_past_the_guard_is_told(box: Box, moved: Path) -> None:
-    """Without hooks nobody was asked. The holder hears of it all the same."""
+def test_a_commit_that_bypasses_the_hooks_is_logged_and_notifies_the_holder(box: Box, moved: Path) -> None:
     box.write("src/b.py", "past the guard\n")
     box.done("git", *PAST, "commit", "-qam", "x", agent="ana")
     (event,) = _denials(box, 1)
@@ -230,8 +232,8 @@ def test_what_was_committed_past_the_guard_is_told(box: Box, moved: Path) -> Non
     assert f"in {moved}, bypassing the guard" in box.done("synapse-git", "inbox", "--agent", "bob")
 
 
-def test_hooks_of_others_run_after_ours_with_their_lines(box: Box, moved: Path) -> None:
-    """Arguments, input and exit status of the hooks that were there are what they were."""
+def test_existing_post_hooks_still_get_their_arguments_and_input(box: Box, moved: Path) -> None:
+    """The hooks that were there before `install` log the same numbers of arguments and input lines after it."""
     allowed(box.synapse("uninstall"))
     for name in ("post-commit", "post-merge", "post-checkout", "post-rewrite"):
         script(moved / ".git/hooks" / name, f'echo "{name} $# $(cat | wc -l)" >>$HOME/log')
@@ -270,8 +272,8 @@ def remote(box: Box, repo: Path) -> Path:
     return repo
 
 
-def test_a_push_of_what_others_hold_is_mentioned(box: Box, remote: Path) -> None:
-    """By default it goes on, with a warning, and leaves evidence."""
+def test_a_push_of_files_claimed_by_others_warns_by_default(box: Box, remote: Path) -> None:
+    """The push is allowed and logged."""
     ended = allowed(box.git("push", "-q", "origin", "main", agent="ana"))
     assert "warning: this pushes what others are working on: bob is working on src/b.py" in ended.err
     assert [event["action"] for event in _denials(box, 1)] == ["push"]
@@ -281,7 +283,7 @@ def test_a_push_of_what_others_hold_is_mentioned(box: Box, remote: Path) -> None
 
 
 def test_a_push_can_be_refused(box: Box, remote: Path) -> None:
-    """By policy, with the usual ways out; and switched off altogether."""
+    """The policy `refuse` stops the push unless it is overridden. The policy `off` disables the check."""
     box.done("git", "config", "synapse.guard.prePush", "refuse")
     for target in ("origin", "../origin.git"):
         ended = box.git("push", "-q", target, "main", agent="ana")
@@ -294,8 +296,8 @@ def test_a_push_can_be_refused(box: Box, remote: Path) -> None:
     assert "synapse-git" not in allowed(box.git("push", "-q", "origin", "main", agent="ana")).err
 
 
-def test_with_the_hub_away_a_push_goes_by_its_policy(box: Box, remote: Path) -> None:
-    """Where a conflict would be a warning, so is this."""
+def test_with_an_unreachable_hub_a_push_follows_the_pre_push_policy(box: Box, remote: Path) -> None:
+    """If a conflict would only cause a warning, so does an unreachable hub."""
     away = {"SYNAPSE_HUB": "/nowhere/hub.sock"}
     box.done("git", "config", "synapse.guard.prePush", "refuse")
     assert "HUB_UNREACHABLE" in box.git("push", "-q", "origin", "main", agent="ana", env=away).err
@@ -303,8 +305,7 @@ def test_with_the_hub_away_a_push_goes_by_its_policy(box: Box, remote: Path) -> 
     assert "This push was not checked" in allowed(box.git("push", "-q", "origin", "main", agent="ana", env=away)).err
 
 
-def test_a_chained_push_hook_reads_the_same_lines(box: Box, remote: Path) -> None:
-    """Whether the guard looks at them or not."""
+def test_a_chained_push_hook_gets_its_input_with_the_check_on_or_off(box: Box, remote: Path) -> None:
     allowed(box.synapse("uninstall"))
     script(remote / ".git/hooks/pre-push", 'echo "$1 $2 $(cut -d" " -f1,3)" >>$HOME/log')
     allowed(box.synapse("install"))

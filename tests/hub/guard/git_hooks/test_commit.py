@@ -1,4 +1,4 @@
-"""Commits in all their forms, judged by what they would really change."""
+"""Tests that every form of commit is checked against claims by the paths that it would really change."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ def test_a_held_path_is_refused_however_it_is_committed(box: Box, held: Path, fo
 
 
 def test_staged_paths_that_are_not_committed_are_not_judged(box: Box, held: Path) -> None:
-    """``commit PATH`` is judged by PATH, with other things staged and unstaged; ``-i`` takes the staged along."""
+    """``commit PATH`` is judged by PATH alone. With ``-i``, the commit also includes the staged files."""
     _edit(box, "src/a.py", "src/b.py")
     box.done("git", "add", "src/b.py")
     allowed(box.git("commit", "-qm", "x", "src/a.py", agent="ana"))
@@ -63,7 +63,7 @@ def test_an_amended_message_changes_no_path(box: Box, held: Path) -> None:
 
 
 def test_the_first_commit_is_judged(box: Box, repo: Path) -> None:
-    """Without a HEAD everything in the index is new, and the way to leave a path out fits."""
+    """Without a HEAD, everything in the index is new. The advice to unstage a path must work without a HEAD."""
     box.cwd = repo.parent / "fresh"
     box.done("git", "init", "-q", box.cwd, cwd=repo)
     allowed(box.synapse("install"))
@@ -78,7 +78,7 @@ def test_the_first_commit_is_judged(box: Box, repo: Path) -> None:
 
 @pytest.mark.parametrize("change", ["delete", "mode", "symlink", "rename", "rename-into", "gitlink"])
 def test_every_kind_of_change_counts(box: Box, held: Path, change: str) -> None:
-    """Deletions, modes, types, both names of a rename, and submodules."""
+    """This covers deletions, changes of mode and type, both names of a rename, and submodules."""
     if change == "delete":
         box.done("git", "rm", "-q", "src/b.py")
     elif change == "mode":
@@ -102,7 +102,7 @@ def test_every_kind_of_change_counts(box: Box, held: Path, change: str) -> None:
 
 
 def test_a_submodule_that_git_is_told_to_ignore_still_counts(box: Box, repo: Path) -> None:
-    """What a commit records is judged, whatever is shown of it."""
+    """The guard judges what the commit records, even if Git's configuration hides the change."""
     seed = box.init("seed")
     box.done("git", "-c", "protocol.file.allow=always", "submodule", "--quiet", "add", seed, "lib")
     box.done("git", "commit", "-qm", "sub")
@@ -118,7 +118,7 @@ def test_a_submodule_that_git_is_told_to_ignore_still_counts(box: Box, repo: Pat
     refused(box.git("commit", "-qm", "x", agent="ana"), "lib")
 
 
-def test_inside_a_submodule_paths_are_the_superprojects(box: Box, repo: Path) -> None:
+def test_paths_in_a_submodule_are_checked_against_the_superprojects_claims(box: Box, repo: Path) -> None:
     """A claim made from the superproject covers the file that a commit inside the submodule changes."""
     seed = box.init("seed")
     box.done("git", "-c", "protocol.file.allow=always", "submodule", "--quiet", "add", seed, "lib")
@@ -162,8 +162,8 @@ def test_intent_to_add_is_not_yet_a_change(box: Box, held: Path) -> None:
         "tab\t",
     ],
 )
-def test_any_name_that_git_can_store(box: Box, repo: Path, name: str) -> None:
-    """Claimed, committed by another and refused, then committed by the holder."""
+def test_unusual_file_names_can_be_claimed_and_are_guarded(box: Box, repo: Path, name: str) -> None:
+    """Another agent's commit of the claimed file is refused, and the holder's commit is allowed."""
     file = os.fsencode(repo / "odd") + b"/" + os.fsencode(name)
     os.mkdir(repo / "odd")
     with open(file, "w") as stream:
@@ -176,8 +176,8 @@ def test_any_name_that_git_can_store(box: Box, repo: Path, name: str) -> None:
 
 
 @pytest.mark.parametrize("where", ["", "src"])
-def test_the_way_to_leave_a_path_out_can_be_typed(box: Box, repo: Path, where: str) -> None:
-    """The command that a refusal names works as it stands and where one is, for a name that a shell would mangle."""
+def test_the_advised_unstage_command_works_as_printed(box: Box, repo: Path, where: str) -> None:
+    """It works from the current directory, and for a file name that needs shell quoting."""
     claim(box, "bob", "it's $HOME.txt")
     _edit(box, "it's $HOME.txt", "src/a.py")
     box.done("git", "add", "-A")
@@ -187,8 +187,8 @@ def test_the_way_to_leave_a_path_out_can_be_typed(box: Box, repo: Path, where: s
     allowed(box.git("commit", "-qm", "x", agent="ana"))
 
 
-def test_where_case_does_not_count(box: Box, repo: Path) -> None:
-    """With core.ignorecase another spelling is the same file, and Git's own is offered to leave it out."""
+def test_claims_ignore_case_with_core_ignorecase(box: Box, repo: Path) -> None:
+    """The advice to unstage the file uses Git's spelling of the name."""
     box.done("git", "config", "core.ignorecase", "true")
     claim(box, "bob", "DOCS/Guide.MD")
     _edit(box, "docs/guide.md")
@@ -197,8 +197,7 @@ def test_where_case_does_not_count(box: Box, repo: Path) -> None:
     assert "git restore --staged -- docs/guide.md" in ended.err
 
 
-def test_from_a_subdirectory_of_a_linked_worktree(box: Box, held: Path) -> None:
-    """Claims of one worktree say nothing about another, wherever in it the commit is made."""
+def test_a_commit_from_a_subdirectory_is_judged_by_its_own_worktrees_claims(box: Box, held: Path) -> None:
     box.done("git", "config", "diff.relative", "true")
     box.done("git", "worktree", "add", "-q", "../linked", "-b", "side")
     box.cwd = held.parent / "linked"
@@ -209,8 +208,7 @@ def test_from_a_subdirectory_of_a_linked_worktree(box: Box, held: Path) -> None:
     refused(box.git("commit", "-qam", "x", agent="ana", cwd=box.cwd / "docs"), "src/b.py")
 
 
-def test_thousands_of_files(box: Box, held: Path) -> None:
-    """A commit of 3,000 files is judged whole, the last one held or not."""
+def test_a_commit_of_thousands_of_files_is_checked_to_the_last_file(box: Box, held: Path) -> None:
     claim(box, "bob", "many/zzz", task="t2")
     for number in range(3000):
         _edit(box, f"many/{'n' * 80}{number}")
@@ -221,8 +219,7 @@ def test_thousands_of_files(box: Box, held: Path) -> None:
     allowed(box.git("commit", "-qm", "x", agent="ana"))
 
 
-def test_a_refusal_leaves_no_debris(box: Box, held: Path) -> None:
-    """Index, work tree and locks are as before, for each way to commit."""
+def test_a_refusal_leaves_index_files_and_locks_unchanged(box: Box, held: Path) -> None:
 
     def found() -> tuple[str, set[str], dict[str, tuple[str, str]]]:
         everything = picture(held)
@@ -241,8 +238,7 @@ def test_a_refusal_leaves_no_debris(box: Box, held: Path) -> None:
     allowed(box.git("commit", "-qm", "x", agent="bob"))
 
 
-def test_the_shared_tree_counts_in_every_worktree(box: Box, repo: Path) -> None:
-    """A claim on the namespace's shared tree is respected by all checkouts of it."""
+def test_a_shared_claim_applies_in_every_worktree(box: Box, repo: Path) -> None:
     allowed(box.synapse("claim", "--shared", "-t", "t1", "--", "src/b.py", agent="bob"))
     box.done("git", "worktree", "add", "-q", "../linked", "-b", "side")
     for cwd in (repo, repo.parent / "linked"):
@@ -250,8 +246,7 @@ def test_the_shared_tree_counts_in_every_worktree(box: Box, repo: Path) -> None:
         refused(box.git("commit", "-qam", "x", agent="ana", cwd=cwd), "src/b.py")
 
 
-def test_an_index_named_by_the_user(box: Box, held: Path) -> None:
-    """GIT_INDEX_FILE names the index that is committed, and so the one that is judged."""
+def test_the_index_in_git_index_file_is_the_one_checked(box: Box, held: Path) -> None:
     elsewhere = {"GIT_INDEX_FILE": str(held.parent / "index")}
     box.done("git", "read-tree", "HEAD", env=elsewhere)
     _edit(box, "src/b.py", "src/a.py")
@@ -262,8 +257,7 @@ def test_an_index_named_by_the_user(box: Box, held: Path) -> None:
     refused(box.git("commit", "-qm", "x", agent="ana", env=elsewhere), "src/b.py")
 
 
-def test_a_copy_of_the_repository_is_another_one(box: Box, held: Path) -> None:
-    """Claims of the original say nothing about its copy."""
+def test_claims_do_not_apply_to_a_copy_of_the_repository(box: Box, held: Path) -> None:
     copy = held.parent / "copy"
     shutil.copytree(held, copy, ignore=shutil.ignore_patterns("copies"))
     box.write("src/b.py", cwd=copy)
@@ -273,7 +267,7 @@ def test_a_copy_of_the_repository_is_another_one(box: Box, held: Path) -> None:
 
 
 def test_the_default_agent_of_a_worktree_commits_under_its_name(box: Box, held: Path) -> None:
-    """Whoever a worktree belongs to need not say so at each commit."""
+    """After `install --agent bob`, a commit that names no agent is bob's."""
     allowed(box.synapse("install", "--agent", "bob"))
     _edit(box, "src/b.py")
     allowed(box.git("commit", "-qam", "x"))
@@ -287,16 +281,16 @@ def test_the_default_agent_of_a_worktree_commits_under_its_name(box: Box, held: 
     allowed(box.git("commit", "-qam", "x"))
 
 
-def test_a_name_that_cannot_be_used_is_refused(box: Box, held: Path) -> None:
-    """Nobody commits under a name that the hub would not take."""
+def test_an_invalid_agent_name_is_refused(box: Box, held: Path) -> None:
+    """Nobody can commit under a name that the hub would reject."""
     _edit(box, "src/a.py")
     ended = box.git("commit", "-qam", "x", env={"SYNAPSE_AGENT": "two\nlines"})
     assert ended.code == 1
     assert "SYNAPSE_AGENT" in ended.err
 
 
-def test_the_way_out_names_what_cannot_be_shown(box: Box, repo: Path) -> None:
-    """Typed as it stands it leaves everything out that is held, whatever it is called."""
+def test_the_advised_unstage_command_handles_unprintable_names(box: Box, repo: Path) -> None:
+    """Run as printed, the command unstages every claimed file."""
     names = [b"src/odd\nname", b"src/it's \xff", "src/\N{SNOWMAN}\x01".encode(), b"src/plain"]
     for name in names:
         Path(os.fsdecode(os.fsencode(repo) + b"/" + name)).write_text("x\n")

@@ -1,4 +1,4 @@
-"""What was uncommitted before ``session run`` started an agent without hooks is not that agent's to commit."""
+"""Tests that an agent without hooks cannot commit changes made before ``session run`` started it."""
 
 from contextlib import closing
 
@@ -41,7 +41,7 @@ def test_the_commit_is_refused_and_both_printed_commands_work(box, repo):
         ("rm src/a.py", "git checkout -q src/a.py; echo own >>src/a.py", False),
     ],
 )
-def test_only_a_change_that_is_still_there_counts(box, repo, before, after, is_swept):
+def test_an_earlier_change_counts_only_if_the_commit_still_contains_it(box, repo, before, after, is_swept):
     box.done("sh", "-ec", before, cwd=repo)
     earlier_work.record(box.env, "digest", checkout.find(str(repo), box.env))
     ((path, change),) = earlier_work.of(box.env, "digest").changes.items()

@@ -1,4 +1,7 @@
-"""Every row of the page on the guard and Git, run for real: what is free, and what somebody else holds."""
+"""Runs every Git operation in ``docs/reference/git.md``, and compares the outcome with that page's table.
+
+Each operation runs twice: on a free file, and on a file that another agent has claimed.
+"""
 
 from __future__ import annotations
 
@@ -38,7 +41,11 @@ ELSEWHERE = "git clone -q . .git/clone; echo x >.git/clone/$P; git -C .git/clone
 
 
 class Act(NamedTuple):
-    """What is prepared in ``sh`` while nobody holds ``$P``, and what is done once somebody does, in ``there``."""
+    """The shell scripts for one operation. ``$P`` is the path that they change.
+
+    ``before`` prepares the repository before anything is claimed. Then bob makes his claim in the directory ``there``,
+    and ana runs ``command``.
+    """
 
     before: str
     command: str
@@ -186,7 +193,7 @@ ACTS = {
 }
 
 LATER = {"git rebase --update-refs": (2, 38), "git replay": (2, 55), "git history fixup": (2, 55)}
-"""Operations that Git has, or does by itself, only from that version on."""
+"""The first Git version that has each of these operations, or that performs it by itself."""
 
 SHORT = (
     *("git commit -a", "git commit -n", "git commit --amend"),
@@ -196,11 +203,15 @@ SHORT = (
     *("git reset --hard, to a commit made by plumbing", "git push", "git merge --ff-only", "git checkout BRANCH"),
     *("git reset --hard", "git stash, git stash pop", "git worktree remove"),
 )
-"""Each outcome, each way out, and each hook that judges. The other operations run in the long form."""
+"""The short run's operations. They cover each outcome, cleanup command and hook. The long run has the rest."""
 
 
 class Row(NamedTuple):
-    """``outcome``: where somebody else has claimed what it changes; ``way_out``: what undoes the rest, or ''."""
+    """One row of the page's table.
+
+    ``outcome`` is what happens if another agent has claimed the changed file. ``way_out`` is the command that cleans up
+    after a refusal, or ''.
+    """
 
     outcome: str
     way_out: str
@@ -221,14 +232,13 @@ def _rows() -> dict[str, Row]:
     return rows
 
 
-def test_the_page_and_its_test_know_the_same_operations() -> None:
-    """No row that is not run."""
+def test_the_page_and_this_file_list_the_same_operations() -> None:
     assert set(_rows()) == set(ACTS)
 
 
 def _outcome(ended: Result) -> str:
     if ended.code:
-        # One command keeps to itself what the hook says.
+        # One command does not pass on the hook's message, and prints only "Could not rewrite".
         assert "SCOPE_CONFLICT" in ended.err or "Could not rewrite" in ended.err, ended.text
         return REFUSED
     return WARNED if "synapse-git: warning" in ended.err else PASSES
@@ -240,7 +250,7 @@ def _state(box: Box, root: Path) -> tuple[str, ...]:
 
 
 def _perform(box: Box, unguarded: Path, act: Act, path: str, *, strict: bool) -> tuple[str, Path, tuple[str, ...]]:
-    """The outcome, the checkout, and its state before."""
+    """Run ``act`` in a fresh copy of the repository. Return the outcome, the checkout and its prior state."""
     root = box.copy(unguarded, path.rpartition("/")[2])
     given = {"P": path, "PATH": box.env["PATH"]}
     box.done("sh", "-ec", act.before, cwd=root, env=given)
@@ -253,11 +263,12 @@ def _perform(box: Box, unguarded: Path, act: Act, path: str, *, strict: bool) ->
 
 @pytest.mark.parametrize("operation", variants(ACTS, short=SHORT))
 def test_the_operation_ends_as_the_page_says(box: Box, unguarded: Path, operation: str) -> None:
-    """It passes where nobody is in its way. Else the page tells what comes of it, and what takes away what is left."""
+    """The operation is allowed on a free file. On a claimed file, outcome and cleanup are as documented."""
     if LATER.get(operation, ()) > GIT:
         pytest.skip("Git is older than that")
     row = _rows()[operation]
-    strict = row.outcome in (STRICT, PASSES)  # what passes then passes without it
+    # An operation that is allowed with --strict is also allowed without it.
+    strict = row.outcome in (STRICT, PASSES)
     outcome, _, _ = _perform(box, unguarded, ACTS[operation], FREE, strict=strict)
     assert outcome == PASSES
     outcome, root, before = _perform(box, unguarded, ACTS[operation], HELD, strict=strict)

@@ -1,4 +1,4 @@
-"""An agent cannot commit the markers of a conflict."""
+"""Tests that an agent cannot commit conflict markers."""
 
 import pytest
 
@@ -51,11 +51,11 @@ def test_unstaging_with_a_plain_reset_does_not_hide_the_markers(box, conflict):
     assert REFUSAL in by_agent(box, "git commit -qam x").err
 
 
-def test_a_person_is_not_stopped(box):
+def test_the_user_may_commit_conflict_markers(box):
     allowed(box.run("sh", "-c", f"{MERGE}; git commit -qam x"))
 
 
-def test_the_printed_override_commits_them_and_is_logged(box):
+def test_the_printed_override_commits_the_markers_and_is_logged(box):
     refusal = by_agent(box, "git cherry-pick side; git add -u; git cherry-pick --continue").err
     override = next(line.partition(":  ")[2] for line in refusal.splitlines() if "belong in the file" in line)
     allowed(by_agent(box, override))

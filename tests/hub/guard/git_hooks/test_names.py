@@ -1,4 +1,4 @@
-"""Whatever bytes Git takes for a name, and whatever happens under it: staged or made by plumbing, it is judged."""
+"""Tests that changes are checked for any file name that Git accepts, whether staged or made by plumbing."""
 
 from __future__ import annotations
 
@@ -54,7 +54,7 @@ HOSTILE = {
     "submodule.d.ignore": "all",
 }
 part = st.sampled_from(ODD) | st.binary(min_size=1, max_size=5)
-# Few names below few directories, so that one is here a file and there a directory.
+# Use few names in few directories, so that a name is often a file in one tree and a directory in the other.
 name = st.lists(st.sampled_from((b"d", b"e")), max_size=2).flatmap(
     lambda above: part.map(lambda last: b"/".join([*above, last]))
 ) | st.sampled_from((b"d", b"e", b"d/e"))
@@ -68,13 +68,13 @@ def _fits(path: bytes) -> bool:
 
 
 def _possible(tree: Tree) -> Tree:
-    """What of it one tree can hold: valid names, and no file that is a directory as well."""
+    """Return the entries that one Git tree can hold: valid names, and no file that is also a directory."""
     above = {path.rsplit(b"/", count)[0] for path in tree for count in range(1, path.count(b"/") + 1)}
     return {path: found for path, found in tree.items() if _fits(path) and path not in above}
 
 
 class Names:
-    """A repository whose index and commits are made of such trees, and a hub in which bob claims."""
+    """A repository whose index and commits are built from generated trees, with a hub in which bob claims."""
 
     def __init__(self, box: Box) -> None:
         self.box = box
@@ -114,7 +114,7 @@ class Names:
         return found
 
     def conflicts(self, paths: list[str]) -> set[str]:
-        """Which of ``paths`` are held, by the guard's answer."""
+        """Ask the guard which of ``paths`` another agent holds."""
         wire = [repo_paths.to_wire(path) for path in paths]
         told = self.hub("/v2/guard", agent="ana", worktree=TREE, paths=wire, action="commit")
         return {repo_paths.from_wire(path) for one in told["conflicts"] for path in one["changed"]}
@@ -125,7 +125,7 @@ def names(box: Box) -> Names:
     return Names(box)
 
 
-def _above(path: str, held: str) -> bool:
+def _overlaps(path: str, held: str) -> bool:
     return held == path or path.startswith(held + "/") or held.startswith(path + "/")
 
 
@@ -140,7 +140,7 @@ def _above(path: str, held: str) -> bool:
 @example(before={b"d": ("160000", 0)}, after={b"d": ("160000", 1)}, data=None)
 @example(before={}, after={b"/".join([b"d" * 200] * 20 + [b"f" * 76]): ("100644", 0), b"e": ("100644", 0)}, data=None)
 def test_any_name_and_any_change_is_judged(names: Names, before: Tree, after: Tree, data: st.DataObject | None) -> None:
-    """What differs is told whole, by the index and by the commit, and is refused exactly where it is held."""
+    """Every changed path is found, in the index and in the commit. Exactly the claimed paths conflict."""
     before, after = _possible(before), _possible(after)
     changed = {path for path in before | after if before.get(path) != after.get(path)}
     old = names.commit(before)
@@ -153,18 +153,19 @@ def test_any_name_and_any_change_is_judged(names: Names, before: Tree, after: Tr
     assert [set(map(os.fsencode, found)) for found in (staged.shared, *brought)] == [changed] * 3
     assume(changed)
     held = sorted(changed)[0] if data is None else data.draw(st.sampled_from(sorted(changed)) | name.filter(_fits))
-    _held(names, staged.paths, os.fsdecode(held))
+    _assert_claim_conflicts(names, staged.paths, os.fsdecode(held))
 
 
-def _held(names: Names, staged: list[str], held: str) -> None:
+def _assert_claim_conflicts(names: Names, staged: list[str], held: str) -> None:
+    """Claim ``held`` for bob, assert that exactly the overlapping staged paths conflict, and release it."""
     told = names.hub("/v2/claim", **HELD, worktree=TREE, paths=[repo_paths.to_wire(held)])
     assert "reason" not in told, told
-    assert names.conflicts(staged) == {path for path in staged if _above(path, held)}
+    assert names.conflicts(staged) == {path for path in staged if _overlaps(path, held)}
     names.hub("/v2/release", **HELD)
 
 
-def test_a_name_that_no_claim_can_have_is_in_nobodys_way(box: Box, repo: Path) -> None:
-    """Git stores more bytes than a claim may have: what lies above such a path can be held, and is judged."""
+def test_a_path_too_long_to_claim_is_covered_by_its_directorys_claim(box: Box, repo: Path) -> None:
+    """Git can store a longer path than a claim may have."""
     path = "d/" + "/".join(["n" * 200] * 30)
     blob = box.done("git", "hash-object", "-w", "--stdin", stdin=b"x").strip()
     box.done("git", "update-index", "-z", "--index-info", stdin=f"100644 {blob}\t{path}\0".encode())
@@ -175,7 +176,7 @@ def test_a_name_that_no_claim_can_have_is_in_nobodys_way(box: Box, repo: Path) -
 
 
 @pytest.mark.parametrize("direction", ["file to directory", "directory to file"])
-def test_what_is_a_file_here_and_a_directory_there(box: Box, repo: Path, direction: str) -> None:
+def test_swapping_a_file_and_a_directory_conflicts_with_a_claim(box: Box, repo: Path, direction: str) -> None:
     """Both names of the change count, whichever of them is claimed."""
     if direction == "file to directory":
         claim(box, "bob", "src/b.py")
@@ -194,8 +195,7 @@ AMBIGUOUS = ["HEAD", "--", "*", ":(top)x", "main", "@", ":", "refs/heads/main", 
 
 
 @pytest.mark.parametrize("name", variants(AMBIGUOUS, short=AMBIGUOUS[:4]))
-def test_names_that_could_be_taken_for_something_else(box: Box, repo: Path, name: str) -> None:
-    """A file called like a revision or a pathspec is a file."""
+def test_names_that_look_like_revisions_or_pathspecs_are_plain_files(box: Box, repo: Path, name: str) -> None:
     box.write(name)
     box.write("free")
     box.done("git", "add", "-A")
@@ -211,8 +211,8 @@ def test_names_that_could_be_taken_for_something_else(box: Box, repo: Path, name
     assert box.done("git", "diff", "--cached", "--name-only") == "free\n"
 
 
-def test_a_path_as_long_as_a_claim_can_be(box: Box, repo: Path) -> None:
-    """4,096 bytes, which no file system call takes in one, and Git stores all the same."""
+def test_a_path_of_the_maximum_claim_length_is_guarded(box: Box, repo: Path) -> None:
+    """The path has 4,096 bytes. No file system call accepts that length, but Git can store it."""
     path = "/".join(["d" * 200] * 20 + ["f" * 76])
     assert len(path) == 4096
     blob = box.done("git", "hash-object", "-w", "--stdin", stdin=b"x").strip()
@@ -223,8 +223,8 @@ def test_a_path_as_long_as_a_claim_can_be(box: Box, repo: Path) -> None:
     allowed(box.git("commit", "-qm", "x", agent="bob"))
 
 
-def test_names_that_are_not_composed_alike(box: Box, repo: Path) -> None:
-    """Where Git composes names, both forms are one file."""
+def test_composed_and_decomposed_unicode_names_are_the_same_file(box: Box, repo: Path) -> None:
+    """This holds with ``core.precomposeunicode``."""
     box.done("git", "config", "core.precomposeunicode", "true")
     claim(box, "bob", "cafe\u0301")
     box.write("caf\u00e9")

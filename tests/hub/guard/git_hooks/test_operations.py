@@ -1,4 +1,4 @@
-"""Merges, picks, reverts, rebases and patches: judged, and left in a state that has a way out."""
+"""Tests merges, cherry-picks, reverts, rebases and patches: each is checked, and can be aborted if refused."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def forked(box: Box, repo: Path) -> Path:
 
 
 def _way_out(ended: Result) -> str:
-    """The command that a refusal offers to give up."""
+    """Return the abort command that a refusal offers."""
     return next(line.partition(":  ")[2] for line in ended.err.splitlines() if "Abort the" in line)
 
 
@@ -38,8 +38,10 @@ def _way_out(ended: Result) -> str:
     ],
     ids=lambda value: " ".join(value) if isinstance(value, list) else "",
 )
-def test_what_brings_in_a_held_path_is_refused(box: Box, forked: Path, command: list[str], way_out: str) -> None:
-    """The refusal names the way out, and that leads back to where it began."""
+def test_a_merge_or_cherry_pick_of_a_claimed_path_is_refused(
+    box: Box, forked: Path, command: list[str], way_out: str
+) -> None:
+    """The refusal names an abort command, which restores a clean checkout."""
     ended = box.git(*command, agent="ana")
     if not way_out:
         allowed(ended)  # nothing is committed yet
@@ -51,8 +53,7 @@ def test_what_brings_in_a_held_path_is_refused(box: Box, forked: Path, command: 
     allowed(box.git(*command, agent="bob"))
 
 
-def test_a_rebase_stops_at_the_pick(box: Box, forked: Path) -> None:
-    """It can be given up, and continued when the path is free."""
+def test_a_refused_rebase_can_be_aborted_or_continued_after_release(box: Box, forked: Path) -> None:
     box.done("git", "checkout", "-q", "side")
     before = box.done("git", "rev-parse", "HEAD")
     ended = refused(box.git("rebase", "-q", "main", agent="ana"), "src/b.py")
@@ -65,8 +66,8 @@ def test_a_rebase_stops_at_the_pick(box: Box, forked: Path) -> None:
     assert box.done("git", "log", "--format=%s", "-2") == "side\nmain\n"
 
 
-def test_what_is_offered_to_go_ahead_goes_ahead(box: Box, forked: Path) -> None:
-    """Typed as it stands, whichever operation was stopped: it is completed, and nothing is left under way."""
+def test_the_offered_override_completes_each_operation(box: Box, forked: Path) -> None:
+    """The command works as printed, and leaves no operation in progress."""
     box.done("git", "checkout", "-qb", "third", "side")
     box.write("third")
     box.done("git", "add", "third")
@@ -83,27 +84,27 @@ def test_what_is_offered_to_go_ahead_goes_ahead(box: Box, forked: Path) -> None:
         ("main", "am -q ../patches/0001-side.patch"),
     ):
         box.done("git", "checkout", "-q", "--detach", start)
-        _go_ahead(box, forked, f"git {operation}")
+        _assert_override_completes(box, forked, f"git {operation}")
 
 
 _PLANS = {"fixup": "2s/pick/fixup/", "squash": "2s/pick/squash/"}
 
 
 @pytest.mark.parametrize("joined", _PLANS)
-def test_what_is_offered_joins_what_was_to_be_joined(box: Box, forked: Path, joined: str) -> None:
-    """A rebase stopped where two commits become one goes on to one commit, not to two."""
+def test_the_offered_override_still_squashes_the_commits(box: Box, forked: Path, joined: str) -> None:
+    """A rebase that is refused at a fixup or squash ends with one commit, not two."""
     box.done("git", "checkout", "-q", "--detach", "main~1")
     for path in ("docs/more.md", "src/b.py"):
         box.write(path, "more\n")
         box.done("git", "add", path)
         box.done("git", "commit", "-qm", path, agent="bob")
     plan = f"GIT_SEQUENCE_EDITOR=\"sed -i '{_PLANS[joined]}'\""
-    _go_ahead(box, forked, f"{plan} git rebase -q -i main")
+    _assert_override_completes(box, forked, f"{plan} git rebase -q -i main")
     assert box.done("git", "rev-list", "--count", "main..") == "1\n"
 
 
-def test_what_is_offered_after_a_conflict_is_what_was_typed(box: Box, forked: Path) -> None:
-    """Where Git commits on behalf of ``--continue``, that goes on with what is left, and a commit alone would not."""
+def test_the_override_after_a_conflict_continues_the_whole_operation(box: Box, forked: Path) -> None:
+    """``git revert --continue`` also reverts the remaining commits, which a plain ``git commit`` would not."""
     for path in ("docs/more.md", "src/b.py"):
         box.write(path, "more\n")
         box.done("git", "add", path)
@@ -111,12 +112,12 @@ def test_what_is_offered_after_a_conflict_is_what_was_typed(box: Box, forked: Pa
     assert box.git("revert", "--no-edit", "side", "HEAD~1", agent="bob").code != 0
     box.write("src/b.py", "settled\n")
     box.done("git", "add", "src/b.py")
-    _go_ahead(box, forked, "git revert --continue")
+    _assert_override_completes(box, forked, "git revert --continue")
     assert box.done("git", "log", "-2", "--format=%s") == 'Revert "docs/more.md"\nRevert "side"\n'
 
 
-def _go_ahead(box: Box, repo: Path, command: str) -> None:
-    """``command`` is refused; what is offered instead, typed as it stands, completes it."""
+def _assert_override_completes(box: Box, repo: Path, command: str) -> None:
+    """Assert that ``command`` is refused, and that the offered override completes it when run as printed."""
     editor = {"GIT_EDITOR": "true"}
     ended = refused(box.run("sh", "-c", command, agent="ana", env=editor), "src/b.py")
     offered = next(line.partition(":  ")[2] for line in ended.err.splitlines() if "(this is logged):" in line)
@@ -126,8 +127,8 @@ def _go_ahead(box: Box, repo: Path, command: str) -> None:
     assert not left & {"MERGE_HEAD", "CHERRY_PICK_HEAD", "REVERT_HEAD", "sequencer", "rebase-merge", "rebase-apply"}
 
 
-def test_a_single_revert_leaves_no_trace_but_a_way_out(box: Box, forked: Path) -> None:
-    """Git keeps nothing to abort, so the reset that fits is offered; of several there is an --abort."""
+def test_a_refused_revert_offers_reset_for_one_commit_and_abort_for_several(box: Box, forked: Path) -> None:
+    """Git keeps no state for a single revert, so there is nothing to abort."""
     box.done("git", "checkout", "-q", "side")
     ended = refused(box.git("revert", "--no-edit", "HEAD", agent="ana"), "src/b.py")
     assert _way_out(ended) == "git reset --merge"
@@ -142,7 +143,7 @@ def test_a_single_revert_leaves_no_trace_but_a_way_out(box: Box, forked: Path) -
 
 
 def test_patches_are_judged(box: Box, forked: Path) -> None:
-    """git am stops before the commit, and --abort leads back."""
+    """``git am`` stops before the commit, and ``--abort`` restores a clean checkout."""
     box.done("git", "format-patch", "-q", "-1", "side", "-o", "../patches")
     patch = next((forked.parent / "patches").iterdir())
     ended = refused(box.git("am", "-q", patch, agent="ana"), "src/b.py")
@@ -153,15 +154,15 @@ def test_patches_are_judged(box: Box, forked: Path) -> None:
 
 
 def test_a_rebase_that_applies_patches_is_judged(box: Box, forked: Path) -> None:
-    """The other way to rebase is stopped as well, and is called what it is."""
+    """The refusal offers ``git rebase --abort``, although this kind of rebase works like ``git am``."""
     box.done("git", "checkout", "-q", "side")
     ended = refused(box.git("rebase", "-q", "--apply", "main", agent="ana"), "src/b.py")
     assert _way_out(ended) == "git rebase --abort"
     box.done("git", "rebase", "--abort")
 
 
-def test_the_end_of_a_conflict_is_judged(box: Box, forked: Path) -> None:
-    """What a merge brought in beside the conflict counts; what was resolved in nobody's scope does not."""
+def test_the_commit_after_a_merge_conflict_is_judged(box: Box, forked: Path) -> None:
+    """A claimed file that merged cleanly is refused. The resolved file is unclaimed, so it is not mentioned."""
     box.done("git", "checkout", "-q", "side")
     box.write("docs/guide.md", "side\n")
     box.done("git", "commit", "-qam", "conflicting", agent="bob")
@@ -177,16 +178,16 @@ def test_the_end_of_a_conflict_is_judged(box: Box, forked: Path) -> None:
 
 
 @pytest.mark.parametrize("agent", ["ana", "bob"])
-def test_a_fast_forward_is_nobodys_edit(box: Box, forked: Path, agent: str) -> None:
-    """Moving to commits that exist already passes, for everybody."""
+def test_a_fast_forward_is_allowed_for_everybody(box: Box, forked: Path, agent: str) -> None:
+    """Moving to commits that already exist is not an edit."""
     box.done("git", "reset", "-q", "--hard", "HEAD~1")
     allowed(box.git("merge", "-q", "--ff-only", "side", agent=agent))
     allowed(box.git("reset", "-q", "--hard", "HEAD~1", agent=agent))
     allowed(box.git("checkout", "-q", "side", agent=agent))
 
 
-def test_in_the_shared_tree_a_merge_counts_by_what_it_adds(box: Box, forked: Path) -> None:
-    """What one side brings was judged when it was committed; what the merge itself changes is judged now."""
+def test_a_shared_claim_refuses_only_a_merges_own_changes(box: Box, forked: Path) -> None:
+    """Each side's changes were judged when they were committed. Only what the merge itself changes is new."""
     allowed(box.synapse("release", "-t", "t1", agent="bob"))
     allowed(box.synapse("claim", "--shared", "-t", "t2", "--", "src/b.py", agent="bob"))
     allowed(box.git("merge", "-q", "--no-edit", "side", agent="ana"))
@@ -197,8 +198,7 @@ def test_in_the_shared_tree_a_merge_counts_by_what_it_adds(box: Box, forked: Pat
     refused(box.git("commit", "-qm", "evil", agent="ana"), "src/b.py")
 
 
-def test_an_octopus_is_judged(box: Box, forked: Path) -> None:
-    """A merge of several heads counts like any other."""
+def test_an_octopus_merge_is_judged(box: Box, forked: Path) -> None:
     box.done("git", "checkout", "-q", "-b", "third", "main~1")
     box.write("src/a.py", "third\n")
     box.done("git", "commit", "-qam", "third")
@@ -208,8 +208,8 @@ def test_an_octopus_is_judged(box: Box, forked: Path) -> None:
     allowed(box.git("merge", "-q", "--no-edit", "side", "third", agent="bob"))
 
 
-def test_a_stash_is_nobodys_business(box: Box, forked: Path) -> None:
-    """Putting work aside and taking it up again commits nothing to a branch."""
+def test_stashing_and_popping_a_claimed_file_is_allowed(box: Box, forked: Path) -> None:
+    """A stash commits nothing to a branch."""
     box.write("src/b.py", "mine\n")
     allowed(box.git("stash", "-q", agent="ana"))
     allowed(box.git("stash", "pop", "-q", agent="ana"))

@@ -1,4 +1,4 @@
-"""Going ahead in spite of a refusal: allowed with a reason, and always on record."""
+"""Tests ``SYNAPSE_OVERRIDE``, which lifts a refusal if it gives a reason, and is always recorded."""
 
 from __future__ import annotations
 
@@ -28,19 +28,19 @@ def held(box: Box, repo: Path) -> Path:
 
 
 def _overrides(box: Box) -> list[dict[str, object]]:
-    """The overrides in this repository that are on record."""
+    """Return the logged overrides of this repository."""
     events: list[dict[str, object]] = box.synapse("log", "--json").json()["events"]
     project = "local:" + checkout_ids.lookup(str(box.cwd / ".git"), "repository")
     return [event for event in events if event["kind"] == "guard_override" and event["namespace"] == project]
 
 
-def _waits_for_the_hub(box: Box) -> list[Path]:
-    """What hooks have left for it: questions, and records of overrides."""
+def _pending_files(box: Box) -> list[Path]:
+    """Return the files that hooks have left for the hub: questions, and records of overrides."""
     return [*box.state.glob("pipes/*/question"), *box.state.glob("overrides/*.json")]
 
 
 def test_an_override_goes_through_and_is_recorded_once(box: Box, held: Path) -> None:
-    """Said on standard error, and found in the audit trail with its reason and whom it went against."""
+    """The override is reported on standard error. The log has its reason and the claim's holder."""
     ended = allowed(box.git("commit", "-qam", "x", agent="ana", env=WHY))
     assert "bob is working on src/b.py. The change is allowed" in ended.err
     (event,) = _overrides(box)
@@ -49,10 +49,10 @@ def test_an_override_goes_through_and_is_recorded_once(box: Box, held: Path) -> 
         assert part in text
 
 
-def test_each_operation_is_on_record_and_none_twice(box: Box, held: Path) -> None:
-    """Commits that follow each other for one reason, one with an editor, and a patch, also where plumbing is judged."""
+def test_each_overridden_operation_is_recorded_exactly_once(box: Box, held: Path) -> None:
+    """In strict mode, three commits (two with an editor) and a patch are overridden with the same reason."""
     act(box, "install", strict=True)
-    before = _told_bob(box)
+    before = _override_notices_to_bob(box)
     said = allowed(box.git("commit", "-qam", "x", agent="ana", env=WHY)).err
     for text in ("y", "z"):
         box.write("src/b.py", text)
@@ -62,16 +62,16 @@ def test_each_operation_is_on_record_and_none_twice(box: Box, held: Path) -> Non
     box.done("git", "reset", "-q", "--hard", "HEAD~")
     said += allowed(box.git("am", "-q", agent="ana", env=WHY, stdin=patch.encode())).err
     assert said.count("your reason is recorded") == len(_overrides(box)) == 4
-    assert _told_bob(box) == before + 4
+    assert _override_notices_to_bob(box) == before + 4
 
 
-def _told_bob(box: Box) -> int:
-    """How often he was told that somebody went over his claim."""
+def _override_notices_to_bob(box: Box) -> int:
+    """Count the notices in bob's inbox that somebody overrode his claim."""
     return box.done("synapse-git", "inbox", "--agent", "bob", "--json").count("overrode your claim")
 
 
-def test_an_endless_reason_is_cut(box: Box, held: Path) -> None:
-    """Four kilobytes are kept; the log shows a line's worth."""
+def test_a_very_long_reason_is_truncated(box: Box, held: Path) -> None:
+    """At most four kilobytes are stored, and the log prints only about a line of them."""
     allowed(box.git("commit", "-qam", "x", agent="ana", env={"SYNAPSE_OVERRIDE": "why " * 25_000}))
     (event,) = _overrides(box)
     assert len(str(event["reason_text"])) <= 4096
@@ -79,7 +79,7 @@ def test_an_endless_reason_is_cut(box: Box, held: Path) -> None:
 
 
 def test_without_a_conflict_there_is_nothing_to_override(box: Box, held: Path) -> None:
-    """The variable set for good leaves no trace while nothing is refused."""
+    """A permanently set ``SYNAPSE_OVERRIDE`` leaves no trace while nothing is refused."""
     box.done("git", "checkout", "-q", "--", ".")
     box.write("src/a.py")
     ended = allowed(box.git("commit", "-qam", "x", agent="ana", env=WHY))
@@ -89,12 +89,11 @@ def test_without_a_conflict_there_is_nothing_to_override(box: Box, held: Path) -
 
 @pytest.mark.parametrize("reason", ["", "  ", "\t"])
 def test_a_blank_reason_does_not_count(box: Box, held: Path, reason: str) -> None:
-    """An override says why."""
     refused(box.git("commit", "-qam", "x", agent="ana", env={"SYNAPSE_OVERRIDE": reason}), "src/b.py")
 
 
 def test_plumbing_can_be_overridden(box: Box, held: Path) -> None:
-    """Where it is refused."""
+    """Plumbing is refused only in strict mode."""
     act(box, "install", strict=True)
     tree = box.done("git", "stash", "create").strip()
     made = box.done("git", "commit-tree", "-p", "HEAD", "-m", "x", f"{tree}^{{tree}}").strip()
@@ -107,8 +106,8 @@ def _spooled(box: Box) -> list[Path]:
     return sorted((box.state / "overrides").iterdir())
 
 
-def test_with_the_hub_away_it_waits_in_a_file(own_hub: Box) -> None:
-    """One for each commit, written durably and privately with exactly what the hub takes in, and taken in later."""
+def test_with_an_unreachable_hub_the_override_is_spooled_to_a_file(own_hub: Box) -> None:
+    """The commit writes one private file with exactly the fields that the hub needs. The hub imports it later."""
     box = own_hub
     act(box, "install", strict=True)
     claim(box, "bob", "src/b.py")
@@ -128,8 +127,8 @@ def test_with_the_hub_away_it_waits_in_a_file(own_hub: Box) -> None:
     assert len(_overrides(box)) == 1
 
 
-def test_one_that_can_be_written_nowhere_does_not_count(own_hub: Box) -> None:
-    """Nothing goes in against a claim without a trace."""
+def test_an_override_that_cannot_be_recorded_is_refused(own_hub: Box) -> None:
+    """No change may override a claim without leaving a trace."""
     (own_hub.state / "overrides").write_text("in the way")
     own_hub.write("src/b.py")
     ended = own_hub.git("commit", "-qam", "x", agent="ana", env=WHY | AWAY)
@@ -137,18 +136,18 @@ def test_one_that_can_be_written_nowhere_does_not_count(own_hub: Box) -> None:
     assert "cannot be recorded" in ended.err
 
 
-def test_names_that_are_no_text_are_recorded(own_hub: Box) -> None:
-    """A path that is not UTF-8 travels as its bytes."""
+def test_a_non_utf8_path_is_spooled_as_base64(own_hub: Box) -> None:
     with open(os.fsencode(own_hub.cwd) + b"/\xff", "w") as file:
         file.write("x")
     own_hub.done("git", "add", "-A")
-    own_hub.stop_hub()  # it would take the file in
+    # A running hub would import the file.
+    own_hub.stop_hub()
     allowed(own_hub.git("commit", "-qm", "x", agent="ana", env=WHY | AWAY))
     assert json.loads(_spooled(own_hub)[0].read_text())["paths"] == [{"b64": "/w=="}]
 
 
-def test_beside_a_hub_that_hangs_it_is_on_record_once(own_hub: Box) -> None:
-    """What the hub comes to afterwards was asked by nobody who is still there."""
+def test_an_override_is_recorded_once_when_the_hub_hangs(own_hub: Box) -> None:
+    """When the hub resumes, it finds a request whose hook has already exited. That must not be logged as well."""
     claim(own_hub, "bob", "src/b.py")
     own_hub.write("src/b.py")
     pid = own_hub.hub_pid()
@@ -158,6 +157,6 @@ def test_beside_a_hub_that_hangs_it_is_on_record_once(own_hub: Box) -> None:
     finally:
         os.kill(pid, signal.SIGCONT)
     until(lambda: _overrides(own_hub))
-    until(lambda: not _waits_for_the_hub(own_hub))
+    until(lambda: not _pending_files(own_hub))
     assert len(_overrides(own_hub)) == 1
     assert "was refused" not in own_hub.done("synapse-git", "log")

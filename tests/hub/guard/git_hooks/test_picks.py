@@ -1,4 +1,4 @@
-"""A shared claim treats a pick and a rebase as it treats a merge."""
+"""Tests that a shared claim treats a cherry-pick and a rebase as it treats a merge."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""Policies at work: what a commit meets that nobody claimed, that no hub can judge, or whose policy is wrong."""
+"""Tests the guard's policies: unclaimed changes, an unreachable hub, and invalid settings."""
 
 from __future__ import annotations
 
@@ -18,8 +18,8 @@ def _set(box: Box, key: str, value: str) -> None:
 
 
 @pytest.mark.parametrize("claimed", [False, True])
-def test_unclaimed_changes_are_refused_where_that_is_wanted(box: Box, repo: Path, claimed: bool) -> None:
-    """Also where nobody ever claimed anything; with a claim that covers it the change goes in."""
+def test_unclaimed_changes_are_refused_under_the_refuse_policy(box: Box, repo: Path, claimed: bool) -> None:
+    """This also holds if nobody has ever claimed anything. With a covering claim, the commit is allowed."""
     if claimed:
         claim(box, "ana", "docs")
     _set(box, "unclaimed", "refuse")
@@ -34,7 +34,7 @@ def test_unclaimed_changes_are_refused_where_that_is_wanted(box: Box, repo: Path
 
 
 def test_unclaimed_plumbing_is_refused_too(box: Box, repo: Path) -> None:
-    """Where plumbing is judged."""
+    """Plumbing is checked only in strict mode."""
     act(box, "install", strict=True)
     _set(box, "unclaimed", "refuse")
     box.write("src/a.py")
@@ -43,24 +43,22 @@ def test_unclaimed_plumbing_is_refused_too(box: Box, repo: Path) -> None:
     assert "UNCLAIMED" in box.git("update-ref", "HEAD", made, agent="ana").err
 
 
-def test_unclaimed_changes_are_mentioned_where_that_is_wanted(box: Box, repo: Path) -> None:
-    """Once, and the commit goes in; an override makes no difference."""
+def test_unclaimed_changes_warn_once_under_the_warn_policy(box: Box, repo: Path) -> None:
     _set(box, "unclaimed", "warn")
     box.write("src/a.py")
     ended = allowed(box.git("commit", "-qam", "x", agent="ana"))
     assert ended.err.count("src/a.py is not claimed by ana") == 1
 
 
-def test_an_override_lifts_unclaimed(box: Box, repo: Path) -> None:
-    """And is on record."""
+def test_an_override_allows_unclaimed_changes_and_is_logged(box: Box, repo: Path) -> None:
     _set(box, "unclaimed", "refuse")
     box.write("src/a.py")
     allowed(box.git("commit", "-qam", "x", agent="ana", env={"SYNAPSE_OVERRIDE": "hurry"}))
     assert "hurry" in box.done("synapse-git", "log")
 
 
-def test_a_merge_needs_claims_for_what_it_adds_only(box: Box, repo: Path) -> None:
-    """What others committed elsewhere is brought in by whoever merges; the resolution of a conflict is an edit."""
+def test_a_merge_needs_claims_only_for_its_own_changes(box: Box, repo: Path) -> None:
+    """Bringing in existing commits needs no claim. Content that neither side has is an edit, and needs one."""
     box.done("git", "checkout", "-q", "-b", "side")
     for path in ("src/a.py", "src/b.py"):
         box.write(path, "side\n")
@@ -80,8 +78,8 @@ def test_a_merge_needs_claims_for_what_it_adds_only(box: Box, repo: Path) -> Non
     allowed(box.git("commit", "-qm", "merged", agent="ana"))
 
 
-def test_with_the_hub_away_a_warning_can_be_enough(own_hub: Box) -> None:
-    """The commit goes in, says that nobody judged it, and leaves evidence that the hub takes in later."""
+def test_hub_down_warn_allows_a_commit_when_the_hub_is_unreachable(own_hub: Box) -> None:
+    """The commit warns that it was not checked, and leaves a record that the hub imports later."""
     box = own_hub
     claim(box, "bob", "src/b.py")
     _set(box, "hubDown", "warn")
@@ -98,7 +96,7 @@ def test_with_the_hub_away_a_warning_can_be_enough(own_hub: Box) -> None:
 
 
 def test_a_tracked_file_makes_the_guard_stricter(box: Box, repo: Path) -> None:
-    """It counts over the user's own setting, which is weaker."""
+    """``.synapse.toml`` takes precedence over the user's weaker setting."""
     _set(box, "hubDown", "warn")
     box.write(".synapse.toml", '[guard]\nhub_down = "refuse"\nunclaimed = "refuse"\n')
     box.write("src/a.py")
@@ -109,8 +107,8 @@ def test_a_tracked_file_makes_the_guard_stricter(box: Box, repo: Path) -> None:
     assert "UNCLAIMED" in box.git("commit", "-qm", "x", "src/a.py", agent="ana").err
 
 
-def test_in_a_linked_worktree_its_own_file_counts(box: Box, repo: Path) -> None:
-    """The file belongs to the checkout, like every tracked file."""
+def test_a_linked_worktree_ignores_the_main_checkouts_policy_file(box: Box, repo: Path) -> None:
+    """Like every tracked file, ``.synapse.toml`` belongs to one checkout."""
     box.done("git", "worktree", "add", "-q", "../linked", "-b", "side")
     box.write(".synapse.toml", '[guard]\nunclaimed = "refuse"\n')
     box.write("src/a.py", cwd=repo.parent / "linked")
@@ -119,7 +117,7 @@ def test_in_a_linked_worktree_its_own_file_counts(box: Box, repo: Path) -> None:
 
 @pytest.mark.parametrize("command", [["commit", "-qam", "x"], ["commit", "-nqam", "x"]], ids=" ".join)
 def test_an_invalid_policy_refuses_and_says_where_it_is(box: Box, repo: Path, command: list[str]) -> None:
-    """Nobody guesses what was meant."""
+    """The guard does not guess what an invalid value was meant to be."""
     box.write("src/a.py")
     _set(box, "hubDown", "maybe")
     ended = box.git(*command, agent="ana")
@@ -134,8 +132,8 @@ def test_an_invalid_policy_refuses_and_says_where_it_is(box: Box, repo: Path, co
     assert f"{repo}/.synapse.toml: guard.unclaimed = " in ended.err
 
 
-def test_check_says_what_a_commit_would_meet(box: Box, repo: Path) -> None:
-    """Where a claim of one's own is wanted, an unclaimed path is not simply free."""
+def test_check_applies_the_unclaimed_policy(box: Box, repo: Path) -> None:
+    """If the policy requires a claim, `check` does not report an unclaimed path as simply free."""
     assert box.synapse("check", "src/a.py", agent="ana").code == 0
     _set(box, "unclaimed", "warn")
     told = box.synapse("check", "src/a.py", agent="ana")
@@ -148,16 +146,16 @@ def test_check_says_what_a_commit_would_meet(box: Box, repo: Path) -> None:
     assert "free" in allowed(box.synapse("check", "src/a.py", agent="ana")).out
 
 
-def test_check_where_nobody_ever_claimed(box: Box) -> None:
-    """The policy counts there as well, and asking still makes no ids."""
+def test_check_applies_the_policy_in_a_repository_without_claims(box: Box) -> None:
+    """`check` still creates no ids in ``.git/synapse``."""
     box.cwd = box.init()
     _set(box, "unclaimed", "refuse")
     assert box.synapse("check", "src/a.py", agent="ana").code == 1
     assert not (box.cwd / ".git/synapse").exists()
 
 
-def test_doctor_shows_what_does_not_count(box: Box, repo: Path) -> None:
-    """A tracked file that would weaken the checks, and one with an unknown key."""
+def test_doctor_reports_ignored_policy_settings(box: Box, repo: Path) -> None:
+    """One ``.synapse.toml`` would weaken the checks, and another has an unknown key."""
     _set(box, "prePush", "refuse")
     box.write(".synapse.toml", '[guard]\nunclaimed = "refuse"\npre_push = "off"\nrelease_on = "manual"\n')
     told = allowed(box.synapse("doctor")).out

@@ -1,4 +1,4 @@
-"""How a refusal tells the way on without what is held, word for word."""
+"""Tests the exact wording of a refusal's advice on how to commit without the claimed files."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ COMMIT = Operation("commit", "", "git commit …")
 
 @pytest.fixture
 def staged(box: Box) -> Path:
-    """A repository in which files are staged that others hold, in a directory and one by one, and two that are free."""
+    """A repository with 62 staged files: 30 in ``held/deep``, 30 in ``many``, and the two in `FREE`."""
     box.cwd = box.init()
     for name in [*FREE, *(f"{place}/f{number:02}" for place in ("held/deep", "many") for number in range(30))]:
         box.write(name)
@@ -27,13 +27,13 @@ def staged(box: Box) -> Path:
 
 
 def conflict(*paths: str, worktree: str = "wt:1") -> dict[str, Any]:
-    """A claim in the way, of which the hub names the first paths."""
+    """Return a conflicting claim as the hub reports it, with only the first ten changed paths."""
     named = list(paths)
     return {"owner": "bob", "task_id": "t", "worktree": worktree, "paths": named, "changed": named[:10]}
 
 
 def advised(box: Box, *conflicts: dict[str, Any], index: str = "index", total: int = 0) -> str:
-    """How to commit the rest of what is staged."""
+    """Return the lines of the refusal that say how to commit the rest of the staged files."""
     listed = box.done("git", "diff", "--cached", "--name-only", "-z").split("\0")[:-1]
     refused = ChangeContext(COMMIT, listed, listed, f"{box.cwd}/.git/{index}")
     problem = {"reason": "SCOPE_CONFLICT", "detail": "x", "conflicts": conflicts, "changed_total": total}
@@ -43,26 +43,25 @@ def advised(box: Box, *conflicts: dict[str, Any], index: str = "index", total: i
 
 @pytest.mark.parametrize("worktree", ["wt:1", ""])
 def test_a_directory_with_many_files_is_left_out_as_one(box: Box, staged: Path, worktree: str) -> None:
-    """Whoever types what is said is left with all that is free, and nothing else."""
+    """The advised command unstages the claimed directory, and leaves all free files staged."""
     said = advised(box, conflict("held", worktree=worktree), total=30)
     assert said == "Leave it out:  git restore --staged -- held"
 
 
-def test_of_many_files_that_are_held_one_by_one_the_names_are_left_to_whoever_types(box: Box, staged: Path) -> None:
-    """A command that nobody can read helps nobody."""
+def test_many_individually_claimed_files_are_replaced_by_a_placeholder(box: Box, staged: Path) -> None:
+    """A command that listed them all would be unreadable."""
     said = advised(box, conflict("held"), conflict(*(f"many/f{number:02}" for number in range(30))))
     assert said == "Leave it out:  git restore --staged -- PATH…"
 
 
-def test_more_holders_than_a_refusal_names_are_not_hidden(box: Box, staged: Path) -> None:
-    """What the hub did not list is counted."""
+def test_claimed_files_that_the_hub_did_not_list_are_counted(box: Box, staged: Path) -> None:
     said = advised(box, conflict("held/deep/f01"), total=3)
     assert said == "Leave it out:  git restore --staged -- held/deep/f01\n2 more are claimed: commit again to see them."
 
 
 @pytest.mark.parametrize("index", ["index.lock", "next-index-7.lock"])
-def test_of_a_commit_that_names_what_it_takes_the_free_ones_are_named(box: Box, staged: Path, index: str) -> None:
-    """There is nothing to unstage: what can be committed is said, if there is anything."""
+def test_a_commit_with_a_temporary_index_is_advised_to_name_the_free_files(box: Box, staged: Path, index: str) -> None:
+    """With ``commit -a`` or ``commit PATH`` there is nothing to unstage. The advice names the free files, if any."""
     said = advised(box, conflict("held"), conflict("many/f01", "many/f02"), index=index)
     assert said.endswith("git commit -- PATH…")
     said = advised(box, conflict("held"), conflict(*(f"many/f{number:02}" for number in range(30))), index=index)
@@ -70,14 +69,13 @@ def test_of_a_commit_that_names_what_it_takes_the_free_ones_are_named(box: Box, 
     assert advised(box, conflict(), index=index) == "Every file in this commit is claimed by someone else."
 
 
-def test_where_all_is_held_nothing_is_said_to_be_left(box: Box, staged: Path) -> None:
-    """The whole tree is claimed: nothing would be left to commit."""
+def test_a_claim_on_the_whole_tree_reports_that_nothing_else_is_staged(box: Box, staged: Path) -> None:
     said = advised(box, conflict(), total=62)
     assert said == "Nothing else is staged.\nLeave it out:  git restore --staged -- ."
 
 
 def test_an_agent_is_not_told_how_to_override() -> None:
-    """That is for people: an agent hears whom to ask, a person what to type."""
+    """Only the user may override, so an agent is referred to the user."""
     problem = {"reason": "UNCLAIMED", "detail": "a is not claimed by ana"}
     person, agent = (
         refusal_of(problem, ChangeContext(COMMIT, ["a"], ["a"], by_agent=by_agent)) for by_agent in (False, True)

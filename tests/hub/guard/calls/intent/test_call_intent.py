@@ -1,4 +1,4 @@
-"""What a command line says that it will do."""
+"""Tests that `read_intent` recognises command lines that commit or push."""
 
 import pytest
 

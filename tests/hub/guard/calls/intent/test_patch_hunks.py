@@ -12,7 +12,7 @@ def previewed(lines, body):
     return edit_preview.result(lines, edit_preview.steps(patch, "a".__eq__))
 
 
-# The file, the hunks and the result. A bar is a line end.
+# Each case has the file's content, the patch's hunks and the expected content. "|" stands for a line end.
 CASES = {
     "only the first place": ("x|a|x|", "@@|-x|+y|", "y|a|x|"),
     "no header": ("x|a|x|", "-x|+y|", "y|a|x|"),
@@ -53,7 +53,7 @@ def test_a_hunk_goes_where_codex_puts_it(case, end):
 
 
 @pytest.mark.parametrize(("anchor", "is_touched"), [("", False), ("def tax():", False), ("def rebate():", True)])
-def test_a_patch_touches_a_neighbours_equal_line_only_if_it_goes_there(anchor, is_touched):
+def test_a_patch_touches_another_agents_identical_line_only_if_anchored_there(anchor, is_touched):
     ana, stub = Writer(("ana",)), b"    raise NotImplementedError\n"
     committed = [b"def tax():\n", stub, b"def fee():\n", b"    return 0\n"]
     written = line_owners.write(line_owners.from_head(committed), ana, [*committed, b"def rebate():\n", stub])
@@ -62,7 +62,7 @@ def test_a_patch_touches_a_neighbours_equal_line_only_if_it_goes_there(anchor, i
     assert bool(edit_preview.touched(lines, Writer(("ben",)), content, lambda *_: False)) == is_touched
 
 
-def test_the_line_end_that_a_patch_adds_to_a_neighbours_last_line_does_not_touch_it():
+def test_adding_a_final_newline_does_not_touch_another_agents_line():
     ana = Writer(("ana",))
     written = line_owners.write(line_owners.from_head([b"first\n"]), ana, [b"first\n", b"theirs"])
     lines = line_owners.assign_fresh(written.lines, frozenset({ana}))

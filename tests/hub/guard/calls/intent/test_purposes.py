@@ -1,4 +1,4 @@
-"""What the words of a call tell the recorder: whether it is meant to write, and whether it can bring lines back."""
+"""Tests how a command line is classified: whether it is meant to write, and whether it can restore lines."""
 
 import pytest
 
@@ -45,7 +45,7 @@ OTHERS = [
 
 
 @pytest.mark.parametrize("line", WRITERS + OTHERS)
-def test_only_a_name_task_or_option_says_that_a_program_is_meant_to_write(tmp_path, line):
+def test_write_intent_is_read_only_from_program_name_task_or_option(tmp_path, line):
     (tmp_path / "generated").mkdir()
     (command,) = read(line, str(tmp_path))
     assert purposes.of(command) is (Purpose.WRITES if line in WRITERS else Purpose.RUNS)
@@ -77,7 +77,7 @@ KINDS = {
 
 
 @pytest.mark.parametrize("line", KINDS)
-def test_the_kind_of_a_call(tmp_path, line):
+def test_a_command_line_gets_the_expected_call_kind(tmp_path, line):
     commands = list(read(line, str(tmp_path)))
     changes = [change.path for command in commands for change in command.changes]
     intent = Intent("a command", commands=commands, steps=[*map(table.step_of, commands)], changes=changes)

@@ -1,4 +1,8 @@
-"""A call tells who wrote a line only in the worktrees that it runs in or names. It may cause a loss elsewhere too."""
+"""Tests which worktrees' changes are attributed to a tool call.
+
+A call counts as the writer of a line only in the worktrees that it runs in or names. It can still be blamed for lost
+work in other worktrees.
+"""
 
 import pytest
 
@@ -28,7 +32,7 @@ def begin(agent, command):
 
 @pytest.mark.parametrize("program", ["claude", "codex"])
 @pytest.mark.parametrize("command", [APPEND, "make generate", "ruff format src/a.py", 'cd "$DIR" && make', "pytest"])
-def test_what_you_save_is_yours_while_a_call_runs_in_another_worktree(box, repo, inner, command, program):
+def test_the_users_save_is_not_attributed_to_a_call_in_another_worktree(box, repo, inner, command, program):
     agent = SimulatedAgent.started(box, inner, program=program)
     call = begin(agent, command)
     box.done("sh", "-c", f"echo '{LINE}' >>src/a.py; echo new >src/new.py")
@@ -36,7 +40,7 @@ def test_what_you_save_is_yours_while_a_call_runs_in_another_worktree(box, repo,
     assert writers(box, repo) == ["you"]
 
 
-def test_a_worktree_is_no_part_of_the_checkout_around_it(box, repo, inner):
+def test_a_call_in_the_outer_checkout_gets_no_edits_of_a_nested_worktree(box, repo, inner):
     outer, agent = SimulatedAgent.started(box, repo), SimulatedAgent.started(box, inner)
     call = begin(outer, f"{APPEND}\nmake; cp -r ../templates/. .")
     agent.run(APPEND.replace("site.", "si' + 'te."))
@@ -85,7 +89,9 @@ def test_a_background_job_writes_only_in_its_own_worktree(box, repo, inner):
     [("codex", "make reset", True), ("claude", 'make -C "$DIR" reset', True), ("claude", "make reset", False)],
 )
 @pytest.mark.parametrize("damage", ["git checkout -q src/a.py", "sed -i /note/d src/a.py", "rm src/a.py"])
-def test_a_call_that_may_run_anywhere_is_the_cause_of_a_loss(box, repo, inner, program, command, is_blamed, damage):
+def test_a_call_is_blamed_for_a_loss_elsewhere_if_its_directory_is_unknown(
+    box, repo, inner, program, command, is_blamed, damage
+):
     agent = SimulatedAgent.started(box, inner, program=program)
     box.done("sh", "-c", "echo 'a note to keep' >>src/a.py")
     call = begin(agent, command)

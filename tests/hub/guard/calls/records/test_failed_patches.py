@@ -1,4 +1,7 @@
-"""Codex runs no hook after a patch that fails, also if it has written some of its files."""
+"""Tests the attribution of changes after a Codex patch has failed.
+
+Codex runs no hook after a failed patch, even if the patch has already written some of its files.
+"""
 
 import pytest
 
@@ -36,6 +39,7 @@ def codex(box):
 
 
 def fail(codex, script, mode="bypassPermissions"):
+    """Announce `PATCH`, run ``script`` to change the files, and end the turn without reporting the patch's end."""
     assert codex.begin("apply_patch", {"command": PATCH}, turn_id="1", permission_mode=mode).ok
     codex.box.done("sh", "-ec", script)
     codex.event("Stop", turn_id="1")
@@ -46,19 +50,20 @@ def files_of(box, writer):
     return sorted(header.rpartition(" b/")[2] for header in headers)
 
 
-def test_a_failed_patch_keeps_the_files_that_it_has_written(box, codex):
+def test_files_written_by_a_failed_patch_are_attributed_to_the_agent(box, codex):
     fail(codex, WRITES)
     assert files_of(box, codex.name) == ["new.py", "old.py", "src/a.py"]
     box.done("synapse-git", "undo", codex.name)
     assert box.done("git", "status", "--short", "--", "src", "new.py", "old.py") == ""
 
 
-def test_what_the_person_could_have_declined_and_typed_is_theirs(box, codex):
+def test_changes_are_the_users_if_the_patch_needed_approval(box, codex):
+    """The user may have declined the patch and made the same changes by hand."""
     fail(codex, WRITES, mode="default")
     assert files_of(box, "you") == ["new.py", "old.py", "src/a.py"]
 
 
-def test_one_line_of_a_failed_patch_is_the_persons(box, codex):
+def test_a_single_line_matching_a_failed_patch_is_attributed_to_the_user(box, codex):
     fail(codex, "echo 'limit = rate_for(customer)' >>src/a.py")
     assert files_of(box, "you") == ["src/a.py"]
 

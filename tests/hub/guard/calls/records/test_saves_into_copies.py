@@ -1,4 +1,4 @@
-"""The person saves into a file that the agent has copied, while the same call goes on with tests."""
+"""Tests that undo keeps the user's edit of a file that the agent copied earlier in a still running call."""
 
 import pytest
 

@@ -1,4 +1,8 @@
-"""A hook's deadline limits its answer, never the recording of the call. A clean filter holds that recording up."""
+"""Tests calls whose recording takes longer than their hook may wait.
+
+A hook's deadline limits its answer, never the recording of the call. The tests delay the recording with a Git clean
+filter that blocks.
+"""
 
 import os
 import signal
@@ -16,12 +20,12 @@ from tests.simulated_agent.agent import SimulatedAgent
 from tests.support.waiting import until
 
 PERSON = [""]
-# Longer than the slack that a call's end has.
+# Longer than the tolerance within which a write after a call's end still counts as the call's.
 LATER_S = 0.5
 
 
 class Gate:
-    """Blocks each pass of the recorder over a changed ``slow.nb`` while it is shut."""
+    """A clean filter that blocks the recorder on a changed ``slow.nb`` for as long as the gate is shut."""
 
     def __init__(self, box):
         self._shut = box.home / "shut"
@@ -49,7 +53,7 @@ def gate(box, repo):
 
 @pytest.fixture
 def agent(box, gate):
-    """Its first turn has written ``good.txt``, and its second has begun."""
+    """An agent that has written ``good.txt`` in its first turn, and has begun its second turn."""
     agent = SimulatedAgent.started(box)
     agent.play_turn("first", ["echo good >good.txt"])
     agent.event("UserPromptSubmit", prompt="format")
@@ -57,7 +61,7 @@ def agent(box, gate):
 
 
 def begin_formatter(box, agent, gate, command="prettier --write ."):
-    """The watcher's pass over the first file hangs, so nothing that is written afterwards has been read."""
+    """Begin a call that writes two files. The watcher blocks on the first, so it has not read later writes."""
     assert agent.begin("Bash", {"command": command}).ok
     gate.shut()
     box.write("slow.nb", "formatted\n")
@@ -67,7 +71,7 @@ def begin_formatter(box, agent, gate, command="prettier --write ."):
 
 @contextmanager
 def after_its_end(box, agent, gate):
-    """The block runs after the hook has arrived, and before the call is recorded."""
+    """Run the block after the call's end hook has reached the hub, but before the call is recorded."""
     with ThreadPoolExecutor() as pool, store_of(box.env, box.cwd) as store:
         pool.submit(agent.end)
         try:
@@ -102,7 +106,7 @@ def test_undo_waits_for_a_recording_that_outlasts_the_hook(box, agent, gate):
 
 
 @pytest.mark.real_deadlines
-def test_the_next_turn_begins_and_writes_while_the_last_is_still_recorded(box, agent, gate):
+def test_the_next_turn_can_write_while_the_previous_is_being_recorded(box, agent, gate):
     begin_formatter(box, agent, gate)
     agent.end()
     agent.event("UserPromptSubmit", prompt="go on")
@@ -117,7 +121,7 @@ def test_the_next_turn_begins_and_writes_while_the_last_is_still_recorded(box, a
     assert files_of(box, 3) == {"lib/two.txt"}
 
 
-def test_what_is_saved_or_deleted_after_the_hook_has_arrived_is_not_undone(box, agent, gate):
+def test_changes_made_after_the_end_hook_are_not_part_of_the_turn(box, agent, gate):
     begin_formatter(box, agent, gate)
     with after_its_end(box, agent, gate):
         box.write("lib/two.txt", "saved\n")
@@ -125,11 +129,11 @@ def test_what_is_saved_or_deleted_after_the_hook_has_arrived_is_not_undone(box, 
         (box.cwd / "notes/mine.txt").unlink()
     assert files_of(box, 2) == {"slow.nb", "lib/one.txt"}
     assert owners(box)["lib/two.txt"] == owners(box)["lib/new.txt"] == PERSON
-    # Only its folder tells when a file was deleted, so the call may have done that.
+    # Only the parent directory's timestamp shows when a file was deleted, so the call may have deleted it.
     assert len(turn(box, 2)["doubtful"]) == 1
 
 
-def test_a_later_save_leaves_the_call_the_lines_and_deletions_that_it_spells_out(box, agent, gate):
+def test_a_call_keeps_the_changes_its_command_spells_out_despite_a_later_save(box, agent, gate):
     command = "echo 'written by the agent in this call' >>notes/mine.txt; rm lib/two.txt"
     begin_formatter(box, agent, gate, f"prettier --write .; {command}")
     box.done("sh", "-c", command)
@@ -141,7 +145,7 @@ def test_a_later_save_leaves_the_call_the_lines_and_deletions_that_it_spells_out
     assert owners(box) == {"good.txt": [agent.name], "notes/mine.txt": PERSON, "lib/new.txt": PERSON}
 
 
-def test_the_next_hub_finishes_the_recording_of_one_that_was_killed(box, agent, gate):
+def test_a_new_hub_finishes_the_recording_of_a_killed_hub(box, agent, gate):
     begin_formatter(box, agent, gate)
     with after_its_end(box, agent, gate):
         os.kill(box.hub_pid(), signal.SIGKILL)

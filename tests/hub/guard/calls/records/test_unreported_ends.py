@@ -1,4 +1,7 @@
-"""Calls, turns and subagents whose end no hook reports: commands left running, equal calls without ids, and Esc."""
+"""Tests calls, turns and subagents whose end no hook reports.
+
+Examples are a command that is left running, identical calls without ids, and an interrupt with Esc.
+"""
 
 import json
 import time
@@ -45,7 +48,7 @@ def start_script(box, agent, **payload):
 
 @pytest.fixture
 def codex(box, repo):
-    """It may ask for approval, so only a process shows that a command has run."""
+    """A Codex session that may ask for approval, so only a running process proves that a command was started."""
     box.done("synapse-git", "agents", "install", "codex", "--user")
     agent = SimulatedAgent.started(box, program="codex", route=OwnProcess)
     agent.in_every_payload["permission_mode"] = "default"
@@ -54,7 +57,7 @@ def codex(box, repo):
 
 @pytest.mark.parametrize("end", ["Stop", "Interrupt"])
 def test_a_command_that_outlasts_the_turn_keeps_what_it_wrote(box, codex, end):
-    """It is a background job then. After an interrupt, the person is the likelier writer."""
+    """The command becomes a background job. After an interrupt, later writes are more likely the user's."""
     start_script(box, codex)
     codex.event(end)
     assert not is_working(box, codex.name)
@@ -69,7 +72,7 @@ def test_a_command_that_still_waits_for_approval_has_written_nothing(box, codex)
     assert owners(box) == {"by-hand": PERSON}
 
 
-def test_a_commit_confirms_only_its_own_call(box, codex):
+def test_a_commit_does_not_prove_that_another_open_call_ran(box, codex):
     assert codex.begin("Bash", {"command": "./waiting"}).ok
     line = "git commit -q --allow-empty -m work"
     commit = codex.begin("Bash", {"command": line})
@@ -80,7 +83,7 @@ def test_a_commit_confirms_only_its_own_call(box, codex):
     assert owners(box) == {"by-hand": PERSON}
 
 
-def test_the_next_answer_of_codex_ends_the_command_that_it_left_running(box, codex):
+def test_the_next_codex_call_closes_a_call_that_was_left_running(box, codex):
     start_script(box, codex)
     overtaken_at = time.monotonic() + 0.6
     until(lambda: time.monotonic() > overtaken_at)
@@ -90,7 +93,7 @@ def test_the_next_answer_of_codex_ends_the_command_that_it_left_running(box, cod
     assert owners(box) == {"by-script": [codex.name]}
 
 
-def test_a_command_that_needs_no_approval_has_run_even_if_nobody_saw_it(box, repo):
+def test_a_command_that_needs_no_approval_is_assumed_to_have_run(box, repo):
     codex = SimulatedAgent.started(box, program="codex")
     assert codex.begin("Bash", {"command": "./generate"}, permission_mode="bypassPermissions").ok
     box.write("generated")
@@ -100,7 +103,7 @@ def test_a_command_that_needs_no_approval_has_run_even_if_nobody_saw_it(box, rep
 
 
 @pytest.mark.parametrize("second_ends", [True, False])
-def test_the_same_command_twice_without_ids_is_open_until_its_second_end(box, repo, second_ends):
+def test_identical_calls_without_ids_stay_open_until_the_second_ends(box, repo, second_ends):
     gemini = SimulatedAgent.started(box, program="gemini")
     first, second = (gemini.begin_command("./generate") for _ in range(2))
     box.write("first")
@@ -117,7 +120,7 @@ def test_the_same_command_twice_without_ids_is_open_until_its_second_end(box, re
     }
 
 
-def test_a_call_that_is_opened_again_knows_what_its_script_has_written(box, repo):
+def test_a_reopened_call_remembers_what_its_script_has_already_written(box, repo):
     gemini = SimulatedAgent.started(box, program="gemini")
     command = """python -c "open('notes', 'a').write('first')"; sleep 30"""
     first, second = (gemini.begin_command(command) for _ in range(2))
@@ -154,7 +157,7 @@ def test_gemini_is_idle_after_a_cancelled_command(box, repo):
 
 
 @pytest.mark.parametrize("ran", [True, False])
-def test_the_transcript_tells_a_stopped_command_from_a_declined_one(box, repo, ran):
+def test_the_transcript_distinguishes_stopped_from_declined_commands(box, repo, ran):
     claude, transcript = SimulatedAgent.started(box), box.home / "transcript.jsonl"
     claude.begin("Bash", {"command": "./generate"}, tool_use_id="call", transcript_path=str(transcript))
     log(transcript, type="call-started", toolUseId="call")
@@ -167,7 +170,7 @@ def test_the_transcript_tells_a_stopped_command_from_a_declined_one(box, repo, r
     assert owners(box) == {"meanwhile": [claude.name] if ran else PERSON, "later": PERSON}
 
 
-def test_a_prompt_that_is_typed_while_commands_run_ends_none_of_them(box, claude):
+def test_a_new_prompt_does_not_end_running_commands(box, claude):
     session = claude("one")
     call = session.begin("Bash", {"command": "./generate"})
     start_script(box, session, agent_id="helper")
@@ -196,8 +199,8 @@ def test_an_interrupt_that_is_only_logged_makes_the_agent_idle(box, repo):
     assert all(is_working(box, agent.name) for agent in resumed)
 
 
-def test_a_turn_of_codex_ends_where_it_logs_an_error(box, repo):
-    """Without an error its Stop hook runs, and another hook may make the turn go on."""
+def test_a_codex_turn_ends_when_its_transcript_logs_an_error(box, repo):
+    """Without an error, Codex runs its Stop hook, and another hook may then make the turn continue."""
     agents = []
     for error in (None, {"message": "429 Too Many Requests"}):
         agent = SimulatedAgent(box, program="codex")
@@ -212,7 +215,7 @@ def test_a_turn_of_codex_ends_where_it_logs_an_error(box, repo):
     assert (item["kind"], item["agent"], item["detail"]) == ("error", agents[1].name, "429 Too Many Requests")
 
 
-def test_an_api_error_ends_the_turn_of_the_one_that_gets_it(box, claude):
+def test_an_api_error_ends_the_sessions_turn_unless_a_subagent_got_it(box, claude):
     session = claude("one")
     session.event("UserPromptSubmit", prompt="work")
     session.end(session.begin_command("true", agent_id="a1"))
@@ -223,7 +226,7 @@ def test_an_api_error_ends_the_turn_of_the_one_that_gets_it(box, claude):
 
 
 @long_only
-def test_a_command_ends_with_its_process_where_nothing_else_reports_it(box, claude):
+def test_a_call_without_an_end_hook_closes_when_its_process_exits(box, claude):
     session = claude("one")
     start_script(box, session)
     seen_twice_at = time.monotonic() + 6
@@ -278,7 +281,8 @@ def test_an_idle_teammate_keeps_its_work_until_the_team_is_gone(box, repo):
     assert owners(box)["src/a.py"] == [claude.name]
 
 
-def test_after_a_no_the_persons_save_is_theirs_and_the_agent_keeps_its_turn(box, repo):
+def test_a_declined_call_is_closed_without_ending_the_turn(box, repo):
+    """The user declines the call and then saves a file, which is attributed to the user."""
     claude, transcript = SimulatedAgent.started(box), box.home / "transcript.jsonl"
     claude.event("UserPromptSubmit", prompt="generate it")
     claude.begin("Bash", {"command": "./generate"}, tool_use_id="call", transcript_path=str(transcript))

@@ -1,4 +1,4 @@
-"""Calls of several agents are open at once, and each line gets its writer from their texts."""
+"""Tests that lines are attributed by the commands' text when calls of several agents are open at once."""
 
 from pathlib import Path
 
@@ -21,7 +21,7 @@ def agents(box, repo):
 
 
 def script(old, new, path="src/items.py"):
-    """As language models write them, with the tests in the same call."""
+    """Return a command that replaces ``old`` by ``new`` with a Python script, as language models write it."""
     body = f"from pathlib import Path\np = Path({path!r})\np.write_text(p.read_text().replace({old!r}, {new!r}))"
     return f"python3 - <<'PY'\n{body}\nPY"
 
@@ -41,7 +41,7 @@ def added(box):
     }
 
 
-def test_two_scripts_and_the_person_write_one_file_while_both_calls_are_open(box, agents):
+def test_lines_of_two_scripts_and_the_user_in_one_file_are_told_apart(box, agents):
     commands = script("load(3)", "load(3, cache=True)"), script("load(20)\n", "load(20)\nretries = count('\\n')\n")
     calls = [begin(agent, command) for agent, command in zip(agents, commands, strict=True)]
     for agent, command in zip(agents, commands, strict=True):
@@ -60,7 +60,7 @@ def test_two_scripts_and_the_person_write_one_file_while_both_calls_are_open(box
 
 
 @pytest.mark.parametrize("line_end", ["\n", "\r\n"])
-def test_one_save_with_the_lines_of_two_scripts_is_divided(box, agents, line_end):
+def test_one_save_with_lines_of_two_scripts_is_split_between_them(box, agents, line_end):
     box.done("git", "config", "core.autocrlf", "true" if line_end == "\r\n" else "false")
     first, second = "load(3)\nfirst = 1\n", "load(3)\nsecond = 2\n"
     calls = begin(agents[0], script("load(3)\n", first)), begin(agents[1], script("load(3)\n", second))
@@ -72,7 +72,7 @@ def test_one_save_with_the_lines_of_two_scripts_is_divided(box, agents, line_end
     assert added(box) == {"claude-1": ["first = 1"]}
 
 
-def test_the_texts_outlast_the_hub_and_are_not_stored_as_text(box, repo, agents):
+def test_command_texts_survive_a_hub_restart_without_being_stored_in_plain_text(box, repo, agents):
     secret = "token_zq81hunter2x"
     commands = script("load(3)", "load(3, cache=True)") + f"\n./deploy --token {secret}", script("load(9)", "load(9)")
     calls = [begin(agent, command) for agent, command in zip(agents, commands, strict=True)]
@@ -86,7 +86,7 @@ def test_the_texts_outlast_the_hub_and_are_not_stored_as_text(box, repo, agents)
     assert added(box) == {"claude-1": ["item_d = load(3, cache=True)"]}
 
 
-def test_diff_shows_an_uncertain_file_once_after_the_changes_of_both_candidates(box, repo, agents):
+def test_diff_shows_a_file_with_two_possible_writers_only_once(box, repo, agents):
     for number, agent in enumerate(agents):
         agent.write(f"src/own{number}.py")
     calls = [begin(agent, "make") for agent in agents]
@@ -96,7 +96,8 @@ def test_diff_shows_an_uncertain_file_once_after_the_changes_of_both_candidates(
     assert box.synapse("diff").out.count("+generated") == 1
 
 
-def test_an_uncertain_line_is_nobodys_until_a_candidate_names_its_file(box, repo, agents):
+def test_an_uncertain_file_is_committed_or_undone_only_when_named(box, repo, agents):
+    """Either agent may have written the generated files, so they count as neither agent's own work."""
     calls = [begin(agent, "make") for agent in agents]
     for path in ("one.gen", "two.gen"):
         box.write(path, f"generated {path}\n")
@@ -119,7 +120,7 @@ def test_an_uncertain_line_is_nobodys_until_a_candidate_names_its_file(box, repo
 
 
 @pytest.mark.parametrize("is_changed_before", [True, False])
-def test_a_file_that_is_seen_empty_in_the_middle_of_a_write_loses_nothing(box, agents, is_changed_before):
+def test_a_file_seen_empty_during_a_write_is_not_a_loss(box, agents, is_changed_before):
     first, second = agents
     if is_changed_before:
         second.edit("src/items.py", "load(9)\n", "load(9)\nearlier = True\n")
@@ -147,7 +148,7 @@ def test_a_command_that_really_empties_a_file_is_recorded_when_it_ends(box, agen
     assert [*lost(box)] == ["src/items.py"]
 
 
-def test_a_commit_gets_what_its_hook_writes_and_not_what_is_saved_before(box, repo, agents):
+def test_a_commit_call_gets_its_hooks_writes_but_not_earlier_saves(box, repo, agents):
     box.write(".git/own-hooks/pre-commit", "#!/bin/sh\necho '# checked' >>src/items.py; exit 1\n")
     (repo / ".git/own-hooks/pre-commit").chmod(0o755)
     box.done("git", "config", "core.hooksPath", ".git/own-hooks")
@@ -159,7 +160,8 @@ def test_a_commit_gets_what_its_hook_writes_and_not_what_is_saved_before(box, re
     assert added(box) == {"claude-1": ["extra = 1", "# checked"], "you": ["# a note"]}
 
 
-def test_tests_update_the_lock_file_after_their_agents_edit_of_a_members_manifest(box, agents):
+def test_a_lock_file_update_is_attributed_to_the_manifests_editor(box, agents):
+    """Both agents are running tests when the lock file changes, but only one has edited a member's manifest."""
     agents[0].write("src/pyproject.toml", "dependencies = ['mail']\n")
     calls = [agent.begin("Bash", {"command": "make test"}) for agent in agents]
     box.write("uv.lock", "# lock\nmail 1.0\n")
