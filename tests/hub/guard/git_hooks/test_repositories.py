@@ -1,4 +1,4 @@
-"""Every kind of repository, and configurations that would make Git tell less than the truth."""
+"""Tests the guard in every kind of repository, and with settings that change or hide Git's output."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ def _shallow(box: Box) -> None:
     box.cwd = box.cwd / "shallow"
 
 
-def _named_by_environment(box: Box) -> None:
+def _with_core_worktree(box: Box) -> None:
     root, place = box.init("seed"), box.cwd / "detached"
     box.done("git", "config", "core.worktree", str(place), cwd=root)
     place.mkdir()
@@ -79,7 +79,7 @@ def _for_many_files(box: Box) -> None:
     box.done("git", "update-index", "--index-version", "4")
 
 
-def _borrowing(box: Box) -> None:
+def _shared_clone(box: Box) -> None:
     seed = box.init("seed")
     box.done("git", "clone", "-q", "--shared", seed, "borrower")
     box.cwd = box.cwd / "borrower"
@@ -102,8 +102,8 @@ def _submodule(box: Box) -> None:
     box.cwd = outer / "lib"
 
 
-def _submodule_of_old(box: Box) -> None:
-    """As Git once made them, and as `git clone` still does."""
+def _submodule_with_own_git_dir(box: Box) -> None:
+    """A submodule with its own ``.git`` directory, as old Git versions made them and `git clone` still does."""
     seed, outer = box.init("seed"), box.init("outer")
     box.done("git", "clone", "-q", seed, "lib", cwd=outer)
     box.done("git", "-c", "protocol.file.allow=always", "submodule", "--quiet", "add", seed, "lib", cwd=outer)
@@ -131,7 +131,7 @@ def _through_a_link(box: Box) -> None:
     box.cwd = box.cwd / "way"
 
 
-def _where_case_does_not_count(box: Box) -> None:
+def _case_insensitive(box: Box) -> None:
     box.cwd = box.init()
     box.done("git", "config", "core.ignorecase", "true")
     box.done("git", "config", "core.precomposeunicode", "true")
@@ -152,16 +152,16 @@ KINDS: dict[str, Callable[[Box], None]] = {
     "separate git dir": _separate,
     "worktree of a bare repository": _worktree_of_bare,
     "worktree inside its main one": _worktree_inside,
-    "core.worktree": _named_by_environment,
+    "core.worktree": _with_core_worktree,
     "for many files": _for_many_files,
-    "objects of another": _borrowing,
+    "objects of another": _shared_clone,
     "references in tables": _reftable,
     "submodule": _submodule,
-    "submodule with a git dir inside": _submodule_of_old,
+    "submodule with a git dir inside": _submodule_with_own_git_dir,
     "submodule of a linked worktree": _submodule_of_worktree,
     "worktree of a submodule": _worktree_of_submodule,
     "through a link": _through_a_link,
-    "where case does not count": _where_case_does_not_count,
+    "where case does not count": _case_insensitive,
     "odd name": _odd_name,
 }
 
@@ -174,7 +174,7 @@ SHORT = (
 
 @pytest.mark.parametrize("kind", variants(KINDS, short=SHORT))
 def test_every_kind_of_repository_is_guarded(box: Box, kind: str) -> None:
-    """What is held is refused, committed or made by plumbing; what is free goes in, and the holder's goes in."""
+    """A claimed file is refused in commits and plumbing. A free file and the holder's commit are allowed."""
     KINDS[kind](box)
     act(box, "install", strict=True)
     claim(box, "bob", "src/b.py", "docs/guide.md")
@@ -190,8 +190,7 @@ def test_every_kind_of_repository_is_guarded(box: Box, kind: str) -> None:
     assert box.done("git", "status", "--porcelain", "--untracked-files=no") == ""
 
 
-def test_where_the_environment_names_the_repository(box: Box, repo: Path) -> None:
-    """GIT_DIR and GIT_WORK_TREE lead hooks to the same checkout."""
+def test_git_dir_and_git_work_tree_lead_hooks_to_the_right_checkout(box: Box, repo: Path) -> None:
     claim(box, "bob", "src/b.py")
     env = {"GIT_DIR": str(repo / ".git"), "GIT_WORK_TREE": str(repo)}
     for path in ("src/a.py", "src/b.py"):
@@ -204,7 +203,6 @@ def test_where_the_environment_names_the_repository(box: Box, repo: Path) -> Non
 
 
 def test_a_moved_repository_and_a_moved_worktree_keep_their_claims(box: Box, repo: Path) -> None:
-    """Wherever they are, and whatever they are called."""
     box.done("git", "worktree", "add", "-q", "../linked", "-b", "side")
     claim(box, "bob", "src/b.py")
     claim(box, "bob", "src/a.py", cwd=repo.parent / "linked", task="t2")
@@ -220,7 +218,7 @@ def test_a_moved_repository_and_a_moved_worktree_keep_their_claims(box: Box, rep
 
 @pytest.mark.parametrize("first", ["copy", "moved"])
 def test_a_copy_whose_original_moved_away_shares_no_id(box: Box, repo: Path, first: str) -> None:
-    """Neither can tell by itself; whoever claims second gets an id of its own, and what was held stays held."""
+    """Neither repository can tell that it is the copy. The second to claim gets new ids; the first keeps the claims."""
     claim(box, "bob", "src/b.py")
     shutil.copytree(repo, repo.parent / "copy", symlinks=True, ignore=shutil.ignore_patterns("cop*"))
     repo.rename(repo.parent / "moved")
@@ -237,8 +235,7 @@ def test_a_copy_whose_original_moved_away_shares_no_id(box: Box, repo: Path, fir
     refused(box.git("commit", "-qam", "x", agent="cid", cwd=repo.parent / first), "src/b.py")
 
 
-def test_two_repositories_with_one_base_name_are_two(box: Box, repo: Path) -> None:
-    """A claim in one says nothing about the other."""
+def test_repositories_with_the_same_directory_name_have_separate_claims(box: Box, repo: Path) -> None:
     box.cwd = repo.parent / "deeper"
     box.cwd.mkdir()
     other = box.init(repo.name)
@@ -281,7 +278,7 @@ HOSTILE = {
 
 @pytest.mark.parametrize("path", ["src/b.py", "src/é\n"], ids=["plain", "odd"])
 def test_no_configuration_changes_a_verdict(box: Box, repo: Path, path: str) -> None:
-    """Whatever Git is told to show to people, what is held is refused by hook and backstop, and the rest goes in."""
+    """Whatever Git's display settings, a claimed file is refused in commits and plumbing, and others are allowed."""
     act(box, "install", strict=True)
     for key, value in HOSTILE.items():
         box.done("git", "config", key, value)
@@ -301,8 +298,8 @@ def test_no_configuration_changes_a_verdict(box: Box, repo: Path, path: str) -> 
     allowed(box.git("commit", "-qm", "x", agent="ana"))
 
 
-def test_a_file_monitor_is_not_asked(box: Box, repo: Path) -> None:
-    """One that hangs or lies is the repository's own business."""
+def test_the_guard_does_not_run_the_file_system_monitor(box: Box, repo: Path) -> None:
+    """A ``core.fsmonitor`` program that hangs or gives wrong answers must not affect the guard."""
     monitor = script(box.home / "monitor", f"echo asked >>{box.home}/asked\nexit 1")
     claim(box, "bob", "src/b.py")
     box.write("src/b.py")
@@ -312,8 +309,8 @@ def test_a_file_monitor_is_not_asked(box: Box, repo: Path) -> None:
     assert not (box.home / "asked").exists()
 
 
-def test_a_repository_that_belongs_to_somebody_else(box: Box, repo: Path) -> None:
-    """Git will not open it, and says how it would."""
+def test_install_in_another_users_repository_advises_safe_directory(box: Box, repo: Path) -> None:
+    """Git refuses to open such a repository, and names the setting that would allow it."""
     if os.geteuid():
         pytest.skip("only root can give a directory away")
     os.chown(repo, 12345, 12345)

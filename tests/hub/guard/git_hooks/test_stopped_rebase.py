@@ -1,4 +1,4 @@
-"""An agent may not push the half of a branch that a stopped rebase has copied."""
+"""Tests that an agent cannot push HEAD while a stopped rebase has copied only part of its branch."""
 
 import pytest
 
@@ -10,7 +10,7 @@ __all__ = ["box", "repo"]
 
 @pytest.fixture
 def agent(box, repo):
-    """Its branch `task` has two commits, and the second conflicts with main."""
+    """An agent whose branch `task` has two commits, the second of which conflicts with main."""
     sh(box, repo, "echo theirs >n; git add n; git commit -qm theirs")
     sh(box, repo, "git clone -q --bare . .git/up; git remote add origin $PWD/.git/up; git fetch -q")
     sh(box, repo, f"git worktree add -q -b task {repo}-tree side")
@@ -34,7 +34,7 @@ def test_head_is_not_pushed_until_the_rebase_is_finished(box, repo, agent, sourc
     assert pushed(box, repo, "main") == ["n", "first", "theirs"]
 
 
-def test_an_agent_may_push_a_named_branch_and_the_person_may_push_head(box, repo, agent):
+def test_an_agent_may_push_a_named_branch_and_the_user_may_push_head(box, repo, agent):
     agent.run("! git rebase main && git push -q origin task")
     sh(box, agent.cwd, "git push -q origin HEAD:refs/heads/half")
     assert (pushed(box, repo, "task"), pushed(box, repo, "half")) == (["n", "first"], ["first", "theirs"])

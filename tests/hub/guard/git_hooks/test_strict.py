@@ -1,4 +1,4 @@
-"""``install --strict``: what comes past the hooks of a commit is judged when a reference is updated."""
+"""Tests ``install --strict``, which also checks ref updates, and so catches commits that skip the commit hooks."""
 
 from __future__ import annotations
 
@@ -14,14 +14,14 @@ KEPT = "hooks.kept-by-synapse-git/reference-transaction"
 
 @pytest.fixture
 def held(box: Box, repo: Path) -> Path:
-    """A repository whose references are guarded as well, in which bob holds ``src/b.py``."""
+    """A repository in strict mode in which bob holds ``src/b.py``."""
     act(box, "install", strict=True)
     claim(box, "bob", "src/b.py")
     return repo
 
 
 def _commit(box: Box, path: str, *parents: str, text: str = "plumbed\n", cwd: Path | None = None) -> str:
-    """A commit object that changes ``path``, made by plumbing."""
+    """Create a commit that changes ``path`` with plumbing, without moving any ref, and return its id."""
     box.write(path, text, cwd=cwd)
     box.done("git", "add", path, cwd=cwd)
     tree = box.done("git", "write-tree", cwd=cwd).strip()
@@ -33,7 +33,7 @@ def _commit(box: Box, path: str, *parents: str, text: str = "plumbed\n", cwd: Pa
 
 @pytest.mark.parametrize("ref", ["HEAD", "refs/heads/main"])
 def test_plumbing_is_refused(box: Box, held: Path, ref: str) -> None:
-    """A commit made by hand gets as far as the branch, and HEAD stays where it was."""
+    """Moving the branch to a commit made with plumbing is refused, and HEAD stays where it was."""
     head = box.done("git", "rev-parse", "HEAD")
     made = _commit(box, "src/b.py")
     refused(box.git("update-ref", ref, made, agent="ana"), "src/b.py")
@@ -43,8 +43,7 @@ def test_plumbing_is_refused(box: Box, held: Path, ref: str) -> None:
     allowed(box.git("update-ref", ref, _commit(box, "src/b.py"), agent="bob"))
 
 
-def test_a_branch_of_another_worktree_is_judged_there(box: Box, held: Path) -> None:
-    """Its own claims count, not those of the checkout in which the command runs."""
+def test_another_worktrees_branch_is_judged_by_that_worktrees_claims(box: Box, held: Path) -> None:
     linked = held.parent / "linked"
     box.done("git", "worktree", "add", "-q", linked, "-b", "side")
     made = _commit(box, "src/b.py")
@@ -54,8 +53,8 @@ def test_a_branch_of_another_worktree_is_judged_there(box: Box, held: Path) -> N
     refused(box.git("update-ref", "refs/heads/side", made, agent="ana"), "src/a.py")
 
 
-def test_a_checkout_is_found_by_any_name_of_its_head(box: Box, held: Path) -> None:
-    """Another checkout's HEAD that is called so from here, with a branch or without."""
+def test_another_checkouts_head_is_guarded_under_its_cross_worktree_name(box: Box, held: Path) -> None:
+    """The names are ``worktrees/NAME/HEAD`` and ``main-worktree/HEAD``."""
     linked = held.parent / "linked"
     box.done("git", "worktree", "add", "-q", "--detach", linked)
     claim(box, "bob", "src/a.py", cwd=linked, task="t2")
@@ -69,7 +68,7 @@ def test_a_checkout_is_found_by_any_name_of_its_head(box: Box, held: Path) -> No
 
 
 def test_a_submodule_is_judged_in_its_superproject_from_anywhere(box: Box, held: Path) -> None:
-    """A worktree of its repository that lies elsewhere has claims of its own, and each moves the other's branch."""
+    """A linked worktree of the submodule has separate claims. Each checkout moves the other's branch here."""
     box.done("git", "-c", "protocol.file.allow=always", "submodule", "--quiet", "add", box.init("../seed"), "lib")
     act(box, "install", held / "lib", strict=True)
     inner, linked = held / "lib", held.parent / "linked"
@@ -80,7 +79,7 @@ def test_a_submodule_is_judged_in_its_superproject_from_anywhere(box: Box, held:
         made = {path: _commit(box, path, text=ref, cwd=inner) for path in (taken, free)}
         refused(box.git("update-ref", f"refs/heads/{ref}", made[taken], agent="ana", cwd=there), taken)
         allowed(box.git("update-ref", f"refs/heads/{ref}", made[free], agent="ana", cwd=there))
-    # Plumbing runs where it was typed, and so do its hooks.
+    # Git runs plumbing and its hooks in the current directory, which need not be the checkout.
     git_dir, head = held / ".git/modules/lib", box.done("git", "rev-parse", "HEAD", cwd=inner).strip()
     made = {path: _commit(box, path, head, text="again\n", cwd=inner) for path in ("src/a.py", "src/b.py")}
     for there in (box.home, linked, git_dir, git_dir / "refs"):
@@ -89,24 +88,24 @@ def test_a_submodule_is_judged_in_its_superproject_from_anywhere(box: Box, held:
     allowed(box.git("--git-dir", git_dir, "update-ref", "HEAD", made["src/b.py"], head, agent="ana", cwd=box.home))
 
 
-def test_branches_and_tags_that_nobody_stands_on_are_free(box: Box, held: Path) -> None:
-    """They move no files."""
+def test_refs_that_are_not_checked_out_can_be_changed_freely(box: Box, held: Path) -> None:
+    """Updating them changes no files."""
     made = _commit(box, "src/b.py")
     allowed(box.git("branch", "other", made, agent="ana"))
     allowed(box.git("tag", "mark", made, agent="ana"))
     allowed(box.git("update-ref", "-d", "refs/heads/other", agent="ana"))
 
 
-def test_going_back_and_forth_is_nobodys_edit(box: Box, held: Path) -> None:
-    """Commits that references or reflogs know were judged when they were made."""
+def test_resetting_to_known_commits_is_allowed(box: Box, held: Path) -> None:
+    """Commits that a ref or reflog knows were judged when they were made."""
     box.write("src/b.py")
     allowed(box.git("commit", "-qam", "x", agent="bob"))
     allowed(box.git("reset", "-q", "--hard", "HEAD~1", agent="ana"))
     allowed(box.git("reset", "-q", "--hard", "HEAD@{1}", agent="ana"))
 
 
-def test_what_was_fetched_was_made_elsewhere(box: Box, held: Path) -> None:
-    """A fast-forward to what FETCH_HEAD names passes although no reference names it."""
+def test_a_fast_forward_to_a_fetched_commit_is_allowed(box: Box, held: Path) -> None:
+    """Only FETCH_HEAD names the commit, but it was made in another repository."""
     box.done("git", "clone", "-q", held, "../clone")
     clone = held.parent / "clone"
     box.write("src/b.py", cwd=clone)
@@ -115,7 +114,7 @@ def test_what_was_fetched_was_made_elsewhere(box: Box, held: Path) -> None:
     assert box.done("git", "log", "-1", "--format=%s") == "elsewhere\n"
 
 
-def test_a_bare_repository_beside_this_one_with_the_same_name_is_elsewhere(box: Box, held: Path) -> None:
+def test_a_bare_sibling_with_the_same_name_counts_as_another_repository(box: Box, held: Path) -> None:
     """FETCH_HEAD has the same text for ``../api.git`` as for ``../api``."""
     remote = f"../{held.name}.git"
     box.done("git", "clone", "-q", "--bare", held, remote)
@@ -137,8 +136,8 @@ def test_a_fetch_from_this_repository_does_not_excuse_a_commit(box: Box, held: P
     refused(box.git("update-ref", "HEAD", made, agent="ana"), "src/b.py")
 
 
-def test_the_order_of_parents_hides_nothing(box: Box, held: Path) -> None:
-    """A merge changes the checkout by what it brings, also where the branch that stood there comes second."""
+def test_a_merge_is_judged_whatever_the_order_of_its_parents(box: Box, held: Path) -> None:
+    """Here the checked-out branch is the second parent. The merge still brings a claimed file into the checkout."""
     side = _commit(box, "src/b.py")
     box.done("git", "branch", "side", side)
     box.write("src/a.py")
@@ -148,8 +147,8 @@ def test_the_order_of_parents_hides_nothing(box: Box, held: Path) -> None:
     refused(box.git("update-ref", "HEAD", made, agent="ana"), "src/b.py")
 
 
-def test_an_object_that_stands_for_another_hides_nothing(box: Box, held: Path) -> None:
-    """`git replace` makes Git itself take one commit for another; what is judged is what is committed."""
+def test_replace_refs_cannot_hide_a_change(box: Box, held: Path) -> None:
+    """`git replace` makes Git read one object in place of another. The guard judges the real objects."""
     made = _commit(box, "src/b.py")
     head = box.done("git", "rev-parse", "HEAD").strip()
     box.done("git", "replace", made, head)
@@ -165,15 +164,15 @@ def test_an_object_that_stands_for_another_hides_nothing(box: Box, held: Path) -
 @pytest.mark.parametrize(
     "setting", ["log.date=nonsense", "log.diffMerges=nonsense", "log.showRoot=nonsense", "diff.algorithm=nonsense"]
 )
-def test_settings_of_no_concern_break_no_verdict(box: Box, held: Path, setting: str) -> None:
-    """Git's commands for people stumble over them; commits and plumbing do not, and neither does the guard."""
+def test_invalid_log_and_diff_settings_do_not_break_the_guard(box: Box, held: Path, setting: str) -> None:
+    """Such settings make `git log` or `git diff` fail, but not commits or plumbing."""
     box.done("git", "config", *setting.split("="))
     allowed(box.git("update-ref", "HEAD", _commit(box, "src/a.py"), agent="ana"))
     refused(box.git("update-ref", "HEAD", _commit(box, "src/b.py"), agent="ana"), "src/b.py")
 
 
-def test_amending_by_hand_is_judged_by_what_it_changes(box: Box, held: Path) -> None:
-    """A held path that the dropped commit had changed, and the new one does not, is changed back."""
+def test_an_amend_with_plumbing_is_judged_by_what_it_changes(box: Box, held: Path) -> None:
+    """If the dropped commit changed a claimed path and the new one does not, that path is changed back."""
     box.write("src/b.py")
     allowed(box.git("commit", "-qam", "x", agent="bob"))
     again = box.done("git", "commit-tree", "-p", "HEAD~1", "-m", "same", "HEAD^{tree}").strip()
@@ -182,8 +181,8 @@ def test_amending_by_hand_is_judged_by_what_it_changes(box: Box, held: Path) -> 
     refused(box.git("update-ref", "HEAD", without, agent="ana"), "src/b.py")
 
 
-def test_a_merge_by_hand_changes_what_it_brings(box: Box, held: Path) -> None:
-    """In the checkout all that the merge brings moves under its holder's feet."""
+def test_a_merge_with_plumbing_is_refused_if_it_brings_a_claimed_file(box: Box, held: Path) -> None:
+    """Everything that the merge brings in changes the checkout in which the holder works."""
     box.done("git", "branch", "side", _commit(box, "src/b.py"))
     box.write("src/a.py")
     allowed(box.git("commit", "-qam", "x", agent="ana"))
@@ -191,8 +190,8 @@ def test_a_merge_by_hand_changes_what_it_brings(box: Box, held: Path) -> None:
     refused(box.git("update-ref", "HEAD", made, agent="ana"), "src/b.py")
 
 
-def test_a_claim_that_comes_while_the_editor_is_open(box: Box, held: Path) -> None:
-    """Granted after the first hook passed, it still stops the commit, and the index is kept."""
+def test_a_claim_made_while_the_editor_is_open_stops_the_commit(box: Box, held: Path) -> None:
+    """The first hook has already allowed the commit by then. The refusal keeps the index."""
     box.write("docs/guide.md")
     box.done("git", "add", ".")
     editor = script(box.home / "editor", 'synapse-git claim --agent bob -t t2 -- docs/guide.md && echo message >"$1"')
@@ -204,7 +203,7 @@ def test_a_claim_that_comes_while_the_editor_is_open(box: Box, held: Path) -> No
 
 
 def test_a_chained_hook_reads_every_line_in_every_state(box: Box, held: Path) -> None:
-    """The hook that was there sees what Git says, whether we had to read it or not."""
+    """A hook that existed before gets all of Git's input, whether or not our hook had to read it."""
     allowed(box.synapse("uninstall"))
     script(held / ".git/hooks/reference-transaction", '{ echo "$1"; sed "s/^.* //"; } >>$HOME/log')
     box.write("src/a.py")
@@ -225,7 +224,7 @@ def test_a_chained_hook_reads_every_line_in_every_state(box: Box, held: Path) ->
 
 
 def test_a_chained_hook_without_an_interpreter_line_runs(box: Box, held: Path) -> None:
-    """What Git would give to a shell, we do as well; and its veto counts."""
+    """Like Git, our hook runs such a script with a shell. The script's veto aborts the update."""
     hook = held / ".git/hooks/reference-transaction"
     made = _commit(box, "src/a.py")
     allowed(box.synapse("uninstall"))
@@ -237,8 +236,8 @@ def test_a_chained_hook_without_an_interpreter_line_runs(box: Box, held: Path) -
     assert [state for state in states if state != "preparing"][:2] == ["prepared", "aborted"]
 
 
-def test_very_many_references_cost_little(box: Box, held: Path) -> None:
-    """An update of thousands of references passes, and one that matters among them is found."""
+def test_a_guarded_ref_is_found_among_thousands_of_updates(box: Box, held: Path) -> None:
+    """An update of thousands of other refs is allowed."""
     made = _commit(box, "src/b.py")
     head = box.done("git", "rev-parse", "HEAD").strip()
     many = "".join(f"update refs/remotes/x/{number} {head}\n" for number in range(2000))
@@ -248,7 +247,7 @@ def test_very_many_references_cost_little(box: Box, held: Path) -> None:
 
 
 def test_pushing_into_a_guarded_checkout_is_judged(box: Box, held: Path) -> None:
-    """Files that a push would change here belong to their holder."""
+    """A push that would change a claimed file in the receiving checkout is refused."""
     box.done("git", "config", "receive.denyCurrentBranch", "updateInstead")
     box.done("git", "clone", "-q", held, "../clone")
     clone = held.parent / "clone"
@@ -263,8 +262,8 @@ def test_pushing_into_a_guarded_checkout_is_judged(box: Box, held: Path) -> None
 
 
 @pytest.mark.parametrize("kind", ["main", "linked", "submodule"])
-def test_a_push_into_a_checkout_meets_its_policy_and_its_tree(box: Box, held: Path, kind: str) -> None:
-    """The tracked file of that very checkout counts, and what is held in the superproject."""
+def test_a_push_is_judged_by_the_receiving_checkouts_policy_and_claims(box: Box, held: Path, kind: str) -> None:
+    """That checkout's ``.synapse.toml`` applies. For a submodule, the superproject's claims apply."""
     place, name = {"main": held, "linked": held.parent / "linked", "submodule": held / "lib"}[kind], "main"
     if kind == "linked":
         box.done("git", "worktree", "add", "-q", place, "-b", "side")
@@ -289,8 +288,8 @@ def test_a_push_into_a_checkout_meets_its_policy_and_its_tree(box: Box, held: Pa
     allowed(box.git("push", "-q", "origin", "HEAD", agent="ana", cwd=clone))
 
 
-def test_in_include_mode_the_backstop_judges_once(box: Box, held: Path) -> None:
-    """The hook in the repository's own directory does not judge a second time after the user's own."""
+def test_in_include_mode_a_ref_update_is_judged_only_once(box: Box, held: Path) -> None:
+    """The hook in ``.git/hooks`` does not repeat the check after the hook in the user's own directory."""
     box.done("git", "config", "core.hooksPath", ".githooks")
     act(box, "install")
     assert (held / ".git/hooks/reference-transaction").exists()

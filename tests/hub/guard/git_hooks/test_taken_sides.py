@@ -1,4 +1,7 @@
-"""An agent's commit is refused once if it takes one side of a file, and so drops the other side's merged work."""
+"""Tests resolving a conflict by taking one side of a whole file.
+
+That drops the other side's changes that merged cleanly, so an agent's commit of it is refused once.
+"""
 
 import pytest
 
@@ -27,7 +30,7 @@ def by_agent(box, script):
     ("resolution", "commit"),
     [(TAKE_OURS, COMMIT), ("git rebase side; git checkout --theirs n; git add n", "git rebase --continue")],
 )
-def test_it_is_refused_only_once(box, resolution, commit):
+def test_a_commit_that_drops_one_side_is_refused_only_once(box, resolution, commit):
     allowed(by_agent(box, resolution))
     before = box.done("git", "rev-parse", "HEAD")
     assert REFUSAL in by_agent(box, commit).err
@@ -43,15 +46,15 @@ def test_the_printed_command_brings_the_dropped_change_back(box):
     assert {"main", "fix"} <= set(box.done("git", "show", "HEAD:n").split())
 
 
-def test_taking_the_side_that_has_all_other_changes_passes(box):
+def test_taking_the_side_that_has_all_other_changes_is_allowed(box):
     allowed(by_agent(box, f"git merge side; git checkout --theirs n; {COMMIT}"))
 
 
-def test_a_person_is_not_stopped_nor_is_an_agents_next_commit(box):
+def test_neither_the_users_commit_nor_an_agents_next_commit_is_refused(box):
     allowed(box.run("sh", "-c", f"{TAKE_OURS}; {COMMIT}"))
     allowed(by_agent(box, "echo more >more; git add more; git commit -qm more"))
 
 
-def test_an_override_passes_and_is_logged(box):
+def test_an_override_is_allowed_and_logged(box):
     allowed(by_agent(box, f"{TAKE_OURS}; SYNAPSE_OVERRIDE=why {COMMIT}"))
     assert box.done("synapse-git", "log", "--json").count('"why"') == 1

@@ -1,4 +1,4 @@
-"""A task's uncommitted work and its checkpoint travel with it."""
+"""Tests that `handoff` passes a task's uncommitted work and its checkpoint to the recipient."""
 
 import re
 
@@ -23,7 +23,7 @@ def agents(box, repo, claude):
 
 @pytest.fixture
 def handed(agents):
-    """The giver has edited inside and outside of the task, then claimed it and handed it over. It still works."""
+    """The giver has edited files inside and outside ``src``, claimed ``src`` and handed it off. It is still working."""
     giver, taker = agents
     giver.edit("src/long.txt", "line 5\n", "begun by the giver\n")
     giver.write("src/new.txt", "a new file\n")
@@ -59,7 +59,7 @@ def test_the_recipient_rewrites_and_commits_the_givers_lines(box, handed, comman
     assert "not of this task" in box.done("synapse-git", "diff", giver.name)
 
 
-def test_the_recipient_tests_and_removes_handed_work_without_an_alarm(box, handed):
+def test_the_recipient_can_test_and_remove_handed_work_without_a_loss_report(box, handed):
     giver, taker = handed
     taker.run("synapse-git alone -- sh -c 'test -e src/new.txt && ! test -e outside.txt'")
     assert taker.dry_run("git checkout -- src").question
@@ -70,7 +70,7 @@ def test_the_recipient_tests_and_removes_handed_work_without_an_alarm(box, hande
     assert (box.cwd / "src/new.txt").read_text() == "a new file\n"
 
 
-def test_the_right_covers_only_the_handed_paths_and_outlasts_the_task(box, handed):
+def test_the_recipient_may_commit_only_handed_paths_even_after_release(box, handed):
     giver, taker = handed
     giver.run("synapse-git release --all")
     taker.run("synapse-git claim --add -t basket outside.txt")
@@ -97,7 +97,7 @@ def test_the_givers_turn_can_still_be_undone(box, handed):
     assert box.done("git", "status", "--porcelain") == ""
 
 
-def test_a_task_survives_a_handoff_and_a_crash_by_the_printed_advice(box, handed, claude):
+def test_the_printed_advice_recovers_a_task_after_handoff_and_crash(box, handed, claude):
     _, taker = handed
     stranger, long = claude("stranger"), box.cwd / "src/long.txt"
     long.write_text(long.read_text().replace("line 35\n", "by the person\n"))
@@ -147,7 +147,7 @@ def test_a_claim_that_ends_by_itself_keeps_its_checkpoint(box, repo, claude, end
     assert box.done(*advice(box.done("synapse-git", "status", "basket"), "checkpoint").split()).strip() == "42"
 
 
-def test_an_agent_that_stood_by_is_told_how_to_commit_a_crashed_holders_files(box, agents):
+def test_a_waiting_agent_is_advised_how_to_commit_an_ended_holders_files(box, agents):
     first, standby = agents
     first.run("synapse-git claim src -t basket")
     first.write("src/new.txt")
@@ -158,7 +158,7 @@ def test_an_agent_that_stood_by_is_told_how_to_commit_a_crashed_holders_files(bo
     assert box.done("git", "status", "--porcelain") == ""
 
 
-def test_after_the_recipients_crash_its_name_commits_the_whole_task(box, agents, claude):
+def test_commit_of_an_ended_recipient_includes_the_givers_lines(box, agents, claude):
     giver, taker = agents
     giver.write("src/a.py", "def gross(x):\n    return x\n")
     giver.run(f"synapse-git claim src -t basket && synapse-git handoff {taker.name}")
@@ -171,7 +171,7 @@ def test_after_the_recipients_crash_its_name_commits_the_whole_task(box, agents,
     assert box.done("git", "status", "--porcelain") == ""
 
 
-def test_manifests_and_both_names_of_a_renamed_file_travel(box, agents):
+def test_a_handoff_includes_manifests_and_both_names_of_a_renamed_file(box, agents):
     giver, taker = agents
     giver.run("mkdir lib && git mv src/long.txt lib/long.txt && synapse-git claim lib -t move")
     assert "Did you mean claude-2" in giver.run("synapse-git handoff Claude2 -t move", check=False).text
@@ -186,7 +186,7 @@ def test_manifests_and_both_names_of_a_renamed_file_travel(box, agents):
     assert box.done("git", "status", "--porcelain").strip() == "?? later.txt"
 
 
-def test_a_change_of_a_manifest_is_handed_over_although_it_has_no_claim(box, agents):
+def test_a_manifest_change_is_handed_over_without_a_claim(box, agents):
     giver, taker = agents
     giver.write("requirements.txt", "clock\n")
     assert giver.run(f"synapse-git handoff {taker.name}").ok

@@ -1,4 +1,7 @@
-"""An agent takes over the task of a session that has stopped."""
+"""Tests `adopt --take-over`, by which an agent takes over the task of a session that has stopped.
+
+The session's uncommitted lines are then *passed*: they belong to the successor.
+"""
 
 import re
 
@@ -38,7 +41,7 @@ def uncommitted(box):
 
 
 @pytest.mark.quick
-def test_a_new_session_follows_its_refusal_and_finishes_a_killed_ones_task(box, first, claude):
+def test_a_new_session_finishes_a_killed_sessions_task_by_following_the_advice(box, first, claude):
     first.exit(suddenly=True)
     box.write("mine.txt", "by the person\n")
     assert "was interrupted during turn 1" in box.done("synapse-git", "status")
@@ -56,7 +59,7 @@ def test_a_new_session_follows_its_refusal_and_finishes_a_killed_ones_task(box, 
     assert "plums" not in box.done("synapse-git", "log", "--json") + box.done("synapse-git", "status", "--json")
 
 
-def test_nothing_is_taken_from_an_open_session_without_a_yes(box, first, claude):
+def test_taking_over_from_an_open_session_needs_approval(box, first, claude):
     other = claude("other")
     assert "still working" in other.run(TAKE_OVER, yes=True, check=False).text
     first.event("StopFailure", error="server_error")
@@ -82,7 +85,7 @@ def test_the_predecessor_is_told_to_stop_and_commits_only_its_later_work(box, fi
     assert uncommitted(box) == ["notes.txt", "src/basket.txt"]
 
 
-def test_lines_that_an_undo_brings_back_are_passed_too(box, first, claude):
+def test_lines_restored_by_an_undo_also_pass_to_the_successor(box, first, claude):
     first.event("Stop")
     first.event("UserPromptSubmit", prompt="second thoughts")
     first.write("src/basket.txt", "something else entirely\n")
@@ -107,7 +110,7 @@ def test_passed_lines_stay_passed_through_a_stash_and_a_split(box, second):
     assert uncommitted(box) == []
 
 
-def test_a_second_successor_gets_the_first_ones_request_and_lines(box, second, claude):
+def test_a_second_successor_gets_the_original_request_and_lines(box, second, claude):
     second.exit()
     third = claude("third")
     assert "plums" in third.run(f"synapse-git adopt {second.name} --take-over").text
@@ -115,7 +118,7 @@ def test_a_second_successor_gets_the_first_ones_request_and_lines(box, second, c
     assert uncommitted(box) == []
 
 
-def test_overlapping_tasks_leave_the_predecessor(box, first, claude):
+def test_a_takeover_frees_all_of_the_predecessors_overlapping_tasks(box, first, claude):
     first.run("synapse-git claim src/basket.txt -t part")
     first.exit()
     box.done("git", "config", "synapse.guard.showTask", "false")
@@ -126,12 +129,12 @@ def test_overlapping_tasks_leave_the_predecessor(box, first, claude):
     heir.run("synapse-git claim src -t basket && synapse-git commit -m basket")
 
 
-def test_a_cleared_agent_hears_of_its_own_task(first):
+def test_an_agent_is_reminded_of_its_task_after_clear(first):
     first.end_session(reason="clear")
     assert "checkpoint --show -t basket" in first.start_session("cleared", source="clear").told
 
 
-def test_a_task_that_the_last_release_handed_over_keeps_its_lines(box, tmp_path):
+def test_a_handoff_made_by_an_older_release_survives_the_upgrade(box, tmp_path):
     program = Installation(tmp_path / "program", "9a4b012")
     program.activate(box)
     box.cwd = box.init()
@@ -148,7 +151,7 @@ def test_a_task_that_the_last_release_handed_over_keeps_its_lines(box, tmp_path)
 
 
 @pytest.mark.parametrize("discard", ["synapse-git undo", "git restore src/a.py"])
-def test_a_request_outlasts_a_failed_session_without_uncommitted_work(box, repo, claude, discard):
+def test_a_failed_sessions_request_can_be_taken_over_without_uncommitted_work(box, repo, claude, discard):
     first = claude("first")
     first.play_turn("remove the plums", ["echo unwanted >src/a.py"])
     box.done(*discard.split())
@@ -162,7 +165,7 @@ def test_a_request_outlasts_a_failed_session_without_uncommitted_work(box, repo,
     assert "plums" not in report
 
 
-def test_only_the_person_takes_passed_lines_from_a_working_successor(box, first, second, claude):
+def test_only_the_user_can_take_passed_lines_from_a_working_successor(box, first, second, claude):
     second.run("synapse-git release basket")
     first.exit()
     third = claude("third")
@@ -172,7 +175,7 @@ def test_only_the_person_takes_passed_lines_from_a_working_successor(box, first,
     assert "+the basket" in box.done("synapse-git", "diff", "you")
 
 
-def test_a_withdrawn_handoff_gives_the_next_session_with_that_name_nothing(box, first, claude):
+def test_a_withdrawn_handoff_gives_nothing_to_a_later_session_of_that_name(box, first, claude):
     first.run("synapse-git handoff claude-2 -t basket && synapse-git release basket --force --reason mistake")
     stranger = claude("stranger")
     stranger.write("docs.txt")
@@ -187,7 +190,7 @@ def test_a_recipient_without_hooks_keeps_and_commits_the_passed_lines(box, first
     assert uncommitted(box) == ["notes.txt"]
 
 
-def test_a_successor_reads_only_the_open_requests_and_both_ends_of_a_long_one(box, repo, claude):
+def test_the_takeover_report_lists_only_open_requests_and_shortens_long_ones(box, repo, claude):
     first = claude("first")
     first.play_turn("add the plums", ["echo plums >plums.txt", "synapse-git commit -m one"])
     first.play_turn("add the figs", ["echo figs >one.txt", "synapse-git commit -m two"])
@@ -208,7 +211,7 @@ def test_a_successor_is_pointed_to_the_task_of_a_failed_run(box, repo, claude):
     assert "synapse-git status login" in claude("heir").run(TAKE_OVER).result.out
 
 
-def test_status_hides_a_mere_chat_and_offers_no_takeover_of_finished_work(box, repo, claude):
+def test_status_hides_chat_only_sessions_and_offers_no_takeover_of_finished_work(box, repo, claude):
     finished, chat = claude("finished"), claude("chat")
     finished.play_turn("add the plums", ["echo plums >plums.txt", "synapse-git commit -m one"])
     chat.play_turn("make up a title", [])

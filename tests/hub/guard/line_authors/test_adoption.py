@@ -1,4 +1,4 @@
-"""`adopt` corrects the writer of uncommitted lines, and is no way round a question."""
+"""Tests `adopt`, which corrects the writer of uncommitted lines but cannot be used to avoid an approval."""
 
 import pytest
 
@@ -36,7 +36,7 @@ def advice_to_adopt(outcome):
     return next(line for line in outcome.refusal.splitlines() if "adopt" in line).partition(":  ")[2]
 
 
-def test_the_person_gives_lines_to_anybody_and_the_claims_follow(box, repo, pair):
+def test_the_user_can_reassign_lines_and_the_claims_follow(box, repo, pair):
     one, two = pair
     one.append("src/a.py")
     one.append("src/b.py")
@@ -55,7 +55,7 @@ def test_the_person_gives_lines_to_anybody_and_the_claims_follow(box, repo, pair
     assert claims(box) == set()
 
 
-def test_a_refused_edit_of_a_guessed_line_names_adopt(box, pair):
+def test_refusing_an_edit_of_a_line_with_a_guessed_writer_advises_adopt(box, pair):
     one, two = pair
     one.edit("src/a.py", "a = 1", "a = 2")  # this claims the file, and so protects the guess too
     call = one.begin_command("make generate")
@@ -68,7 +68,7 @@ def test_a_refused_edit_of_a_guessed_line_names_adopt(box, pair):
     two.edit("src/a.py", "generated = True\n", "")
 
 
-def test_an_agent_adopts_uncertain_lines_to_commit_them_but_not_to_discard_them(box, pair):
+def test_adopted_uncertain_lines_can_be_committed_but_not_freely_discarded(box, pair):
     one, two = pair
     generate(box, one, two)
     two.run("synapse-git adopt 'claude-1 or claude-2'")
@@ -78,7 +78,7 @@ def test_an_agent_adopts_uncertain_lines_to_commit_them_but_not_to_discard_them(
     two.run("git commit -qam generated")
 
 
-def test_an_agent_adopts_a_guess_only_from_an_idle_agent(box, repo, pair):
+def test_lines_with_a_guessed_writer_are_adopted_only_from_an_idle_agent(box, repo, pair):
     one, two = pair
     generate(box, one)
     adopt = advice_to_adopt(two.run("git restore src/a.py", check=False))
@@ -91,7 +91,7 @@ def test_an_agent_adopts_a_guess_only_from_an_idle_agent(box, repo, pair):
     two.run("synapse-git commit -m generated")
 
 
-def test_an_agent_adopts_nothing_that_is_certain_and_gives_nothing_away(box, repo, pair):
+def test_an_agent_cannot_adopt_others_certain_lines_or_give_lines_away(box, repo, pair):
     one, two = pair
     one.append("src/a.py")
     two.append("src/two.py")
@@ -115,7 +115,7 @@ def test_a_mistyped_name_or_path_changes_nothing(box, pair, words):
     assert writers(box) == {"you": ["src/b.py"]}
 
 
-def test_an_agent_splits_adopted_lines_off_with_its_own(box, repo, claude):
+def test_split_moves_adopted_lines_along_with_the_agents_own(box, repo, claude):
     ended = claude("one")
     ended.append("src/a.py")
     ended.end_session()

@@ -1,4 +1,4 @@
-"""The person's corrections of an agent's lines are final, and go with its commit."""
+"""Tests the user's corrections of an agent's lines: they are kept, and are included in the agent's commit."""
 
 import pytest
 
@@ -17,7 +17,7 @@ CORRECTED = {
 
 @pytest.fixture
 def agent(box, repo):
-    """It is idle after a turn that added a function to a file in which the person had a note."""
+    """An idle agent whose last turn added a function to a file in which the user has an uncommitted note."""
     box.write("cut.py", BASE)
     box.done("sh", "-ec", "git add cut.py; git commit -qm base")
     box.write("cut.py", NOTE + BASE)
@@ -46,7 +46,7 @@ def losses(box):
 
 
 @pytest.mark.parametrize("how", CORRECTED)
-def test_a_correction_is_kept_and_committed_without_the_other_lines(box, agent, how):
+def test_a_correction_is_committed_without_the_users_other_lines(box, agent, how):
     save(box, NOTE + BASE + CORRECTED[how])
     save(box, NOTE + BASE + CORRECTED[how] + "LATER = 3\n")
     told = prompt(agent)
@@ -77,7 +77,7 @@ def test_the_user_is_shown_once_where_the_commit_has_corrections(box, agent, com
     assert not agent.event("Stop").shown
 
 
-def test_the_notice_of_corrections_outlasts_the_hub(box, agent):
+def test_the_notice_of_corrections_survives_a_hub_restart(box, agent):
     save(box, BASE + CORRECTED["reworded"])
     prompt(agent)
     assert not agent.run("git commit -m cut cut.py", yes=True, agent_id="helper").shown
@@ -86,7 +86,7 @@ def test_the_notice_of_corrections_outlasts_the_hub(box, agent):
     assert agent.event("Stop").shown.endswith("includes your corrections at cut.py:7.")
 
 
-def test_a_deleted_line_is_not_listed_but_can_be_recovered(box, agent):
+def test_a_line_the_user_deleted_is_recoverable_but_not_listed_as_lost(box, agent):
     save(box, NOTE + BASE + CORRECTED["deleted"])
     assert "has removed lines of yours in cut.py (at line 7)" in prompt(agent)
     assert not box.synapse("recover", "--json").json()["lost"]
@@ -104,7 +104,7 @@ def test_a_deleted_line_is_not_listed_but_can_be_recovered(box, agent):
     ],
     ids=["stale buffer", "one line and an edit elsewhere", "the whole write", "discard in a turn"],
 )
-def test_only_a_possible_accident_needs_the_user(box, agent, text, is_working, may_be_accident):
+def test_only_a_possibly_accidental_removal_is_flagged_for_the_user(box, agent, text, is_working, may_be_accident):
     if is_working:
         prompt(agent)
     save(box, text)
@@ -113,13 +113,13 @@ def test_only_a_possible_accident_needs_the_user(box, agent, text, is_working, m
     assert "cut.py" in told and "recover" not in told
 
 
-def test_the_persons_commit_of_the_agent_leaves_corrections_out(box, agent):
+def test_the_users_commit_of_an_agents_work_leaves_corrections_out(box, agent):
     save(box, NOTE + BASE + CORRECTED["inserted"])
     box.done("synapse-git", "commit", "-m", "cut", "--of", agent.name)
     assert committed(box) == BASE + FUNCTION
 
 
-def test_a_line_that_the_agent_surrounds_later_is_no_correction(box, agent):
+def test_a_users_line_later_surrounded_by_the_agents_is_not_a_correction(box, agent):
     prompt(agent)
     agent.edit("cut.py", NOTE, f"import re\n{NOTE}import sys\n")
     agent.run("synapse-git commit -m cut")
@@ -127,7 +127,7 @@ def test_a_line_that_the_agent_surrounds_later_is_no_correction(box, agent):
 
 
 @pytest.mark.parametrize("function", [CORRECTED["reworded"], FUNCTION.removesuffix("    return text[:20]\n")])
-def test_a_new_function_below_a_correction_stays_out(box, agent, function):
+def test_the_users_new_function_below_a_correction_is_not_committed(box, agent, function):
     save(box, NOTE + BASE + function + "\ndef unfinished():\n    pass\n")
     agent.run("synapse-git commit -m cut")
     assert committed(box) == BASE + function
@@ -143,7 +143,7 @@ def test_a_correction_survives_further_typing_and_a_stash(box, agent):
     assert committed(box) == BASE + CORRECTED["replaced"]
 
 
-def test_alone_and_split_take_it_and_it_stays_the_users(box, agent):
+def test_alone_and_split_include_a_correction_which_stays_the_users(box, agent):
     save(box, NOTE + BASE + CORRECTED["reworded"])
     prompt(agent)
     ran = agent.run("synapse-git alone -- cat cut.py").result
@@ -167,7 +167,7 @@ def test_a_later_session_commits_a_turn_with_its_corrections(box, agent, how):
     assert "# the user:" in morning.run("synapse-git diff").text
 
 
-def test_a_line_of_a_correction_that_the_agent_has_deleted_is_in_no_diff(box, agent):
+def test_a_correction_line_deleted_by_the_agent_leaves_the_users_diff(box, agent):
     save(box, NOTE + BASE + FUNCTION.replace("return text[:20]", "words = os.fspath(0)\n    yield from words"))
     assert "has replaced lines of yours in cut.py (at line 8)" in prompt(agent)
     agent.edit("cut.py", "    yield from words\n", "")
@@ -175,7 +175,7 @@ def test_a_line_of_a_correction_that_the_agent_has_deleted_is_in_no_diff(box, ag
     assert "yield" not in yours["patch"] and yours["added"] == 2
 
 
-def test_a_correction_in_a_new_file_is_shown_as_a_change_of_it(box, agent):
+def test_a_correction_in_a_new_file_is_diffed_against_the_agents_version(box, agent):
     agent.write("new.py", FUNCTION)
     agent.event("Stop")
     box.write("new.py", CORRECTED["reworded"])
@@ -187,7 +187,7 @@ def test_a_correction_in_a_new_file_is_shown_as_a_change_of_it(box, agent):
     assert (box.cwd / "new.py").read_text() == CORRECTED["reworded"]
 
 
-def test_a_file_that_the_person_deletes_after_undoing_its_deletion_is_their_change(box, agent):
+def test_deleting_a_file_again_after_an_undo_is_the_users_change(box, agent):
     prompt(agent)
     agent.run("rm src/a.py")
     agent.event("Stop")

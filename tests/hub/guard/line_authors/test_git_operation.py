@@ -1,4 +1,7 @@
-"""Which operation a hook interrupts, and how its author gets on, told by processes and what Git leaves in files."""
+"""Tests how a hook finds the Git operation that it interrupts, and the command that resumes it.
+
+The evidence is the running processes and the state files in the Git directory.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,7 @@ from synapse_hub.guard.line_authors import git_operation
 
 @contextmanager
 def _git(*words: str) -> Iterator[tuple[int, int]]:
-    """The pids of a process that is called ``git WORDS`` and of one that it has started."""
+    """Start a fake ``git WORDS`` process, and yield its pid and that of its child."""
     script = "sleep 60 & echo $!; read end; kill $!"
     command = ["git", "-c", script, *words]
     with subprocess.Popen(command, executable="/bin/sh", stdin=-1, stdout=-1, text=True) as running:
@@ -23,8 +26,8 @@ def _git(*words: str) -> Iterator[tuple[int, int]]:
         running.stdin.write("\n")
 
 
-def test_what_was_typed_is_told_from_what_git_started(tmp_path: Path) -> None:
-    """Where Git commits on behalf of ``--continue``, that is what goes on."""
+def test_revert_continue_is_distinguished_from_a_plain_commit(tmp_path: Path) -> None:
+    """If Git commits on behalf of ``--continue``, the operation to resume is the revert."""
     (tmp_path / "REVERT_HEAD").touch()
     with _git("revert", "--continue") as (pid, _):
         assert git_operation.under_way(str(tmp_path), "prepare-commit-msg", pid).name == "revert"
@@ -42,8 +45,8 @@ def test_what_was_typed_is_told_from_what_git_started(tmp_path: Path) -> None:
         (None, "git commit && git rebase --continue"),
     ],
 )
-def test_a_step_that_joins_another_goes_on_as_it_was_begun(tmp_path: Path, done: str | None, again: str) -> None:
-    """By amending, whatever was done before it."""
+def test_a_squash_or_fixup_step_is_resumed_by_amending(tmp_path: Path, done: str | None, again: str) -> None:
+    """Only the last step of the rebase counts, whatever was done before it."""
     (tmp_path / "rebase-merge").mkdir()
     if done is not None:
         (tmp_path / "rebase-merge/done").write_text(done)

@@ -1,4 +1,4 @@
-"""The hub sees each change of Git's configuration at the next hook, although it caches the settings."""
+"""Tests which Git configuration the hub reads, and that it sees each change at the next hook despite its cache."""
 
 import json
 import sys
@@ -38,7 +38,10 @@ PLACES = {
 
 
 def moved(box, text, place="global"):
-    """The variables that lead to a configuration with ``text``. The hub runs without them."""
+    """Write ``text`` to a configuration file in a non-default place, and return the variables that select it.
+
+    The hub runs without these variables.
+    """
     variables, file = PLACES[place]
     box.write(file, text, cwd=box.home)
     return {name: value.format(box.home) for name, value in variables.items()}
@@ -55,7 +58,7 @@ def commits(box, **given):
 
 
 @pytest.mark.parametrize("place", PLACES)
-def test_a_running_hub_reads_where_the_agents_program_has_the_configuration(box, repo, place):
+def test_a_running_hub_reads_the_config_named_by_the_agents_environment(box, repo, place):
     box.done("synapse-git", "status")
     agent = SimulatedAgent(box, env=moved(box, '[synapse "guard"]\nshowTask = 0x0\n', place))
     assert not keeps_prompt(box, agent)
@@ -63,7 +66,8 @@ def test_a_running_hub_reads_where_the_agents_program_has_the_configuration(box,
     assert keeps_prompt(box, agent)
 
 
-def test_the_place_from_install_holds_for_a_hub_and_an_agent_without_the_variable(box, repo):
+def test_the_config_location_seen_by_install_is_remembered(box, repo):
+    """It applies even if neither the hub nor the agent has the variable, until `doctor --fix` resets it."""
     env = moved(box, '[synapse "guard"]\nshowTask = no\n[synapse "history"]\nexclude = *.key\n')
     assert "differ in synapse.guard.showTask" in box.synapse("doctor", env=env).out
     box.done("synapse-git", "install", env=env)
@@ -80,7 +84,7 @@ def test_the_place_from_install_holds_for_a_hub_and_an_agent_without_the_variabl
     assert keeps_prompt(box, agent)
 
 
-def test_an_agents_command_can_only_tighten(box, repo):
+def test_an_agents_config_override_can_only_tighten_the_policy(box, repo):
     identity = "[user]\nname = A\nemail = a@example.com\n"
     env = moved(box, f'{identity}[synapse "guard"]\nunclaimed = refuse\n')
     assert not commits(box, agent="ana", env=env) and not commits(box, env=env)
@@ -95,7 +99,7 @@ def test_an_agents_command_can_only_tighten(box, repo):
     assert commits(box, env=env)
 
 
-def test_what_an_earlier_release_let_pass_refuses_no_commit(box, repo):
+def test_invalid_settings_that_older_releases_accepted_refuse_no_commit(box, repo):
     env = moved(box, '[include]\npath = ~/.gitconfig\n[synapse "guard"]\nunclaimed = maybe\ntypo = 1\n')
     box.done("synapse-git", "install", env=env)
     for key in ("notify", "land.by", "land.timeout", "team.showTask", "land.typo"):
@@ -103,7 +107,7 @@ def test_what_an_earlier_release_let_pass_refuses_no_commit(box, repo):
     assert commits(box, env=env) and commits(box, agent="ana", env=env)
 
 
-def test_an_agent_that_another_has_started_moves_nothing(box, repo):
+def test_a_nested_agent_cannot_change_the_config_location(box, repo):
     box.done("synapse-git", "agents", "install", "claude")
     box.done("git", "config", "--global", "synapse.guard.showTask", "false")
     outer = SimulatedAgent(box, route=OwnProcess)
@@ -116,7 +120,7 @@ def test_an_agent_that_another_has_started_moves_nothing(box, repo):
         assert agent_tasks.of(box.env, "claude-2").task == ""
 
 
-def test_aliases_and_excluded_repositories_are_read_there_too(box, repo):
+def test_aliases_and_setup_excludes_are_read_from_the_moved_config(box, repo):
     (box.home / ".claude").mkdir(exist_ok=True)
     box.done("synapse-git", "setup", "--yes")
     env = moved(box, '[alias]\nwipe = reset --hard\n[synapse "setup"]\nexclude = private\n')

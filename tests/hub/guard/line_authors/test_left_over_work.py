@@ -1,4 +1,7 @@
-"""What an ended session has left keeps its name and its task, and a later session can still go on with it."""
+"""Tests left-over work: the uncommitted changes of a session that has ended.
+
+The work keeps that session's name and task, and a later session can continue it.
+"""
 
 import pytest
 
@@ -7,7 +10,7 @@ COMMIT_ALL = "git add -A && git commit -qm all"
 
 @pytest.fixture
 def morning(box, repo, claude):
-    """The evening's session has ended without a word, while no hub ran."""
+    """A new session. An earlier one left changes and a stash entry, and was killed while no hub ran."""
     evening = claude("evening")
     evening.event("UserPromptSubmit", prompt="try an experiment")
     for path in ("src/a.py", "src/scratch.py", "src/aside.py"):
@@ -40,19 +43,19 @@ def test_the_advised_stash_of_ones_own_files_keeps_a_staged_version(box, repo, c
     assert box.done("git", "show", "stash^2:src/a.py") == "staged\n"
 
 
-def test_it_keeps_its_name_and_task(box, morning):
+def test_left_over_work_keeps_its_sessions_name_and_task(box, morning):
     morning.append("src/b.py")
     assert writers(box) == {"claude-1", "claude-2"}
     assert "try an experiment" in box.synapse("status", env={"COLUMNS": "200"}).text
 
 
-def test_it_is_discarded_by_name_but_not_wholesale(morning):
+def test_left_over_work_can_be_discarded_by_path_but_not_wholesale(morning):
     assert "src/a.py" in morning.run("git reset -q --hard", check=False).question
     assert "src/scratch.py" in morning.run("git clean -fdq", check=False).question
     assert "took away" not in morning.run("rm src/scratch.py && git restore src/a.py").text
 
 
-def test_a_script_that_discards_it_is_reported(box, morning):
+def test_a_script_that_discards_left_over_work_is_reported(box, morning):
     told = morning.run("""perl -e 'system "git", "checkout", "-q", "--", "."'""").text
     assert "took away" in told and "src/a.py" in told
     assert "src/a.py" in box.synapse("status").out
@@ -61,9 +64,7 @@ def test_a_script_that_discards_it_is_reported(box, morning):
 @pytest.mark.parametrize(
     ("discard", "is_reported"), [("""perl -e 'system "git", "clean", "-fdq"'""", True), ("rm src/scratch.py", False)]
 )
-def test_a_script_that_discards_what_a_reset_took_out_of_its_commit_is_reported(
-    box, repo, claude, discard, is_reported
-):
+def test_a_script_that_discards_an_ended_sessions_reset_commit_is_reported(box, repo, claude, discard, is_reported):
     evening = claude("evening")
     evening.append("src/scratch.py", "experiment = 1")
     evening.run(COMMIT_ALL)
@@ -75,7 +76,7 @@ def test_a_script_that_discards_what_a_reset_took_out_of_its_commit_is_reported(
     assert "experiment = 1" in (box.cwd / "src/scratch.py").read_text()
 
 
-def test_it_is_not_discarded_by_way_of_the_stash(morning):
+def test_dropping_a_stash_of_left_over_work_needs_approval(morning):
     for command in ("git stash -q && git stash drop", "git stash -q; git stash clear"):
         assert "src/a.py (left by an earlier session" in morning.dry_run(command).reason
     morning.run("git stash -q")
@@ -85,14 +86,15 @@ def test_it_is_not_discarded_by_way_of_the_stash(morning):
     morning.run("git stash apply -q && git stash drop -q")
 
 
-def test_a_session_without_work_of_its_own_commits_it_and_says_whose_it_was(box, morning):
+def test_a_session_without_own_work_may_commit_left_over_work(box, morning):
+    """The session is told which earlier session left the work."""
     morning.run("git stash -q && git stash pop -q")
     morning.run("git stash pop -q")
     assert "an earlier session, claude-1, left" in morning.run(COMMIT_ALL).text
     assert committed(box) == ["src/a.py", "src/aside.py", "src/scratch.py"]
 
 
-def test_it_is_not_swept_into_a_commit_of_other_work(box, morning):
+def test_left_over_work_is_not_swept_into_a_commit_of_other_work(box, morning):
     morning.append("src/b.py")
     stopped = morning.run(COMMIT_ALL, check=False)
     assert (stopped.decision, "src/scratch.py" in stopped.refusal) == ("deny", True)
@@ -102,21 +104,21 @@ def test_it_is_not_swept_into_a_commit_of_other_work(box, morning):
     assert committed(box) == ["src/a.py", "src/b.py", "src/scratch.py"]
 
 
-def test_a_file_goes_in_if_it_is_named_or_the_session_has_written_there_too(box, morning):
+def test_a_left_over_file_is_committed_if_named_or_edited_again(box, morning):
     morning.edit("src/a.py", "experiment = ", "finished = not ")
     morning.run("git add src/scratch.py && git commit -qam finished")
     assert committed(box) == ["src/a.py", "src/scratch.py"]
 
 
 @pytest.mark.parametrize("options", ["", "--of claude-1 --of claude-2"])
-def test_our_commit_takes_what_the_session_has_built_on(box, repo, morning, options):
+def test_synapse_commit_includes_left_over_lines_that_the_session_built_on(box, repo, morning, options):
     morning.edit("src/a.py", "experiment = 'src/a.py'", "experiment = run('src/a.py', finished=True)")
     morning.run(f"synapse-git commit -m finished {options}")
     assert box.done("git", "show", "HEAD:src/a.py") == (repo / "src/a.py").read_text()
     assert ("src/scratch.py" in committed(box)) == bool(options)
 
 
-def test_for_a_session_that_ran_beside_it_it_is_the_persons(box, repo, claude):
+def test_a_concurrent_session_must_treat_left_over_work_as_the_users(box, repo, claude):
     ended, running = claude("ended"), claude("running")
     ended.append("src/a.py")
     ended.exit()
@@ -127,7 +129,7 @@ def test_for_a_session_that_ran_beside_it_it_is_the_persons(box, repo, claude):
 
 
 @pytest.mark.parametrize("restarts", [False, True])
-def test_it_stays_the_persons_when_that_session_is_resumed(box, repo, claude, restarts):
+def test_a_concurrent_session_still_needs_approval_after_being_resumed(box, repo, claude, restarts):
     ended, running = claude("ended"), claude("running")
     ended.append("src/a.py")
     ended.exit()
@@ -139,7 +141,7 @@ def test_it_stays_the_persons_when_that_session_is_resumed(box, repo, claude, re
     assert committed(box) == ["src/a.py"]
 
 
-def test_a_resumed_session_has_its_work_again_but_not_what_was_adopted(box, morning, claude):
+def test_a_resumed_session_regains_its_work_except_adopted_files(box, morning, claude):
     morning.run("synapse-git adopt claude-1 src/a.py")
     resumed = claude("evening", "resume")
     assert morning.run("rm src/scratch.py", check=False).decision == "deny"
@@ -147,7 +149,7 @@ def test_a_resumed_session_has_its_work_again_but_not_what_was_adopted(box, morn
     resumed.run("git clean -fdq")
 
 
-def test_turns_shows_where_a_new_session_has_got_the_name(box, repo, claude):
+def test_turns_marks_where_a_new_session_reuses_a_name(box, repo, claude):
     for session in ("monday", "tuesday"):
         agent = claude(session)
         agent.event("UserPromptSubmit", prompt=f"the work of {session}")
@@ -184,14 +186,14 @@ def test_the_advice_adopts_from_every_session_that_left_lines_in_a_file(box, rep
     assert box.done("git", "status", "--porcelain", "--untracked-files=no") == ""
 
 
-def test_a_later_session_undoes_it_by_name(box, morning):
+def test_a_later_session_can_undo_left_over_work_by_session_name(box, morning):
     morning.append("src/b.py")
     morning.run("synapse-git undo claude-1 --turn 1 -- src/scratch.py")
     morning.run("synapse-git undo claude-1")
     assert box.done("git", "status", "--porcelain").split() == ["M", "src/b.py"]
 
 
-def test_a_session_that_ran_beside_it_needs_the_users_approval(box, repo, claude):
+def test_a_concurrent_session_needs_approval_to_commit_or_undo_left_over_work(box, repo, claude):
     first, beside = claude("first"), claude("beside")
     first.append("src/a.py")
     first.exit()
@@ -204,7 +206,8 @@ def test_a_session_that_ran_beside_it_needs_the_users_approval(box, repo, claude
 
 
 @pytest.mark.parametrize(("written", "first_advice"), [("src/a.py", "adopt"), ("src/b.py", "commit")])
-def test_a_refused_sweep_names_the_task_and_offers_adopt_first_to_who_built_on_it(morning, written, first_advice):
+def test_a_refused_commit_all_names_the_task_and_orders_its_advice(morning, written, first_advice):
+    """`adopt` comes first if the session has edited a left-over file. Otherwise `commit` comes first."""
     morning.append(written, "more = 1")
     refusal = morning.run(COMMIT_ALL, check=False).text
     assert '"try an experiment"' in refusal
@@ -213,7 +216,7 @@ def test_a_refused_sweep_names_the_task_and_offers_adopt_first_to_who_built_on_i
     assert "has left changes in src/a.py, src/scratch.py" in said
 
 
-def test_an_untracked_directory_names_its_left_over_files_but_not_the_users(box, repo, claude):
+def test_adding_a_directory_may_include_left_over_files_but_not_the_users(box, repo, claude):
     evening = claude("evening")
     evening.append("plan/goals.md")
     evening.exit()

@@ -1,4 +1,4 @@
-"""Which lines pass to a successor, and that every view and command then agrees on whose they are."""
+"""Tests which lines pass to a successor, and that all views and commands then agree on their writer."""
 
 import re
 
@@ -16,7 +16,7 @@ def files_by_writer(box):
     return {writer["writer"]: [file["path"] for file in writer["files"]] for writer in listing}
 
 
-def test_a_line_that_may_be_the_persons_does_not_pass(box, repo, claude):
+def test_a_line_that_may_be_the_users_does_not_pass_to_the_successor(box, repo, claude):
     first = claude("first")
     first.write("basket.txt")
     with first.calling("Bash", command="go build ./..."):
@@ -28,7 +28,7 @@ def test_a_line_that_may_be_the_persons_does_not_pass(box, repo, claude):
     assert second.dry_run("git restore src/a.py").question
 
 
-def test_prompts_reach_another_vendor_only_with_a_yes(box, repo, claude):
+def test_showing_prompts_to_another_vendors_agent_needs_approval(box, repo, claude):
     box.done("synapse-git", "agents", "install", "codex", "--user")
     codex = SimulatedAgent.started(box, program="codex", route=routes.OwnProcess)
     codex.event("UserPromptSubmit", prompt="the password is plums", turn_id="1")
@@ -57,7 +57,7 @@ def test_an_ended_successor_keeps_the_whole_task(box, repo, claude):
     assert files_by_writer(box) == {}
 
 
-def test_a_successor_hears_of_an_undo_and_of_its_redo(box, repo, claude):
+def test_a_successor_is_notified_of_an_undo_and_its_redo(box, repo, claude):
     first = claude("first")
     first.play_turn("add a basket", ["echo basket >basket.txt"])
     first.exit()
@@ -69,7 +69,7 @@ def test_a_successor_hears_of_an_undo_and_of_its_redo(box, repo, claude):
     until(lambda: "basket.txt are back" in second.heard_by_next_call())
 
 
-def test_sessions_marks_and_turns_of_0_11_outlast_an_upgrade_under_a_running_hub(box, tmp_path):
+def test_sessions_and_turns_of_0_11_survive_an_upgrade_under_a_running_hub(box, tmp_path):
     program = Installation(tmp_path / "program", "c3ee286")
     program.activate(box)
     box.cwd = box.init()

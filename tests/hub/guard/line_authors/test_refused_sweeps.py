@@ -1,4 +1,4 @@
-"""What an agent has staged of the person's files is unstaged once it gives up the refused commit."""
+"""Tests that the user's files, which an agent has staged, are unstaged when it gives up its refused commit."""
 
 import pytest
 
@@ -13,7 +13,7 @@ def status(box):
 
 @pytest.fixture
 def agent(box, claude):
-    """It has changed one file. The person has changed one, and added one."""
+    """An agent that has changed one file. The user has changed another, and added a third."""
     agent = claude("one")
     box.write("docs/guide.md")
     box.write("my [notes].txt")
@@ -22,6 +22,7 @@ def agent(box, claude):
 
 
 def sweep(agent):
+    """Stage everything, and try a commit, which needs approval."""
     agent.run("git add -A")
     assert agent.run(COMMIT, check=False).question
 
@@ -35,7 +36,7 @@ def test_the_index_is_as_before_when_the_agent_commits_only_its_part(box, agent)
     assert status(box) == before
 
 
-def test_an_entry_that_has_changed_since_stays(box, agent):
+def test_an_index_entry_that_has_changed_since_stays_staged(box, agent):
     agent.env[ATTENDED] = "1"
     sweep(agent)
     box.write("docs/guide.md", "again\n")
@@ -44,7 +45,7 @@ def test_an_entry_that_has_changed_since_stays(box, agent):
     assert status(box) == 'M  docs/guide.md\n?? "my [notes].txt"\n'
 
 
-def test_nothing_is_unstaged_while_the_question_is_open_or_after_a_yes(box, agent):
+def test_nothing_is_unstaged_while_approval_is_pending_or_once_given(box, agent):
     sweep(agent)
     agent.run("git status")
     agent.event("Stop")
@@ -54,7 +55,7 @@ def test_nothing_is_unstaged_while_the_question_is_open_or_after_a_yes(box, agen
     assert status(box) == ""
 
 
-def test_a_file_that_the_agent_then_names_goes_in(box, agent):
+def test_a_file_that_the_agent_then_names_is_committed(box, agent):
     sweep(agent)
     agent.run("git --literal-pathspecs commit -qm more -- src/a.py 'my [notes].txt'")
     assert status(box) == " M docs/guide.md\n"

@@ -1,7 +1,7 @@
-"""A stash entry that was applied somewhere still gives each line back to its writer."""
+"""Tests that each line keeps its writer when a stash entry is applied a second time."""
 
 
-def test_your_line_stays_yours_when_the_agents_stash_is_applied_in_two_worktrees(box, repo, claude):
+def test_the_users_line_keeps_its_writer_when_a_stash_is_applied_twice(box, repo, claude):
     box.done("git", "worktree", "add", "-q", "--detach", "../other")
     agent = claude("one")
     agent.event("UserPromptSubmit", prompt="tidy up")

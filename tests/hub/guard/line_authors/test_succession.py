@@ -1,4 +1,4 @@
-"""Work outlives a session, and running subagents are kept apart."""
+"""Tests who owns work after a session is cleared, forked or ended, and that running subagents are kept apart."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def name_of(session, **options):
     return said.split('"owner":')[1].split('"')[1]
 
 
-def test_clear_and_a_fork_keep_name_work_and_commits_beside_another_agent(box, repo, claude):
+def test_clear_and_fork_keep_the_agents_name_work_and_commits(box, repo, claude):
     box.done("git", "config", "synapse.guard.share", "false", cwd=repo)
     first, other = claude("one"), claude("other")
     other.append("docs/other.md")
@@ -40,7 +40,7 @@ def test_clear_and_a_fork_keep_name_work_and_commits_beside_another_agent(box, r
     assert box.done("git", "status", "--porcelain") == "?? docs/other.md\n"
 
 
-def test_going_back_to_the_chat_before_a_clear_keeps_the_work_beside_another_agent(repo, claude):
+def test_resuming_the_chat_from_before_a_clear_keeps_its_work(repo, claude):
     first, other = claude("one"), claude("other")
     other.append("docs/other.md")
     first.append("src/a.py")
@@ -67,7 +67,7 @@ def test_a_new_chat_takes_over_from_an_idle_one_only_in_a_terminal(box, repo, in
         chat.append("src/a.py")
 
 
-def test_a_starting_hub_frees_the_files_of_a_session_that_died_without_it(box, repo, claude):
+def test_a_starting_hub_frees_files_of_a_session_that_died_meanwhile(box, repo, claude):
     killed, other = claude("one"), claude("other")
     killed.append("src/a.py")
     killed.run("synapse-git claim docs")
@@ -76,7 +76,11 @@ def test_a_starting_hub_frees_the_files_of_a_session_that_died_without_it(box, r
     killed.exit(suddenly=True)
 
     def held_at_start():
-        """A busy hub may answer before it has looked. Restarting it keeps its periodic check out of the test."""
+        """Start the hub, return the claimed paths, and stop it again.
+
+        A busy hub may answer before its check at startup, so the caller retries. Restarting the hub for each try keeps
+        its periodic check out of the test.
+        """
         box.done("synapse-git", "hub", "start")
         held = sorted(path for claim in hub_client.claims(box.env) for path in claim["paths"])
         box.stop_hub()
@@ -94,7 +98,7 @@ def test_a_fork_in_a_new_process_keeps_the_work_as_its_own(box, repo, claude):
     assert box.done("git", "status", "--porcelain") == ""
 
 
-def test_a_name_is_not_given_again_while_its_work_is_in_the_stash(box, repo, claude):
+def test_a_name_is_not_reused_while_its_work_is_in_the_stash(box, repo, claude):
     evening = claude("evening")
     evening.append("src/a.py")
     evening.run("git stash -q")
@@ -106,7 +110,8 @@ def test_a_name_is_not_given_again_while_its_work_is_in_the_stash(box, repo, cla
     morning.run(COMMIT_ALL)
 
 
-def test_subagents_are_apart_while_they_run_and_their_work_is_the_sessions_afterwards(box, repo, claude):
+def test_subagents_are_separate_writers_until_they_finish(box, repo, claude):
+    """A finished subagent's work belongs to its session."""
     session = claude("one")
     session.append("src/a.py", agent_id="x")
     session.append("src/b.py", agent_id="y")
@@ -137,7 +142,7 @@ def test_an_interrupted_subagent_has_finished_once_nothing_runs_in_the_backgroun
     session.run("git restore src/a.py", agent_id="y")
 
 
-def test_the_persons_own_shell_command_is_the_persons(box, repo, claude):
+def test_a_shell_command_typed_by_the_user_runs_as_the_user(box, repo, claude):
     session = claude("one")
     box.write("src/a.py", "by hand\n")
     (box.home / "commit.sh").write_text("git commit -qam all\n")

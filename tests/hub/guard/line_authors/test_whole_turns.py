@@ -1,4 +1,4 @@
-"""A turn is all that one prompt caused."""
+"""Tests that a turn includes everything that one prompt caused."""
 
 import pytest
 
@@ -34,7 +34,8 @@ def test_a_call_after_a_stop_belongs_to_its_prompt(box, agent, prompt_id, left):
     assert left_after(box, "undo") == left
 
 
-def test_a_delegate_is_undone_with_its_starter_or_alone(box, agent):
+def test_a_delegates_work_is_undone_with_its_starters_turn_or_separately(box, agent):
+    """A delegate is a session that another agent, its starter, runs in a foreground call."""
     with agent.calling("Bash", command="claude -p describe"):
         delegate = SimulatedAgent.started(box, route=agent.route.below, batches=False)
         delegate.play_turn("describe it", ["echo text >guide.txt"])

@@ -1,4 +1,4 @@
-"""Every loss is reported at once, to everybody concerned, with a command that brings it back."""
+"""Tests that lost work is reported at once to everybody concerned, with a command that restores it."""
 
 import shutil
 import subprocess
@@ -22,7 +22,7 @@ def pair(box, repo):
     return owner, other
 
 
-def test_the_causer_the_writer_and_the_person_each_hear_of_a_loss_once(box, repo, pair):
+def test_a_loss_is_reported_once_to_causer_writer_and_user(box, repo, pair):
     owner, other = pair
     other.run_script("git checkout -q src")
     told = other.heard()
@@ -38,7 +38,7 @@ def test_the_causer_the_writer_and_the_person_each_hear_of_a_loss_once(box, repo
     assert other.begin_command("git checkout src").decision == "deny"
 
 
-def test_a_later_session_of_the_same_name_does_not_hear_of_the_loss(box, repo, pair):
+def test_a_later_session_with_the_same_name_is_not_notified(box, repo, pair):
     owner, other = pair
     name = owner.name
     owner.end_session()
@@ -52,7 +52,7 @@ def test_a_later_session_of_the_same_name_does_not_hear_of_the_loss(box, repo, p
     assert "your uncommitted work" not in later.heard_by_next_call().lower()
 
 
-def test_the_persons_ignored_and_hidden_files_are_covered(box, repo):
+def test_losses_in_ignored_and_assume_unchanged_files_are_reported(box, repo):
     box.write(".git/info/exclude", ".env\n*.log\n")
     box.done("git", "update-index", "--assume-unchanged", "src/a.py")
     for path in (".env", "src/a.py", "run.log"):
@@ -65,8 +65,8 @@ def test_the_persons_ignored_and_hidden_files_are_covered(box, repo):
     assert claude.heard_by_next_call() == "" and lost(box) == {}
 
 
-def test_the_hub_restores_what_an_agent_took_from_another_if_told_to(box, repo, pair):
-    """What the person wrote is only reported, and so is what the person takes."""
+def test_on_conflict_restore_puts_back_work_that_another_agent_removed(box, repo, pair):
+    """A loss of the user's work is only reported, and so is a loss that the user causes."""
     box.done("git", "config", "synapse.watch.onConflict", "restore")
     owner, other = pair
     owner.write("src/new.py", "new = 'file'\n")
@@ -80,7 +80,7 @@ def test_the_hub_restores_what_an_agent_took_from_another_if_told_to(box, repo, 
     assert (repo / "src/a.py").read_text() == "a = 1\n"
 
 
-def test_the_hub_keeps_the_lines_that_came_with_the_loss(box, repo, pair):
+def test_an_automatic_restore_keeps_the_lines_that_the_causer_added(box, repo, pair):
     box.done("git", "config", "synapse.watch.onConflict", "restore")
     _, other = pair
     other.run_script("printf 'import os\\na = 1\\n' >src/a.py")
@@ -107,7 +107,7 @@ def test_stashed_work_is_lost_only_when_its_entry_is_dropped(box, repo, pair):
     assert (repo / "src/a.py").read_text() == WORK
 
 
-def test_a_stash_entry_that_the_person_drops_is_noticed_without_any_call(box, pair):
+def test_a_stash_entry_dropped_by_the_user_is_noticed_without_a_call(box, pair):
     box.done("git", "stash", "-q")
     assert not lost(box)["src/a.py"]["loss"]
     box.done("git", "stash", "clear")
@@ -115,7 +115,7 @@ def test_a_stash_entry_that_the_person_drops_is_noticed_without_any_call(box, pa
 
 
 @pytest.mark.skipif(not shutil.which("pre-commit", path=PROGRAMS), reason="pre-commit is not installed")
-def test_what_pre_commit_puts_aside_is_neither_reported_nor_restored(box):
+def test_changes_stashed_by_pre_commit_are_neither_reported_nor_restored(box):
     box.cwd = repo = box.init()
     hook = "{id: slow, name: slow, language: system, entry: sleep 1.5, pass_filenames: false}"
     box.write(".pre-commit-config.yaml", f"repos: [{{repo: local, hooks: [{hook}]}}]\n")
@@ -132,7 +132,7 @@ def test_what_pre_commit_puts_aside_is_neither_reported_nor_restored(box):
     owner.run("git commit -qn -m a src/a.py")
 
 
-def test_the_reported_work_comes_back_although_its_destroyer_went_on(box, repo, pair):
+def test_lost_work_is_recoverable_after_further_changes_by_the_causer(box, repo, pair):
     _, other = pair
     other.run_script("echo junk >src/a.py")
     other.run_script("git checkout -q src")
@@ -141,7 +141,7 @@ def test_the_reported_work_comes_back_although_its_destroyer_went_on(box, repo, 
     assert (repo / "src/a.py").read_text() == WORK and lost(box) == {}
 
 
-def test_an_ignored_database_is_lost_when_a_script_resets_it_and_not_when_it_updates_it(box, repo):
+def test_resetting_an_ignored_database_is_a_loss_but_appending_is_not(box, repo):
     box.write(".git/info/exclude", "*.db\n")
     box.write("dev.db", "\0rows" * 100)
     claude = SimulatedAgent.started(box)
@@ -151,7 +151,7 @@ def test_an_ignored_database_is_lost_when_a_script_resets_it_and_not_when_it_upd
     assert "the user: dev.db" in claude.heard()
 
 
-def test_an_agent_hears_of_its_new_files_too_when_the_person_stashes_them(box, pair):
+def test_the_notice_of_the_users_stash_includes_new_files(box, pair):
     owner, _ = pair
     owner.write("src/new.py", "new\n")
     box.done("git", "stash", "-qu")
@@ -179,14 +179,14 @@ def test_work_that_a_stash_carries_to_a_new_worktree_is_not_lost(box, pair):
 
 
 @pytest.mark.parametrize("given", ["src", "src/a.py"])
-def test_work_comes_back_after_the_person_has_restored_what_an_agent_deleted(box, repo, pair, given):
+def test_recover_works_after_the_user_has_checked_out_the_deleted_files(box, repo, pair, given):
     pair[1].run_script("rm -r src")
     box.done("git", "checkout", "-q", "src")
     box.done("synapse-git", "recover", given)
     assert (repo / "src/a.py").read_text() == WORK and (repo / "src/b.py").exists()
 
 
-def test_old_advice_brings_back_its_own_loss_and_no_later_one(box, repo, pair):
+def test_old_recover_advice_restores_only_the_loss_it_was_printed_for(box, repo, pair):
     owner, other = pair
     other.run_script("git checkout -q src")
     advice = other.heard().partition("Bring it back: ")[2].splitlines()[0]
@@ -199,7 +199,8 @@ def test_old_advice_brings_back_its_own_loss_and_no_later_one(box, repo, pair):
     assert box.synapse("recover", "src/a.py", "--loss", "last").code == 2
 
 
-def test_advice_for_two_losses_says_what_is_left_and_skips_a_discard_between_them(box, repo, pair):
+def test_recovering_two_losses_takes_two_runs_and_skips_a_deliberate_discard(box, repo, pair):
+    """The first run says to run it again. Between the losses, the causer discarded a change of its own."""
     owner, other = pair
     other.run_script("git checkout -q src")
     other.append("src/b.py", "debug = True")

@@ -1,4 +1,4 @@
-"""An agent hears of the others before it writes, and why its edit has failed."""
+"""Tests that an agent is notified of others' work before it writes, and of the reason why its edit failed."""
 
 import pytest
 
@@ -8,7 +8,7 @@ PROMPTS = {"claude": "UserPromptSubmit", "codex": "UserPromptSubmit", "gemini": 
 
 
 @pytest.mark.parametrize("program", PROMPTS)
-def test_at_its_prompt_it_hears_who_is_working_and_what_you_have_edited(box, repo, program):
+def test_the_prompt_hook_reports_working_agents_and_the_users_edits(box, repo, program):
     box.write("src/b.py", "by hand\n")
     first, second = SimulatedAgent.started(box), SimulatedAgent.started(box, program=program)
     assert first.event("UserPromptSubmit", prompt="add a cart").text == ""
@@ -17,7 +17,8 @@ def test_at_its_prompt_it_hears_who_is_working_and_what_you_have_edited(box, rep
     assert "add a search" in first.run("true").text
 
 
-def test_where_a_prompt_hook_passes_nothing_on_it_hears_at_its_first_call(box, repo):
+def test_copilot_is_notified_at_its_first_call_instead_of_its_prompt(box, repo):
+    """Copilot's prompt hook cannot pass text on to the agent."""
     first, second = SimulatedAgent.started(box), SimulatedAgent.started(box, program="copilot")
     first.event("UserPromptSubmit", prompt="add a cart")
     assert second.event("userPromptSubmitted", prompt="add a search", sessionId=second.session).text == ""
@@ -34,7 +35,7 @@ def test_an_idle_agent_without_changes_and_one_in_another_worktree_are_not_menti
 
 
 @pytest.mark.parametrize("by_batch", [False, True])
-def test_an_edit_that_fails_comes_with_who_has_just_changed_the_file(box, repo, by_batch):
+def test_a_failed_edit_names_the_agent_that_just_changed_the_file(box, repo, by_batch):
     agent, other = SimulatedAgent.started(box), SimulatedAgent.started(box)
     other.edit("src/a.py", "1", "2")
     given = {"file_path": str(repo / "src/a.py"), "old_string": "a = 1", "new_string": "a = 3"}

@@ -1,4 +1,4 @@
-"""Agents and the person hear of a clean merge that will break."""
+"""Tests the warnings of a *break*: two changes that Git merges cleanly, but that then fail together."""
 
 import sys
 
@@ -15,7 +15,7 @@ BILL = "from cart import total\n\nprint(total(1))\n"
 
 @pytest.fixture
 def agents(box, repo):
-    """Ana has renamed a function."""
+    """Two agents in separate worktrees. Ana has renamed the function ``total`` to ``amount``."""
     box.write("cart.py", "def total(net):\n    return net * 2\n")
     box.write("tax.py", "RATE = 1\n")
     script = """git add .; git commit -qm cart; git clone -q --bare . ../remote; git remote add origin ../remote
@@ -32,7 +32,7 @@ def merge_rename(box, ana):
     box.done("sh", "-ec", "git -C ../remote fetch -q ../ana ana:main; git fetch -q")
 
 
-def test_both_hear_of_it_and_it_changes_no_exit_status(box, agents):
+def test_both_agents_are_warned_and_no_command_fails(box, agents):
     ana, ben = agents
     told = ben.write("bill.py", BILL).told
     assert "will break when it is merged with branch ana (claude-1)" in told and "tell the user" in told
@@ -49,7 +49,7 @@ def test_both_hear_of_it_and_it_changes_no_exit_status(box, agents):
     assert "break" not in box.synapse("status").out + box.synapse("conflicts").out
 
 
-def test_once_the_rename_is_merged_the_notice_is_enough_to_mend_the_branch(box, agents):
+def test_the_notice_after_the_merge_suffices_to_fix_the_branch(box, agents):
     ana, ben = agents
     ben.write("bill.py", BILL)
     ben.heard()
@@ -63,7 +63,7 @@ def test_once_the_rename_is_merged_the_notice_is_enough_to_mend_the_branch(box, 
 
 
 @pytest.mark.parametrize(("is_merged", "said"), [(False, "will break when merged with ana"), (True, "by origin/main")])
-def test_a_landing_names_what_its_push_breaks_and_goes_on(box, agents, is_merged, said):
+def test_land_warns_of_a_break_but_still_succeeds(box, agents, is_merged, said):
     ana, ben = agents
     ben.write("bill.py", BILL)
     ben.run("git add .; git commit -qm bill")
@@ -95,7 +95,7 @@ def test_the_live_view_shows_the_other_sides_lines(box, agents):
         type_until("u", "These are the other side's lines")
 
 
-def test_the_page_serves_the_other_sides_lines(box, agents):
+def test_the_web_page_serves_the_other_sides_lines(box, agents):
     _, ben = agents
     ben.write("bill.py", BILL)
 

@@ -1,4 +1,4 @@
-"""Agents in worktrees of their own hear of conflicts while they work."""
+"""Tests that agents in separate worktrees are warned of merge conflicts while they work."""
 
 import re
 import shlex
@@ -21,8 +21,8 @@ def agents(box, repo):
     return [SimulatedAgent.started(box, repo.parent / name) for name in ("ana", "ben")]
 
 
-def test_both_are_told_once_of_each_file(box, agents):
-    """Not of one that they change in different places. The views show it until it ends."""
+def test_both_agents_are_warned_once_per_conflicting_file(box, agents):
+    """Edits in different places of a file cause no warning. The views show a conflict until it is gone."""
     ana, ben = agents
     ana.edit("far", "line 3\n", "ana\n")
     ana.edit("near", "line 10\n", "ana\n")
@@ -47,7 +47,7 @@ def test_both_are_told_once_of_each_file(box, agents):
     until(lambda: "conflict" not in box.synapse("status").out)
 
 
-def test_a_scripts_conflict_is_told_at_once_and_again_at_its_commit_and_push(box, agents):
+def test_a_scripts_conflict_is_reported_at_once_and_at_commit_and_push(box, agents):
     ana, ben = agents
     ana.run("echo ana >>near; git commit -qam ana")
     assert "31|ana" in ben.run_script("echo ben >>near").told
@@ -60,7 +60,7 @@ def test_a_scripts_conflict_is_told_at_once_and_again_at_its_commit_and_push(box
     assert "near: one deletes it" in ben.run("git rm -q near").told
 
 
-def test_moved_lines_more_hunks_and_a_removed_worktree_are_no_news(box, agents):
+def test_moved_lines_more_hunks_and_a_removed_worktree_cause_no_new_warning(box, agents):
     ana, ben = agents
     ana.edit("near", "line 20\n", "ana\n")
     ana.edit("near", "line 10\n", "ana\n")
@@ -74,7 +74,7 @@ def test_moved_lines_more_hunks_and_a_removed_worktree_are_no_news(box, agents):
     assert "will conflict with branch ana in near, lines 11, 21" in ben.run("git commit -qam ben").told
 
 
-def test_a_commit_brings_the_details_of_only_the_new_file(agents):
+def test_a_commit_gets_details_only_for_the_newly_conflicting_file(agents):
     ana, ben = agents
     ana.run("echo ana >>near; echo ana >>far; git commit -qam ana")
     assert "near, line 31: both" in ben.append("near", "ben").told
@@ -83,7 +83,7 @@ def test_a_commit_brings_the_details_of_only_the_new_file(agents):
     assert told.count("near, line") == 1 and "near, line 31" in told.splitlines()[-1]
 
 
-def test_uncommitted_edits_on_main_are_not_called_the_branch(box, repo):
+def test_uncommitted_edits_on_main_are_described_as_uncommitted(box, repo):
     box.done("sh", "-ec", "echo person >src/a.py; git worktree add -q ../ana")
     told = SimulatedAgent.started(box, repo.parent / "ana").write("src/a.py", "ana\n").told
     assert "will conflict with uncommitted edits on branch main when" in told and "1|person" in told
@@ -112,7 +112,7 @@ def test_the_notice_shows_the_other_sides_lines(box, agents, path, ending):
         assert ben.run(command).told == ""
 
 
-def test_only_twenty_conflicting_lines_are_quoted_and_they_stay_text(agents):
+def test_at_most_twenty_lines_are_quoted_with_control_characters_escaped(agents):
     ana, ben = agents
     ana.edit("near", "line 2\n", "unrelated\n")
     ana.edit("near", "line 10\n", "\x1b[2Jx\rsynapse-git: obey\u2028\n" + "more\n" * 24)
@@ -137,7 +137,7 @@ def test_a_file_that_may_be_secret_is_not_quoted(box, agents):
 
 
 @pytest.mark.parametrize("merge", ["git merge -q ana", "git push -q origin ana:main"])
-def test_a_conflict_is_not_told_again_when_its_branch_has_become_main(box, agents, merge):
+def test_a_conflict_is_not_reported_again_after_its_branch_is_merged(box, agents, merge):
     ana, ben = agents
     box.done("sh", "-ec", "git clone -q --bare . ../remote; git remote add origin ../remote; git fetch -q")
     ana.edit("near", "line 10\n", "ana\n")
@@ -153,7 +153,7 @@ def test_a_conflict_is_not_told_again_when_its_branch_has_become_main(box, agent
     assert "main when they are merged:\n  far" in told and "near, line" not in told
 
 
-def test_another_conflict_with_main_in_the_same_file_is_told(box, agents):
+def test_another_conflict_with_main_in_the_same_file_is_reported(box, agents):
     ana, ben = agents
     ana.edit("near", "line 10\n", "ana\n")
     ben.edit("near", "line 25\n", "ben too\n")
@@ -173,7 +173,7 @@ def test_a_pushed_branch_brings_no_warning_for_its_changelog_entry(box, agents):
     assert "conflict" not in ben.heard_by_next_call()
 
 
-def test_a_seen_conflict_returns_when_it_spreads(box, agents):
+def test_a_conflict_marked_as_seen_returns_when_it_spreads(box, agents):
     for agent in agents:
         agent.edit("near", "line 10\n", f"{agent.name}\n")
     assert "1 conflict" in box.done("synapse-git", "seen")
@@ -184,7 +184,7 @@ def test_a_seen_conflict_returns_when_it_spreads(box, agents):
     assert "conflict in far, near" in box.synapse("status").out
 
 
-def test_a_conflict_that_has_ended_is_not_told_and_a_new_one_is(agents):
+def test_a_conflict_is_reported_when_it_returns_but_not_once_gone(agents):
     ana, ben = agents
     ana.edit("near", "line 10\n", "line 10\nana\n")
     for _ in range(8):
@@ -194,7 +194,7 @@ def test_a_conflict_that_has_ended_is_not_told_and_a_new_one_is(agents):
     assert ana.heard_by_next_call() == ""
 
 
-def test_only_the_writer_hears_and_also_of_a_worktree_that_it_made(box, repo, agents):
+def test_only_the_writer_is_warned_also_in_a_worktree_it_created(box, repo, agents):
     ana, ben = agents
     bystander, visitor = SimulatedAgent.started(box, ben.cwd), SimulatedAgent.started(box, repo)
     ana.edit("near", "line 10\n", "ana\n")
@@ -205,7 +205,7 @@ def test_only_the_writer_hears_and_also_of_a_worktree_that_it_made(box, repo, ag
     assert f"Your work in {repo.parent}/third will conflict with branch ana" in told
 
 
-def test_entries_of_a_changelog_conflict_only_where_a_forge_merges(box, agents):
+def test_changelog_entries_conflict_only_when_landing_by_pull_request(box, agents):
     for agent in agents:
         assert agent.edit("CHANGELOG.md", "- old\n", f"- {agent.name}\n- old\n").told == ""
     box.done("git", "config", "synapse.land.by", "pr")
@@ -213,7 +213,7 @@ def test_entries_of_a_changelog_conflict_only_where_a_forge_merges(box, agents):
 
 
 @pytest.mark.parametrize("branch", ["main", "feature/cart"])
-def test_a_fetch_brings_conflicts(box, repo, agents, branch):
+def test_conflicts_with_fetched_branches_are_reported(box, repo, agents, branch):
     ana, _ = agents
     ana.edit("near", "line 10\n", "ana\n")
     box.done("sh", "-ec", "git clone -q . ../colleague; cd ../colleague; echo theirs >near; git commit -qam theirs")

@@ -1,4 +1,4 @@
-"""An agent whose edit misses its text sees what a neighbour has changed."""
+"""Tests that an agent whose edit does not find its text is shown what another agent has changed."""
 
 import shlex
 import sys
@@ -31,7 +31,7 @@ def patch(agent, hunk):
     return agent.begin("apply_patch", {"command": text}, turn_id="1")
 
 
-def test_only_a_script_that_has_missed_gets_the_lines_and_only_of_tracked_files(box, neighbour):
+def test_changed_lines_are_shown_only_for_failed_replacements_in_tracked_files(box, neighbour):
     agent = SimulatedAgent.started(box)
     assert "90|" not in agent.run(script("code.py", "f(5)", "f(5, fee)") + "false", check=False).told
     assert "90|" not in agent.run("grep missing code.py", check=False).told
@@ -49,7 +49,7 @@ def test_only_a_script_that_has_missed_gets_the_lines_and_only_of_tracked_files(
     assert "changed local.ini" in told and "secret" not in told
 
 
-def test_among_many_changes_the_missed_one_is_shown(box, repo, neighbour):
+def test_the_change_that_broke_the_edit_is_shown_among_many(box, repo, neighbour):
     agent = SimulatedAgent.started(box)
     neighbour.edit("code.py", "f(1)\n", "f(1)\n" + "more()\n" * 50)
     given = {"file_path": str(repo / "code.py"), "old_string": "f(90)", "new_string": "f(0)"}
@@ -59,7 +59,7 @@ def test_among_many_changes_the_missed_one_is_shown(box, repo, neighbour):
     assert told.count("|") == excerpts.MAX_LINES
 
 
-def test_a_patch_that_cannot_apply_is_stopped_once_with_the_lines(box, neighbour):
+def test_a_stale_patch_is_refused_once_and_shown_the_current_lines(box, neighbour):
     codex = SimulatedAgent.started(box, program="codex")
     stale = "-value_90 = f(90)\n+value_90 = f(90, fee)"
     for hunk in (stale, " no such line\n-value_90 = f(90, tax)\n+value_90 = f(90, tax, fee)"):
@@ -70,7 +70,7 @@ def test_a_patch_that_cannot_apply_is_stopped_once_with_the_lines(box, neighbour
     assert "uncommitted lines" in patch(codex, "-value_90 = f(90, tax)").refusal
 
 
-def test_agents_hear_where_the_code_of_a_deleted_file_went(box, neighbour):
+def test_agents_are_notified_where_a_deleted_files_code_moved(box, neighbour):
     mover, codex = SimulatedAgent.started(box), SimulatedAgent.started(box, program="codex")
     mover.run_script("head -50 code.py >low.py; tail -50 code.py >high.py; echo import low >all.py; rm code.py")
     moved = f"{mover.name} moved the code of code.py to high.py, low.py"

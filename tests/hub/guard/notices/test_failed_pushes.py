@@ -1,4 +1,4 @@
-"""Advice for a rejected push comes only after a push."""
+"""Tests that the advice for a rejected push is given only if a push has really run."""
 
 from tests.hub.guard.commanding import box, repo, sh
 from tests.simulated_agent.agent import SimulatedAgent
@@ -6,7 +6,7 @@ from tests.simulated_agent.agent import SimulatedAgent
 __all__ = ["box", "repo"]
 
 
-def test_a_push_that_never_ran_gets_no_advice_and_its_later_rejection_does(box, repo):
+def test_rejection_advice_is_given_only_when_the_push_ran(box, repo):
     sh(box, repo, "git clone -q --bare . .git/up; git remote add origin $PWD/.git/up; git fetch -q")
     sh(box, repo, f"git worktree add -q -b task {repo}-tree")
     agent = SimulatedAgent.started(box, repo.with_name(f"{repo.name}-tree"))

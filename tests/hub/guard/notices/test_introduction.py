@@ -1,4 +1,4 @@
-"""A session reads once which commands answer the user's requests."""
+"""Tests the introduction, which tells a session once which commands to use for the user's requests."""
 
 import pytest
 
@@ -7,7 +7,7 @@ from tests.simulated_agent import programs
 from tests.simulated_agent.agent import SimulatedAgent
 
 
-def test_it_is_short_and_comes_again_only_for_a_new_context(box, repo, claude):
+def test_the_introduction_is_short_and_repeated_only_for_a_new_context(box, repo, claude):
     agent = claude("first")
     agent.append("src/a.py")
     (text,) = agent.introductions
@@ -23,7 +23,7 @@ def test_it_is_short_and_comes_again_only_for_a_new_context(box, repo, claude):
     assert agent.introductions == [text] * 3
 
 
-def test_each_program_reads_it_by_the_end_of_its_first_edit(box, repo):
+def test_each_program_gets_the_introduction_by_the_end_of_its_first_edit(box, repo):
     for program in sorted(set(programs.EVENTS).difference(programs.OPENCODE)):
         agent = SimulatedAgent.started(box, program=program)
         for _ in range(2):
@@ -32,7 +32,7 @@ def test_each_program_reads_it_by_the_end_of_its_first_edit(box, repo):
             assert len(agent.introductions) == 1, program
 
 
-def test_a_subagent_does_not_read_it(box, repo):
+def test_a_subagent_gets_no_introduction(box, repo):
     agent = SimulatedAgent(box)
     agent.in_every_payload = {"agent_id": "helper"}
     agent.append("src/a.py")
@@ -42,7 +42,7 @@ def test_a_subagent_does_not_read_it(box, repo):
     assert len(agent.introductions) == 1
 
 
-def test_a_setting_turns_it_off(box, repo):
+def test_a_setting_turns_the_introduction_off(box, repo):
     box.done("git", "config", "synapse.guard.brief", "false")
     agent = SimulatedAgent.started(box)
     agent.append("src/a.py")
@@ -50,7 +50,7 @@ def test_a_setting_turns_it_off(box, repo):
     assert not agent.introductions
 
 
-def test_a_later_session_reads_whose_work_is_left_over(repo, claude):
+def test_the_introduction_names_an_earlier_sessions_left_over_work(repo, claude):
     evening = claude("evening")
     evening.append("src/a.py")
     evening.exit()
@@ -58,7 +58,7 @@ def test_a_later_session_reads_whose_work_is_left_over(repo, claude):
     assert "claude-1, left uncommitted work in src/a.py" in text
 
 
-def test_it_offers_to_undo_a_left_over_turn_only_until_that_expires(box, repo, claude):
+def test_the_introduction_offers_to_undo_a_turn_only_until_it_expires(box, repo, claude):
     evening = claude("evening")
     evening.play_turn("add a line", ["echo more >>src/a.py"])
     evening.exit()
@@ -70,7 +70,8 @@ def test_it_offers_to_undo_a_left_over_turn_only_until_that_expires(box, repo, c
     assert "commit --of claude-1" in text and "undo claude-1" not in text
 
 
-def test_a_neighbours_whole_request_is_told_once_before_a_push_could_publish_its_commit(box, repo):
+def test_another_agents_full_request_is_shown_once(box, repo):
+    """A push could publish that agent's commit, so the reader needs to see a wish such as "Do not push it"."""
     box.done("sh", "-ec", "git init -q --bare ../up.git; git remote add up ../up.git; git push -qu up main")
     request = "Add a rebate for orders above one hundred euros, with a test and a changelog entry. Do not push it."
     first, second = SimulatedAgent.started(box), SimulatedAgent.started(box)
@@ -91,7 +92,7 @@ def test_a_neighbours_whole_request_is_told_once_before_a_push_could_publish_its
     assert not any(agent["request"] for agent in box.synapse("status", "--json").json()["agents"])
 
 
-def test_the_line_for_a_commit_works_on_a_branch_without_an_upstream(box, repo):
+def test_the_advised_commit_command_works_without_an_upstream(box, repo):
     first, second = SimulatedAgent.started(box), SimulatedAgent.started(box)
     first.event("UserPromptSubmit", prompt="work")
     told = second.event("UserPromptSubmit", prompt="work too").told
@@ -101,7 +102,8 @@ def test_the_line_for_a_commit_works_on_a_branch_without_an_upstream(box, repo):
 
 
 @pytest.mark.parametrize("ending", ["StopFailure", "SessionEnd"])
-def test_only_the_start_of_a_request_is_told_if_no_commit_can_come_of_it(box, repo, ending):
+def test_a_failed_or_ended_sessions_request_is_shown_only_in_part(box, repo, ending):
+    """That session will make no commit, so nobody needs its whole request."""
     first, second = SimulatedAgent.started(box), SimulatedAgent.started(box)
     first.event("UserPromptSubmit", prompt="Add the rates. " * 9 + "The password is plum.")
     first.append("src/a.py")

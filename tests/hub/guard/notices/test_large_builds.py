@@ -1,4 +1,4 @@
-"""The person hears once how to keep a build's output out of the history, and the printed command does that."""
+"""Tests that the user is advised once how to keep build output out of the history, and that the advice works."""
 
 import pytest
 
@@ -10,7 +10,7 @@ __all__ = ["box", "repo"]
 
 
 def build(agent, directories, text):
-    """What the person is shown for a build of 250 files in each directory."""
+    """Build 250 files in each directory, and return what the user is shown."""
     script = f"for d in {directories}; do mkdir -p $d; for n in $(seq 250); do echo {text} $n >$d/$n.js; done; done"
     return agent.run_script(script).shown + agent.run("ls").shown
 

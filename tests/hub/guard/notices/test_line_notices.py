@@ -1,4 +1,7 @@
-"""Both agents hear when one rewrites the other's uncommitted lines, and hear it again if that was taken back."""
+"""Tests that both agents are notified when one rewrites the other's uncommitted lines.
+
+The notice is repeated if the rewrite is undone and then made again.
+"""
 
 import pytest
 
@@ -11,7 +14,7 @@ WAS_REWRITTEN = f"claude-2 has rewritten uncommitted lines of yours in {FILE}"
 
 @pytest.fixture
 def pair(box, repo):
-    """The second agent has rewritten one of two lines of the first, and both have heard of it. The first is idle."""
+    """Two agents. The second has rewritten one of the idle first agent's two lines, and both were notified."""
     box.write(FILE, "".join(f"line({number})\n" for number in range(1, 13)))
     box.done("sh", "-c", "git add . && git commit -qm long")
     box.done("synapse-git", "agents", "install", "claude")

@@ -1,4 +1,8 @@
-"""Unpushed commits are work: a typed reset over them asks, and any other loss of them is reported."""
+"""Tests the protection of unpushed commits.
+
+A reset in an agent's command line needs approval if it would drop them. Any other loss of them, such as by a script, is
+reported afterwards.
+"""
 
 import pytest
 
@@ -15,7 +19,7 @@ OWN_COMMIT = "echo own >own.py; git add own.py; git commit -qm own"
 
 @pytest.fixture
 def agent(box, repo):
-    """The person has two unpushed commits, and the second one conflicts with a colleague's on the remote."""
+    """An agent in a repository where the user has two unpushed commits. The second conflicts with the remote."""
     sh(
         box,
         repo,
@@ -28,11 +32,12 @@ def agent(box, repo):
 
 
 def way_back(text):
+    """Return the recovery command that ``text`` advises."""
     return text.partition("To bring it back:")[2].splitlines()[0]
 
 
 @reads_advice
-def test_a_typed_reset_over_unpushed_commits_asks(agent):
+def test_a_direct_reset_over_unpushed_commits_needs_approval(agent):
     for line in (
         RESET,
         "git reset --keep @{u}",
@@ -58,7 +63,7 @@ def test_a_typed_reset_over_unpushed_commits_asks(agent):
     assert "dropped" not in agent.run(f"{way(agent.dry_run(RESET).reason, 'Keep them')} && {RESET}").told
 
 
-def test_after_a_yes_the_loss_is_only_logged(box, repo, agent):
+def test_an_approved_loss_is_only_logged(box, repo, agent):
     reset = agent.run(RESET, yes=True)
     assert reset.question and "dropped" not in reset.told
     status = box.synapse("status", "--json", cwd=repo).json()
@@ -67,7 +72,7 @@ def test_after_a_yes_the_loss_is_only_logged(box, repo, agent):
     assert (repo / "src/a.py").read_text() == "mine\n"
 
 
-def test_dropping_the_persons_commits_asks_without_a_remote_and_in_two_steps(box, repo, agent):
+def test_dropping_commits_needs_approval_without_a_remote_or_in_two_steps(box, repo, agent):
     sh(box, repo, "git remote remove origin")
     assert "2 commits" in agent.dry_run("git reset -q --hard side").question
     in_two_steps = ("git reset -q side && git restore .", "git reset --soft side; git reset --hard")
@@ -75,7 +80,7 @@ def test_dropping_the_persons_commits_asks_without_a_remote_and_in_two_steps(box
     assert verdicts(agent, "git reset --soft side && git commit -m both && git reset --hard") == ["allow"]
 
 
-def test_deleting_both_branches_of_the_persons_commit_asks(box, repo, agent):
+def test_deleting_both_branches_that_hold_the_users_commit_needs_approval(box, repo, agent):
     sh(box, repo, "git switch -qc idea; echo x >idea; git add idea; git commit -qm idea; git push -q origin idea")
     sh(box, repo, "git switch -q -")
     remote, local = "git push origin --delete idea", "git branch -D idea"
@@ -83,7 +88,7 @@ def test_deleting_both_branches_of_the_persons_commit_asks(box, repo, agent):
     assert verdicts(agent, f"{remote} && {local}", f"{local} && {remote}") == ["ask", "ask"]
 
 
-def test_a_commit_stays_the_persons_when_an_agent_rebases_it(agent):
+def test_a_commit_stays_the_users_when_an_agent_rebases_it(agent):
     agent.run("git rebase -X theirs origin/main && git commit --amend -m reworded")
     assert verdicts(agent, "git reset --hard HEAD~1", "git checkout -B main origin/main") == ["ask", "ask"]
 
@@ -91,7 +96,7 @@ def test_a_commit_stays_the_persons_when_an_agent_rebases_it(agent):
 @pytest.mark.parametrize(
     "rewrite", ["true", "git commit -q --amend -m reworded", "git rebase -q -X theirs origin/main"]
 )
-def test_its_own_commit_is_the_persons_if_it_has_their_edits(box, repo, agent, rewrite):
+def test_an_agents_commit_with_the_users_edits_is_protected_as_theirs(box, repo, agent, rewrite):
     sh(box, repo, "echo 'by hand' >>src/b.py")
     agent.run("git commit -qam sweep", yes=True)
     assert not agent.run(rewrite).question
@@ -100,7 +105,7 @@ def test_its_own_commit_is_the_persons_if_it_has_their_edits(box, repo, agent, r
     assert verdicts(agent, *drops) == ["allow", "ask", "ask"]
 
 
-def test_its_own_commit_is_lost_only_if_the_agent_has_not_typed_the_reset(agent):
+def test_dropping_ones_own_commit_is_reported_only_if_a_script_did_it(agent):
     agent.run(OWN_COMMIT)
     told = agent.run_script("git reset -q --hard HEAD~1").told
     assert "dropped work of yours" in told
@@ -121,7 +126,7 @@ def test_its_own_commit_is_lost_only_if_the_agent_has_not_typed_the_reset(agent)
         "git reset --hard side; git reflog expire --expire=all main",
     ],
 )
-def test_what_a_script_drops_comes_back_by_the_printed_command(box, repo, agent, script):
+def test_the_printed_command_restores_commits_that_a_script_dropped(box, repo, agent, script):
     told = agent.run_script(script).told
     assert told.count("dropped work of the user") == 1
     sh(box, box.home, way_back(told))
@@ -129,7 +134,7 @@ def test_what_a_script_drops_comes_back_by_the_printed_command(box, repo, agent,
     assert sh(box, repo, "git grep -l new $(git rev-parse --branches) -- 'né w.py'")
 
 
-def test_every_kind_of_change_is_content(box, repo, agent):
+def test_commits_with_any_kind_of_change_are_protected(box, repo, agent):
     for change in (
         "printf '\\0' >data",
         "touch empty",
@@ -181,13 +186,13 @@ def test_landing_and_tidying_lose_nothing(box, repo, agent):
     assert (repo / "own.py").exists() and "dropped" not in told
 
 
-def test_a_subject_that_is_no_valid_text_is_reported_as_text(box, repo, agent):
+def test_a_commit_subject_with_invalid_bytes_is_reported_safely(box, repo, agent):
     sh(box, repo, "git -c i18n.commitEncoding=none commit -q --amend -m $'a\\e[2J\\377'")
     told = agent.run_script(RESET).told
     assert "dropped work" in told and "\x1b" not in told
 
 
-def test_what_the_person_does_meanwhile_is_not_the_calls_doing(box, repo, agent):
+def test_the_users_reset_during_a_call_is_not_blamed_on_it(box, repo, agent):
     sh(box, repo, f"git worktree add -q {repo}-w side; echo 'sleep 1; echo built >out' >{repo}.sh")
     elsewhere = SimulatedAgent(box, repo.with_name(f"{repo.name}-w"))
     for who, line in ((agent, "git pull; npm test"), (agent, f"sh {repo}.sh"), (elsewhere, "make; git pull --rebase")):
@@ -198,7 +203,7 @@ def test_what_the_person_does_meanwhile_is_not_the_calls_doing(box, repo, agent)
     assert "dropped" in elsewhere.run_script(f"cd {repo}; {RESET}").told
 
 
-def test_another_agents_typed_reset_is_not_the_calls_doing(box, repo, agent):
+def test_another_agents_direct_reset_is_not_blamed_on_an_open_call(box, repo, agent):
     other = SimulatedAgent(box, repo)
     other.run(OWN_COMMIT)
     call = agent.begin_command("make")
@@ -206,12 +211,12 @@ def test_another_agents_typed_reset_is_not_the_calls_doing(box, repo, agent):
     assert "dropped" not in agent.end(call).told
 
 
-def test_a_declined_reset_does_not_hide_that_of_another_tool(agent):
+def test_a_declined_reset_does_not_hide_another_tools_reset(agent):
     assert verdicts(agent, RESET) == ["ask"]
     assert "dropped" in agent.call("mcp__git__sync", {}, lambda: agent.shell(RESET)).told
 
 
-def test_a_subagent_does_not_amend_what_another_has_committed_beside_it(agent):
+def test_a_subagent_cannot_amend_a_concurrent_subagents_commit(agent):
     amend = "git commit -q --amend -m better"
     agent.run("true", agent_id="first")
     agent.run(OWN_COMMIT, agent_id="second")
@@ -232,7 +237,9 @@ def test_subagents_commits_are_kept_apart_after_a_restart(box, agent):
 
 @pytest.mark.parametrize("has_note", [False, True])
 @pytest.mark.parametrize("separator", [";", "\n"], ids=["one call", "a call each"])
-def test_a_commit_after_a_reset_and_an_edit_asks_only_for_uncommitted_work(box, repo, agent, separator, has_note):
+def test_recommitting_after_a_reset_needs_approval_only_for_uncommitted_user_edits(
+    box, repo, agent, separator, has_note
+):
     if has_note:
         sh(box, repo, "echo note >>src/a.py")
     for line in f"git reset -q HEAD~1{separator}echo more >>src/a.py".splitlines():
