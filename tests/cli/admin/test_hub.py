@@ -1,4 +1,4 @@
-"""hub start, stop, restart, status and run."""
+"""Tests for `hub start`, `hub stop`, `hub restart`, `hub status` and `hub run`."""
 
 from __future__ import annotations
 
@@ -12,15 +12,14 @@ from tests.support.box import PROGRAMS, Box
 from tests.support.waiting import until
 
 
-def test_start_comes_back_when_the_hub_grants(box: Box) -> None:
-    """Exit 0, also when it runs already, and it is the same hub then."""
+def test_a_second_start_reports_the_running_hub(box: Box) -> None:
     first = box.synapse("hub", "start", "--json").json()
     again = box.synapse("hub", "start", "--json").json()
     assert first["pid"] == again["pid"] == box.hub_pid()
 
 
-def test_status_json_has_the_members_of_the_contract(box: Box) -> None:
-    """socket, pid, version, hub_id, seq, journal; the socket and the journal are really there."""
+def test_status_reports_the_hubs_socket_pid_and_journal(box: Box) -> None:
+    """The JSON has exactly the expected keys, and the socket and the journal that it names exist."""
     box.done("synapse-git", "hub", "start")
     found = box.synapse("hub", "status", "--json").json()
     assert set(found) == {"socket", "pid", "version", "hub_id", "seq", "journal"}
@@ -31,8 +30,8 @@ def test_status_json_has_the_members_of_the_contract(box: Box) -> None:
     assert found["socket"] in out
 
 
-def test_status_starts_nothing(box: Box) -> None:
-    """Without a hub: HUB_UNREACHABLE, exit 3, how to start one; and still none runs."""
+def test_status_does_not_start_a_hub(box: Box) -> None:
+    """Without a hub, it exits with 3, reports HUB_UNREACHABLE and says how to start one."""
     ended = box.synapse("hub", "status")
     assert ended.code == 3
     assert "HUB_UNREACHABLE" in ended.err
@@ -42,7 +41,7 @@ def test_status_starts_nothing(box: Box) -> None:
 
 
 def test_stop_waits_until_the_hub_is_gone(box: Box) -> None:
-    """Exit 0 with and without a hub; claims survive it."""
+    """`hub stop` succeeds with or without a running hub, and claims survive the stop."""
     assert box.synapse("hub", "stop").out == "no hub was running\n"
     box.cwd = box.init()
     box.done("synapse-git", "claim", "-t", "t", "src", agent="ana")
@@ -55,8 +54,7 @@ def test_stop_waits_until_the_hub_is_gone(box: Box) -> None:
     assert [claim["task_id"] for claim in box.synapse("status", "--json").json()["claims"]] == ["t"]
 
 
-def test_run_is_the_hub_in_the_foreground(box: Box) -> None:
-    """It serves, and ends cleanly on SIGTERM."""
+def test_run_serves_in_the_foreground_until_sigterm(box: Box) -> None:
     with subprocess.Popen(
         [PROGRAMS / "synapse-git", "hub", "run"], env=box.env, cwd=box.cwd, stderr=subprocess.PIPE
     ) as hub:
@@ -66,7 +64,7 @@ def test_run_is_the_hub_in_the_foreground(box: Box) -> None:
 
 
 def test_a_configured_hub_is_used_and_never_started(box: Box) -> None:
-    """SYNAPSE_HUB names the socket; where nobody answers, no hub is started in its stead."""
+    """SYNAPSE_HUB names the hub's socket. If nothing answers there, the command fails and does not start a hub."""
     elsewhere = {"SYNAPSE_HUB": str(box.home / "none.sock")}
     ended = box.synapse("status", env=elsewhere)
     assert ended.code == 3
@@ -78,7 +76,7 @@ def test_a_configured_hub_is_used_and_never_started(box: Box) -> None:
 
 
 def test_stop_works_although_the_socket_is_open_to_others(box: Box) -> None:
-    """A socket that clients must not use is mended by a restart, so stopping must work."""
+    """Clients refuse a socket with loose permissions. The fix is a restart, so `hub stop` must still work."""
     box.done("synapse-git", "hub", "start")
     found = box.synapse("hub", "status", "--json").json()
     Path(found["socket"]).chmod(0o666)
@@ -90,7 +88,7 @@ def test_stop_works_although_the_socket_is_open_to_others(box: Box) -> None:
 
 
 def test_restart_starts_a_hub_or_replaces_it_and_keeps_the_claims(box: Box) -> None:
-    """Also one whose socket must not be used. A hub that SYNAPSE_HUB names is left alone."""
+    """It also replaces a hub whose socket has loose permissions. It leaves alone a hub that SYNAPSE_HUB names."""
     first = box.synapse("hub", "restart", "--json").json()
     box.cwd = box.init()
     box.done("synapse-git", "claim", "-t", "t", "src", agent="ana")
@@ -103,7 +101,7 @@ def test_restart_starts_a_hub_or_replaces_it_and_keeps_the_claims(box: Box) -> N
 
 
 def test_stop_ends_a_hub_that_hangs(box: Box) -> None:
-    """A process behind the socket that never answers is found by the kernel's word, and ended."""
+    """The process behind the socket never answers, so `hub stop` has to get its PID from the kernel."""
     box.state.mkdir(parents=True, mode=0o700)
     path = os.path.join(box.env["XDG_RUNTIME_DIR"], "hung.sock")
     (box.state / "address").write_text(path + "\n")

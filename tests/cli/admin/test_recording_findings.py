@@ -1,4 +1,7 @@
-"""A filter that the hub cannot run costs only its own files, and `doctor` names each cure."""
+"""Tests for Git setups that keep the hub from recording edits, and for the fixes that `doctor` offers.
+
+If the hub cannot run a Git filter, only the files that use that filter are affected.
+"""
 
 import os
 import sys
@@ -11,13 +14,13 @@ from tests.simulated_agent.agent import SimulatedAgent
 from tests.support import systemd
 
 
-def faults(box):
+def failed_findings(box):
     return [finding for finding in box.synapse("doctor", "--json").json()["findings"] if finding["ok"] is False]
 
 
 @pytest.fixture
 def notebook(box, repo):
-    """A committed file whose filter came onto PATH after the hub's start."""
+    """A committed and then edited notebook whose Git filter was added to PATH after the hub started."""
     box.done("synapse-git", "hub", "start")
     program = box.write("filters/strip-outputs", "#!/bin/sh\ngrep -v ^output\n", cwd=box.home)
     program.chmod(0o755)
@@ -56,16 +59,17 @@ def test_other_files_can_still_be_undone(box, repo, notebook, staging):
     assert box.done("git", "status", "--porcelain").split() == ["M", "study.ipynb"]
 
 
-def test_a_sweeping_commit_is_still_refused(box, notebook):
+def test_a_commit_that_includes_the_users_edit_is_still_refused(box, notebook):
     agent = SimulatedAgent.started(box)
     assert "would include" in agent.run("git add -A && git commit -m all", check=False).text
 
 
-def test_doctor_restarts_the_hub_with_this_path(box, notebook):
+def test_doctors_fix_makes_the_filter_available_to_the_hub(box, notebook):
+    """The fix restarts the hub with the current PATH."""
     notebook.write_text("cell\noutput\n")
     SimulatedAgent.started(box).write("other.ipynb", "by the agent\noutput\n")
     assert "study.ipynb" in box.done("synapse-git", "diff", "--stat")
-    (fault,) = faults(box)
+    (fault,) = failed_findings(box)
     assert "filter strip" in fault["what"]
     box.done("sh", "-c", fault["fix"])
     assert "study.ipynb" not in box.synapse("diff", "--stat").text + box.synapse("recover").text
@@ -74,7 +78,7 @@ def test_doctor_restarts_the_hub_with_this_path(box, notebook):
 
 
 @pytest.mark.skipif(not sys.platform.startswith("linux"), reason="plays systemd's part")
-def test_a_service_keeps_that_path(box, notebook):
+def test_doctor_fix_adds_the_filters_directory_to_the_systemd_unit(box, notebook):
     systemd.provide(box)
     filters = f"{box.home}/filters"
     earlier = {"PATH": box.env["PATH"].replace(f"{filters}:", "")}
@@ -86,10 +90,10 @@ def test_a_service_keeps_that_path(box, notebook):
 
 def test_doctor_fails_where_git_cannot_compare_files(box, repo):
     (repo / ".git/index").write_text("damaged")
-    assert "are not recorded" in faults(box)[0]["what"]
+    assert "are not recorded" in failed_findings(box)[0]["what"]
 
 
-def test_the_cure_for_a_checkout_that_is_marked_bare_works(box, repo):
+def test_doctors_fix_repairs_a_checkout_wrongly_marked_as_bare(box, repo):
     box.done("git", "config", "core.bare", "true")
-    box.done("sh", "-c", faults(box)[0]["fix"])
+    box.done("sh", "-c", failed_findings(box)[0]["fix"])
     box.done("git", "status")

@@ -1,4 +1,4 @@
-"""doctor --fix mends what is safe to mend, says so, and leaves everything else alone."""
+"""`doctor --fix` repairs what is safe to repair, reports it, and leaves everything else alone."""
 
 from __future__ import annotations
 
@@ -23,15 +23,17 @@ def box(shared_box: Box) -> Box:
     return shared_box
 
 
-def test_nothing_is_mended_where_nothing_is_wrong(repo: Path, box: Box) -> None:
-    """A healthy place is left as it is, and nothing is said to be mended."""
+def test_nothing_is_fixed_in_a_healthy_repository(repo: Path, box: Box) -> None:
     found = box.synapse("doctor", "--fix", "--json").json()
     assert (found["healthy"], found["fixed"]) == (True, [])
 
 
 @pytest.mark.parametrize("by", ["path", "file", "broken", "outdated"])
-def test_a_guard_that_was_lost_is_put_back(repo: Path, box: Box, by: str) -> None:
-    """Displaced, overwritten, broken or outdated: afterwards a commit is refused again, and the foreign hook runs."""
+def test_a_bypassed_or_damaged_guard_is_reinstalled(repo: Path, box: Box, by: str) -> None:
+    """The hook is bypassed by core.hooksPath, overwritten, broken or outdated.
+
+    After the fix, a conflicting commit is refused again, and the other tool's hook still runs.
+    """
     hook = repo / ".git/hooks/prepare-commit-msg"
     match by:
         case "path":
@@ -56,8 +58,7 @@ def test_a_guard_that_was_lost_is_put_back(repo: Path, box: Box, by: str) -> Non
     assert ("theirs" in committed.text) == (by in ("path", "file"))
 
 
-def test_without_fix_it_is_only_said(repo: Path, box: Box) -> None:
-    """doctor alone changes nothing, and names the command that does."""
+def test_plain_doctor_changes_nothing_and_suggests_fix(repo: Path, box: Box) -> None:
     box.done("git", "config", "core.hooksPath", "/nonexistent")
     ended = box.synapse("doctor")
     assert ended.code == 1
@@ -75,14 +76,13 @@ def test_a_repository_that_never_had_the_guard_gets_none(box: Box) -> None:
     assert not (box.cwd / ".git/hooks/prepare-commit-msg").exists()
 
 
-def test_a_guard_that_was_taken_out_stays_out(repo: Path, box: Box) -> None:
-    """uninstall was a decision."""
+def test_an_uninstalled_guard_is_not_reinstalled(repo: Path, box: Box) -> None:
     box.done("synapse-git", "uninstall")
     assert box.synapse("doctor", "--fix", "--json").json()["fixed"] == []
 
 
 def test_a_worktree_left_without_the_guard_gets_it(repo: Path, box: Box) -> None:
-    """One worktree with hooks of its own beside guarded ones."""
+    """A linked worktree has its own core.hooksPath, while the main worktree is guarded."""
     box.done("git", "config", "extensions.worktreeConfig", "true")
     box.done("git", "worktree", "add", "-q", "../linked")
     linked = repo.parent / "linked"
@@ -93,8 +93,8 @@ def test_a_worktree_left_without_the_guard_gets_it(repo: Path, box: Box) -> None
 
 
 @pytest.mark.parametrize("where", ["/nonexistent/deeper/hub.sock", "/dev/null"])
-def test_an_address_that_leads_nowhere_is_forgotten(alone: Box, where: str) -> None:
-    """A directory that is gone, something that is no socket: the next hub finds a place of its own."""
+def test_an_unusable_hub_address_is_replaced(alone: Box, where: str) -> None:
+    """The stored address is in a missing directory, or is not a socket. A hub runs afterwards."""
     alone.state.mkdir(parents=True, mode=0o700)
     (alone.state / "address").write_text(f"{where}\n")
     (alone.state / "address").chmod(0o600)
@@ -113,8 +113,7 @@ def test_the_address_of_a_hub_that_was_stopped_is_kept(alone: Box) -> None:
     assert (alone.state / "address").read_bytes() == before
 
 
-def test_a_hub_of_an_older_version_makes_way(alone: Box) -> None:
-    """It is stopped, and this version's proves that it grants."""
+def test_an_older_hub_is_replaced(alone: Box) -> None:
     subprocess.run(
         ["sh", "-c", 'exec >/dev/null 2>&1; "$0" -c "$1" &', sys.executable, _OLD_HUB], env=alone.env, check=True
     )
@@ -125,8 +124,8 @@ def test_a_hub_of_an_older_version_makes_way(alone: Box) -> None:
     assert alone.hub_pid() not in (0, old)
 
 
-def test_a_guard_that_cannot_be_put_back_is_still_wrong(repo: Path, box: Box) -> None:
-    """What --fix could not do is found and explained by the examination; exit 1."""
+def test_doctor_fails_if_the_guard_cannot_be_reinstalled(repo: Path, box: Box) -> None:
+    """A wrapper around Git forces another core.hooksPath. `doctor --fix` exits with 1, without a traceback."""
     (repo / ".git/hooks/prepare-commit-msg").unlink()
     box.write("bin/python3", "")
     real = box.done("sh", "-c", "command -v git").strip()

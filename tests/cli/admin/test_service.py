@@ -1,4 +1,4 @@
-"""hub install-service: the unit that it writes, whose files it touches, and what it has the supervisor do."""
+"""Tests for `hub install-service`: its unit file, other people's files, and its calls to systemd or launchd."""
 
 from __future__ import annotations
 
@@ -38,12 +38,11 @@ def _unit(box: Box) -> Path:
     return Path(box.env["XDG_CONFIG_HOME"]) / "systemd/user/synapse-git.service"
 
 
-def _asked(box: Box) -> list[str]:
+def _systemctl_calls(box: Box) -> list[str]:
     return (box.home / "asked").read_text().splitlines()
 
 
-def test_the_service_takes_over_from_a_hub_that_runs(managed: Box) -> None:
-    """The unit is written and started; the hub that a command had started makes way, its claims stay."""
+def test_the_service_replaces_a_running_hub_and_keeps_its_claims(managed: Box) -> None:
     managed.cwd = managed.init()
     managed.done("synapse-git", "claim", "-t", "login", "src", agent="ana")
     before = managed.hub_pid()
@@ -52,16 +51,16 @@ def test_the_service_takes_over_from_a_hub_that_runs(managed: Box) -> None:
     assert ended.out == f"systemd starts the hub at every login ({_unit(managed)})\n"
     assert managed.hub_pid() not in (0, before)
     assert [claim["task_id"] for claim in managed.synapse("status", "--json").json()["claims"]] == ["login"]
-    assert [line.split()[1] for line in _asked(managed)] == ["disable", "daemon-reload", "enable", "restart"]
+    assert [line.split()[1] for line in _systemctl_calls(managed)] == ["disable", "daemon-reload", "enable", "restart"]
 
 
 def test_restart_restarts_the_service_and_leaves_its_unit_alone(managed: Box) -> None:
-    """Where systemd cannot be reached, a hub runs afterwards all the same."""
+    """If systemd cannot be reached, the hub is restarted outside its service."""
     managed.done("synapse-git", "hub", "install-service")
     _unit(managed).write_text(edited := _unit(managed).read_text() + "# mine\n")
-    before, asked = managed.hub_pid(), _asked(managed)
+    before, asked = managed.hub_pid(), _systemctl_calls(managed)
     assert managed.synapse("hub", "restart").err == ""
-    assert _asked(managed) == [*asked, "--user restart synapse-git.service"]
+    assert _systemctl_calls(managed) == [*asked, "--user restart synapse-git.service"]
     assert managed.hub_pid() not in (0, before) and _unit(managed).read_text() == edited
 
     managed.write("bin/systemctl", "#!/bin/sh\necho 'Failed to connect to bus' >&2\nexit 1\n")
@@ -70,8 +69,7 @@ def test_restart_restarts_the_service_and_leaves_its_unit_alone(managed: Box) ->
 
 
 @long_only
-def test_installing_again_leaves_the_same(managed: Box) -> None:
-    """The same unit, with a hub that runs and knows what was claimed."""
+def test_installing_again_does_not_replace_the_unit_file(managed: Box) -> None:
     managed.done("synapse-git", "hub", "install-service")
     written = _unit(managed).stat().st_ino
     managed.done("synapse-git", "hub", "install-service")
@@ -79,23 +77,23 @@ def test_installing_again_leaves_the_same(managed: Box) -> None:
 
 
 def test_a_unit_that_the_user_edited_is_kept_beside_the_new_one(managed: Box) -> None:
-    """The answer names the copy."""
+    """The JSON output gives the path of the copy."""
     _unit(managed).parent.mkdir(parents=True)
     _unit(managed).write_text(edited := service("linux", managed.env).text + "# mine\n")
     told = managed.synapse("hub", "install-service", "--json").json()
     assert (told["changed"], Path(told["kept"]).read_text(), told["to_type"]) == (True, edited, [])
 
 
-def test_where_systemd_cannot_be_reached_the_commands_are_said(alone: Box) -> None:
-    """The unit is written, and what to type stands there; exit 3."""
+def test_the_commands_are_printed_if_systemd_is_unreachable(alone: Box) -> None:
+    """The unit is still written, and the exit status is 3."""
     ended = alone.synapse("hub", "install-service")
     assert ended.code == 3 and "Failed to connect to bus" in ended.err
     assert "\n  systemctl --user daemon-reload\n  systemctl --user enable synapse-git.service\n" in ended.err
     assert _unit(alone).is_file()
 
 
-def test_a_file_that_is_not_ours_stays(alone: Box) -> None:
-    """Somebody's own unit, or a masked one, which is a link to nowhere: exit 4."""
+def test_a_unit_file_that_is_not_ours_is_not_overwritten(alone: Box) -> None:
+    """The file is the user's own unit, or a masked unit (a symlink to /dev/null). The exit status is 4."""
     unit = _unit(alone)
     unit.parent.mkdir(parents=True)
     unit.write_text("[Service]\nExecStart=/mine\n")
@@ -108,12 +106,12 @@ def test_a_file_that_is_not_ours_stays(alone: Box) -> None:
 
 @long_only
 def test_uninstall_stops_the_service_and_removes_its_file(managed: Box) -> None:
-    """Disabled and gone; again is no error; a file that is not ours stays, exit 4."""
+    """A second uninstall is not an error. A unit file that is not ours stays, and the exit status is then 4."""
     managed.done("synapse-git", "hub", "install-service")
     ended = managed.synapse("hub", "install-service", "--uninstall")
     assert ended.code == 0, ended.text
     assert not _unit(managed).exists()
-    assert _asked(managed)[-1] == "--user disable --now synapse-git.service"
+    assert _systemctl_calls(managed)[-1] == "--user disable --now synapse-git.service"
     assert "nothing to do" in managed.synapse("hub", "install-service", "--uninstall").out
     _unit(managed).write_text("mine\n")
     ended = managed.synapse("hub", "install-service", "--uninstall")
@@ -121,21 +119,19 @@ def test_uninstall_stops_the_service_and_removes_its_file(managed: Box) -> None:
     assert _unit(managed).read_text() == "mine\n"
 
 
-def test_a_service_that_does_not_start_is_exit_3(managed: Box) -> None:
-    """What the supervisor said is passed on."""
+def test_a_systemctl_failure_is_reported_with_exit_status_3(managed: Box) -> None:
     managed.write("bin/systemctl", '#!/bin/sh\ncase "$*" in *enable*) echo "no such thing"; exit 5;; esac\n')
     ended = managed.synapse("hub", "install-service")
     assert ended.code == 3
     assert "no such thing" in ended.err and "systemctl --user enable" in ended.err
 
 
-def test_a_hub_named_by_the_environment_has_no_service(managed: Box) -> None:
-    """SYNAPSE_HUB is somebody else's business: exit 2."""
+def test_install_service_is_refused_if_synapse_hub_is_set(managed: Box) -> None:
+    """Somebody else manages a hub that SYNAPSE_HUB names."""
     assert managed.synapse("hub", "install-service", env={"SYNAPSE_HUB": "/tmp/x.sock"}).code == 2
 
 
-def test_the_unit_starts_a_hub_on_the_state_directory_of_its_user(managed: Box) -> None:
-    """Its first word is this interpreter, and the hub it starts grants."""
+def test_the_services_hub_uses_the_users_state_directory(managed: Box) -> None:
     managed.done("synapse-git", "hub", "install-service")
     until(managed.hub_pid)
     assert Path(managed.synapse("hub", "status", "--json").json()["journal"]).is_relative_to(managed.state)
@@ -143,7 +139,7 @@ def test_the_unit_starts_a_hub_on_the_state_directory_of_its_user(managed: Box) 
 
 @pytest.mark.skipif(shutil.which("systemd-analyze") is None, reason="systemd-analyze is not installed")
 def test_systemd_finds_nothing_wrong_with_the_unit(alone: Box) -> None:
-    """systemd's own judgement of the file; a path with blanks and per cent signs is one word."""
+    """`systemd-analyze verify` accepts the unit, even if its paths contain spaces and per cent signs."""
     odd = alone.home / "a b 100%"
     odd.mkdir()
     (odd / "python").symlink_to(sys.executable)
@@ -156,8 +152,8 @@ def test_systemd_finds_nothing_wrong_with_the_unit(alone: Box) -> None:
     assert "synapse-git.service:" not in ended.text, ended.text
 
 
-def test_the_launchd_agent_is_a_property_list() -> None:
-    """Label, program, environment and log, each with whatever characters a path may hold."""
+def test_the_launchd_agent_is_a_valid_property_list() -> None:
+    """It has the label, program, environment and log, even if paths contain XML's special characters."""
     env = {"HOME": "/Users/a & b", "XDG_STATE_HOME": "/state <x>"}
     found = service("darwin", env)
     assert found.file == "/Users/a & b/Library/LaunchAgents/synapse-git.hub.plist"
@@ -169,8 +165,8 @@ def test_the_launchd_agent_is_a_property_list() -> None:
     assert plistlib.loads(service("darwin", {"HOME": "/h"}).text.encode())["EnvironmentVariables"] == {}
 
 
-def test_launchd_is_asked_again_while_the_old_job_ends(box: Box, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The stand-in fails once with status 5, and then starts a hub that logs into the state directory."""
+def test_launchctl_bootstrap_is_retried_while_the_old_job_ends(box: Box, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The fake launchctl fails once with status 5, and then starts a hub that logs into the state directory."""
     launchctl = f"""#!/bin/sh
 [ "$1" = bootstrap ] || exit 0
 mkdir "$HOME/asked" && exit 5
@@ -184,14 +180,12 @@ mkdir "$HOME/asked" && exit 5
     assert box.hub_pid() and f"{box.cwd}/bin" in path and "relative" not in path
 
 
-def test_a_platform_without_a_known_supervisor_says_so() -> None:
-    """What to run under one's own is named."""
+def test_an_unsupported_platform_gets_an_error_that_suggests_hub_run() -> None:
     with pytest.raises(UsageError, match="synapse-git hub run"):
         service("freebsd14", {"HOME": "/h"})
 
 
 def test_a_unit_that_cannot_be_written_is_an_error(alone: Box) -> None:
-    """The path and the reason are named."""
     _unit(alone).parent.parent.mkdir(parents=True)
     _unit(alone).parent.write_text("")
     ended = alone.synapse("hub", "install-service")

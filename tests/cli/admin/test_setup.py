@@ -1,4 +1,4 @@
-"""`setup` protects each repository in which an agent works, and `uninstall --all` takes it all out."""
+"""`setup` protects each repository in which an agent works, and `uninstall --all` undoes the setup."""
 
 import json
 import os
@@ -26,12 +26,13 @@ def is_guarded(root):
     return bool(layout.guarded_root(str(root)))
 
 
-def hook_says(agent, event, **payload):
+def hook_message(agent, event, **payload):
+    """Send ``event`` to the agent's hook, and return the message that the hook shows to the user."""
     raw = json.dumps({"session_id": agent.session, "cwd": str(agent.cwd), "hook_event_name": event, **payload})
     return json.loads(agent.fire(event, raw.encode())[0].out or "{}").get("systemMessage", "")
 
 
-def test_setup_asks_first_and_needs_an_agent(box):
+def test_setup_needs_confirmation_and_an_installed_coding_agent(box):
     nobody = box.synapse(
         "setup", "--yes", cwd=box.home, env={"PATH": os.path.dirname(box.done("which", "synapse-git"))}
     )
@@ -82,13 +83,13 @@ def test_setup_fails_if_only_this_project_switches_the_hooks_on(box, repo):
     assert ended.code == 1 and f"disableAllHooks is true in {box.home}/.claude/settings.json" in ended.out
 
 
-def test_setup_succeeds_for_hooks_that_wait_for_trust_and_says_that_they_do_not_run_yet(box):
+def test_setup_succeeds_with_a_note_if_codex_must_trust_the_hooks(box):
     (box.home / ".codex").mkdir()
     told = box.done("synapse-git", "setup", "--yes", cwd=box.home)
     assert "codex: hooks installed, but they do not run yet" in told and "/hooks" in told
 
 
-def test_setup_adds_the_manual_and_completion_and_uninstall_all_removes_them(box):
+def test_setup_adds_and_uninstall_all_removes_man_page_and_completion(box):
     share = box.home / ".local/share"
     (box.home / ".claude").mkdir()
     own = box.write("fish/vendor_completions.d/synapse-git.fish", "# mine\n", cwd=share)
@@ -119,28 +120,28 @@ def test_a_completion_script_that_the_user_wrote_or_edited_stays(box):
     assert [file.read_text() for file in written] == [*own.values()]
 
 
-def test_a_completion_script_of_another_version_of_click_is_still_ours(monkeypatch):
+def test_a_completion_script_from_another_click_version_counts_as_unedited(monkeypatch):
     monkeypatch.setattr("click.shell_completion.FishComplete.source_template", "an older script")
     older = completion_scripts.script("fish")
     monkeypatch.undo()
     assert older != completion_scripts.script("fish") and completion_scripts.is_unchanged("fish", f"{older}\n")
 
 
-def test_setup_protects_also_where_the_manual_cannot_be_written(box):
+def test_setup_succeeds_even_if_the_man_page_cannot_be_written(box):
     (box.home / ".claude").mkdir()
     box.write(".local/share/man", "a file\n", cwd=box.home)
     assert "no manual page or completion" in box.done("synapse-git", "setup", "--yes", cwd=box.home)
     assert setup_scope.is_set_up(box.env)
 
 
-def test_the_guard_comes_with_the_first_agent_and_goes_with_uninstall_all(box, set_up):
+def test_the_first_agent_installs_the_guard_and_uninstall_all_removes_it(box, set_up):
     first, second, untouched = map(box.init, ("first", "second", "untouched"))
     box.cwd = first
     box.write("src/a.py", "the person's\n")
     box.write("src/a.py", "the person's\n", cwd=second)
     assert box.synapse("doctor").code == 0 and not is_guarded(first)
     agent = SimulatedAgent(box, first, route=InstalledHooks)
-    assert f"{first} is protected from now on" in hook_says(agent, "SessionStart", source="startup")
+    assert f"{first} is protected from now on" in hook_message(agent, "SessionStart", source="startup")
     assert "src/a.py" in agent.dry_run("git reset --hard").refusal
     assert "src/a.py" in agent.dry_run(f"cd {second} && git reset --hard").refusal
     agent.run(f"cd {untouched} && git log --oneline")
@@ -148,7 +149,7 @@ def test_the_guard_comes_with_the_first_agent_and_goes_with_uninstall_all(box, s
     agent.run("cd ../scratch && touch b")
     assert not is_guarded(untouched) and not is_guarded(first.parent / "scratch")
     later = SimulatedAgent(box, first.parent / "scratch", route=InstalledHooks)
-    assert "scratch is protected from now on" in hook_says(later, "SessionStart", source="startup")
+    assert "scratch is protected from now on" in hook_message(later, "SessionStart", source="startup")
     assert box.done("git", "status", "--short") == " M src/a.py\n"
 
     box.done("synapse-git", "agents", "install", "gemini", cwd=second)
@@ -159,8 +160,11 @@ def test_the_guard_comes_with_the_first_agent_and_goes_with_uninstall_all(box, s
     assert not (second / ".gemini").exists()
 
 
-def test_hooks_go_where_variables_lead_and_come_out_without_them(box):
-    """One of the directories lies in a repository of dotfiles, which tracks the file."""
+def test_hooks_in_relocated_config_directories_are_installed_and_removed(box):
+    """Environment variables relocate the directories for `setup`, but are not set for `uninstall --all`.
+
+    One of the directories is in a dotfiles repository, which tracks the hooks file.
+    """
     dotfiles = box.init("dotfiles")
     moved = {"XDG_CONFIG_HOME": box.home / "x", "GEMINI_CLI_HOME": box.home / "g", "CODEX_HOME": dotfiles / "codex"}
     plugin = box.home / "x/opencode/plugins/synapse-git.js"
@@ -181,7 +185,10 @@ def test_uninstall_all_names_the_plugin_that_it_cannot_remove(box):
 
 
 def test_doctor_fails_for_an_agent_that_setup_no_longer_covers(box, set_up):
-    """Its hooks were wiped, it reads another directory, a variable turns hooks off, or it came later."""
+    """The agent's hooks were wiped, it reads another config directory, or it was installed after `setup`.
+
+    If an environment variable turns the hooks off, `agents status` says so.
+    """
     box.cwd = box.init()
     (box.home / ".claude/settings.json").write_text("{}")
     wiped = box.synapse("doctor")
@@ -196,18 +203,18 @@ def test_doctor_fails_for_an_agent_that_setup_no_longer_covers(box, set_up):
     assert "off: CLAUDE_CODE_SIMPLE" in box.done("synapse-git", "agents", "status", env={"CLAUDE_CODE_SIMPLE": "1"})
 
 
-def test_doctor_does_not_call_it_well_where_nothing_would_stop_an_agent(box):
+def test_doctor_warns_if_nothing_would_stop_an_installed_agent(box):
     box.cwd = box.init()
     box.write("bin/codex", "#!/bin/sh\n", cwd=box.home).chmod(0o755)
     said = box.done("synapse-git", "doctor", env={"PATH": f"{box.home}/bin:{box.env['PATH']}"})
     assert "but this repository is not protected; Codex would not be stopped" in said and "all is well" not in said
 
 
-def test_a_very_long_command_installs_where_it_begins(box, set_up):
+def test_a_very_long_command_installs_the_guard_in_its_cd_target(box, set_up):
     other = box.init("other")
     command = f"cd {other} && cat >big <<'END'\n" + "some text\n" * 20_000 + "END"
     agent = SimulatedAgent(box, box.home, route=InstalledHooks)
-    assert "is protected from now on" in hook_says(
+    assert "is protected from now on" in hook_message(
         agent, "PreToolUse", tool_name="Bash", tool_input={"command": command}
     )
 
@@ -216,17 +223,19 @@ def test_doctor_names_the_agents_hooks_outside_of_a_repository(box, set_up):
     assert "Claude Code: hooks installed" in box.done("synapse-git", "doctor", cwd=box.home)
 
 
-def test_a_write_by_path_installs_and_a_clone_made_meanwhile_is_named(box, set_up):
+def test_editing_by_path_guards_an_old_repository_but_not_a_new_one(box, set_up):
+    """A repository that was created after the session began is reported as not protected."""
     older = box.init("older")
     agent = SimulatedAgent(box, box.home, route=InstalledHooks)
-    hook_says(agent, "SessionStart", source="startup")
+    hook_message(agent, "SessionStart", source="startup")
     newer = box.init("newer")
     command = f"sed -i s/a/b/ {older}/src/a.py {newer}/src/a.py"
-    told = hook_says(agent, "PreToolUse", tool_name="Bash", tool_input={"command": command})
+    told = hook_message(agent, "PreToolUse", tool_name="Bash", tool_input={"command": command})
     assert is_guarded(older) and f"{newer} is not protected, because" in told
 
 
-def test_a_repository_stays_without_the_guard_after_uninstall_and_doctor_says_so(box, set_up):
+def test_an_agent_does_not_reinstall_an_uninstalled_guard(box, set_up):
+    """`doctor` gives the reason, and an explicit `install` ends the exception."""
     box.cwd = root = box.init()
     box.done("synapse-git", "uninstall")
     SimulatedAgent.started(box, root).run("touch new")
@@ -236,20 +245,20 @@ def test_a_repository_stays_without_the_guard_after_uninstall_and_doctor_says_so
     assert setup_scope.why_left_alone(str(root), box.env) is None
 
 
-def test_the_person_hears_of_a_failed_installation_and_the_agent_goes_on(box, set_up):
+def test_a_failed_installation_warns_the_user_without_blocking_the_agent(box, set_up):
     root = box.init()
     (root / ".git/hooks").rename(root / ".git/old")
     (root / ".git/hooks").write_text("no directory")
     agent = SimulatedAgent(box, root, route=InstalledHooks)
-    assert f"{root} is not protected: " in hook_says(agent, "SessionStart", source="startup")
+    assert f"{root} is not protected: " in hook_message(agent, "SessionStart", source="startup")
     agent.run("touch new")
     assert setup_scope.why_left_alone(str(root), box.env) is LeftAlone.FAILED
     (root / ".git/hooks").unlink()
     later = SimulatedAgent(box, root, route=InstalledHooks)
-    assert f"{root} is protected from now on" in hook_says(later, "SessionStart", source="startup")
+    assert f"{root} is protected from now on" in hook_message(later, "SessionStart", source="startup")
 
 
-def test_which_repositories_are_left_alone(box, monkeypatch):
+def test_why_left_alone_gives_each_reason_to_skip_a_repository(box, monkeypatch):
     def why(root, began=float("inf")):
         return setup_scope.why_left_alone(str(root), box.env, began)
 
@@ -277,7 +286,7 @@ def test_which_repositories_are_left_alone(box, monkeypatch):
     assert why(root) is LeftAlone.PROGRAMS
 
 
-def test_a_project_that_an_agent_starts_is_protected_from_the_next_session_on(box, set_up):
+def test_a_repository_created_by_an_agent_is_guarded_next_session(box, set_up):
     root = box.home / "app"
     root.mkdir()
     founder = SimulatedAgent.started(box, root, route=InstalledHooks)
@@ -289,7 +298,13 @@ def test_a_project_that_an_agent_starts_is_protected_from_the_next_session_on(bo
 
 
 @pytest.mark.parametrize("mark", [LeftAlone.MADE_BY_AGENT, LeftAlone.CHANGED])
-def test_only_a_plain_configuration_clears_an_agents_mark(box, mark):
+def test_a_marked_repository_is_guarded_only_with_a_plain_configuration(box, mark):
+    """The repository is marked as created or changed by an agent.
+
+    The mark still counts if the session is older than the repository, if the repository is nested, or if its Git
+    configuration could run a program.
+    """
+
     def why(root, began=float("inf")):
         setup_scope.mark(box.env, f"{root}/.git", mark)
         return setup_scope.why_left_alone(str(root), box.env, began)

@@ -6,7 +6,7 @@ from synapse_git.landing.model import state
 from synapse_git.repo import checkout
 
 
-def test_scratch_files_go_once_an_interrupted_landing_is_put_right(box):
+def test_scratch_files_are_removed_once_an_interrupted_landing_is_resolved(box):
     repo = box.cwd = box.init()
     box.done("synapse-git", "install")
     branch = box.done("git", "symbolic-ref", "HEAD").strip()

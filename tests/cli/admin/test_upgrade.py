@@ -1,4 +1,4 @@
-"""A newer program drains and replaces an older hub, and nothing that was acknowledged is lost by it."""
+"""A newer client replaces an older hub, without losing any request that the old hub has acknowledged."""
 
 from __future__ import annotations
 
@@ -24,19 +24,20 @@ sys.exit(main(["run"]))
 
 
 def start(box: Box, version: str) -> int:
-    """A hub that says it is of ``version``; its pid."""
+    """Start a hub that reports ``version`` as its version, and return the PID of the hub that then serves."""
     before = box.hub_pid()
-    # Started in the background of a shell that ends: the hub is nobody's child, as in real life.
+    # The shell starts the hub in the background and exits. As in real use, the hub is not our child process.
     script = '"$0" -c "$1" "$2" >/dev/null 2>&1 & echo $!'
     started = int(box.done("sh", "-c", script, sys.executable, OTHER_VERSION, version))
     until(lambda: box.hub_pid() not in (0, before), 60)
-    if (serving := box.hub_pid()) != started:  # it would wait for its turn, and outlive the test
+    # If another hub started first, ours would wait to take over from it, and would outlive the test.
+    if (serving := box.hub_pid()) != started:
         hub_process.end(started, signal.SIGTERM)
     return serving
 
 
-def test_an_older_hub_makes_way_and_its_claims_stay(box: Box) -> None:
-    """One line says so; the next command finds the new one, with everything."""
+def test_an_older_hub_is_replaced_and_its_claims_survive(box: Box) -> None:
+    """Only the first command reports the restart."""
     box.cwd = box.init()
     old = start(box, "0.0.9")
     done = box.synapse("claim", "src", "-t", "login", agent="ana")
@@ -47,8 +48,8 @@ def test_an_older_hub_makes_way_and_its_claims_stay(box: Box) -> None:
     assert box.hub_pid() not in (0, old)
 
 
-def test_a_look_at_an_older_hub_is_answered_by_the_new_one(box: Box) -> None:
-    """What was asked is asked again: it may be more than the older one knows."""
+def test_a_query_to_an_older_hub_is_answered_by_the_new_hub(box: Box) -> None:
+    """The query is repeated after the restart, because the older hub may not know all that was asked."""
     old = start(box, "0.0.9")
     started = box.synapse("hub", "start", "--json")
     assert started.code == 0 and "restarting the hub" in started.err
@@ -56,8 +57,7 @@ def test_a_look_at_an_older_hub_is_answered_by_the_new_one(box: Box) -> None:
     assert box.hub_pid() not in (0, old)
 
 
-def test_hub_status_only_looks(box: Box) -> None:
-    """It tells the version of an older hub, which goes on running."""
+def test_hub_status_does_not_replace_an_older_hub(box: Box) -> None:
     old = start(box, "0.0.9")
     assert box.synapse("hub", "status", "--json").json()["version"] == "0.0.9"
     assert box.hub_pid() == old
@@ -65,7 +65,7 @@ def test_hub_status_only_looks(box: Box) -> None:
 
 @pytest.mark.parametrize("version", variants(["99.0", "not a version at all 1"], short=["99.0"]))
 def test_a_newer_hub_is_left_alone(box: Box, version: str) -> None:
-    """As is one that this program cannot place."""
+    """So is a hub whose version cannot be parsed."""
     box.cwd = box.init()
     pid = start(box, version)
     assert "restarting the hub" not in box.synapse("claim", "src", agent="ana").err
@@ -73,7 +73,7 @@ def test_a_newer_hub_is_left_alone(box: Box, version: str) -> None:
 
 
 def test_a_hub_named_by_the_environment_is_left_alone(box: Box) -> None:
-    """SYNAPSE_HUB is somebody else's business."""
+    """Somebody else manages a hub that SYNAPSE_HUB names, so it is not upgraded."""
     box.cwd = box.init()
     pid = start(box, "0.0.9")
     box.env["SYNAPSE_HUB"] = os.fsdecode((box.state / "address").read_bytes().strip())
@@ -83,7 +83,7 @@ def test_a_hub_named_by_the_environment_is_left_alone(box: Box) -> None:
 
 @long_only
 def test_swapping_versions_under_load_loses_nothing(box: Box) -> None:
-    """In each round three clients meet an old hub together, so one ends it while the others are asking."""
+    """In each round three clients contact an old hub at once. One stops it while the others send their claims."""
     box.cwd = box.init()
     tasks = []
 

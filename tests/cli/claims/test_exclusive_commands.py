@@ -1,4 +1,7 @@
-"""Names of things that are no files: ``with`` runs a command while it has one, ``claim --name`` keeps one."""
+"""Tests for named locks, which protect things other than files.
+
+``with`` holds a lock while a command runs, and ``claim --name`` holds one until it is released.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +25,7 @@ FREE_WITHIN_S = 10.0
 
 
 class Running:
-    """``synapse-git with tests -- COMMAND``, in a process group of its own. The command runs when this is made."""
+    """A ``synapse-git with tests -- COMMAND`` in its own process group. The constructor waits until COMMAND runs."""
 
     def __init__(self, box: Box, command: str = "sleep 60") -> None:
         started = box.home / f"started-{time.monotonic_ns()}"
@@ -56,12 +59,13 @@ def running(place: Box) -> Iterator[Running]:
 
 
 def soon_free(box: Box) -> bool:
+    """Return true if another agent gets the lock `tests` within FREE_WITHIN_S."""
     ended = box.synapse("with", "tests", "--wait", f"{FREE_WITHIN_S:g}s", "--", "echo", "mine", agent="ben")
     return ended.out == "mine\n"
 
 
-def test_a_command_with_a_name(place: Box) -> None:
-    """It gets what is typed and piped, its exit status counts, and the name is free afterwards."""
+def test_with_runs_the_command_and_then_frees_the_lock(place: Box) -> None:
+    """The command gets its arguments and stdin, and its exit status is passed on."""
     ended = place.synapse("with", "tests", "--", "sh", "-c", "cat; exit 7", stdin=b"given", agent="ana")
     assert (ended.code, ended.out, ended.err) == (7, "given", "")
     assert place.synapse("status", "--json").json()["claims"] == []
@@ -69,8 +73,8 @@ def test_a_command_with_a_name(place: Box) -> None:
     assert (missing.code, missing.err) == (127, "synapse-git: cannot run no-such-program: No such file or directory\n")
 
 
-def test_whoever_waits_sees_for_whom(place: Box, running: Running) -> None:
-    """Also another command of the same agent. The holder is not asked to hurry."""
+def test_a_waiting_command_prints_who_holds_the_lock(place: Box, running: Running) -> None:
+    """A second command of the holding agent waits too. The holder gets no message that asks it to hurry."""
     (claim,) = place.synapse("status", "--json").json()["claims"]
     assert (claim["owner"], claim["paths"], claim["worktree"]) == ("ana", ["tests"], "names")
     line = [str(PROGRAMS / "synapse-git"), "with", "tests", "--", "true"]
@@ -90,8 +94,8 @@ def test_whoever_waits_sees_for_whom(place: Box, running: Running) -> None:
 
 
 @pytest.mark.parametrize("killed", ["command", "both"] + ["itself"] * (sys.platform == "linux"))
-def test_the_name_is_free_after_a_kill(place: Box, running: Running, killed: str) -> None:
-    """A command without its `with` is ended by Linux; elsewhere it goes on, and keeps the name until it ends."""
+def test_the_lock_is_free_after_a_kill(place: Box, running: Running, killed: str) -> None:
+    """If only `with` is killed, Linux ends its command. Elsewhere the command keeps the lock until it ends."""
     if killed != "itself":
         os.kill(running.command, signal.SIGKILL)
     if killed != "command":
@@ -107,7 +111,7 @@ for _ in $(seq 600); do [ -e finish ] && exit; sleep 0.1; done
 
 
 @pytest.mark.parametrize("stop", ["terminate"] + ["kill", "kill the command"] * (sys.platform == "linux"))
-def test_a_stopped_command_keeps_the_name_until_its_worker_has_exited(place: Box, tmp_path: Path, stop: str) -> None:
+def test_a_stopped_command_keeps_the_lock_until_its_worker_exits(place: Box, tmp_path: Path, stop: str) -> None:
     (tmp_path / "worker.sh").write_text(WORKER)
     running = Running(place, f"sh -c 'cd {tmp_path}; sh worker.sh; echo done'")
     try:
@@ -122,15 +126,15 @@ def test_a_stopped_command_keeps_the_name_until_its_worker_has_exited(place: Box
     assert soon_free(place)
 
 
-def test_a_command_that_ends_by_itself_may_leave_a_server(place: Box) -> None:
+def test_a_command_that_exits_normally_may_leave_a_background_process(place: Box) -> None:
     pid = int(place.done("synapse-git", "with", "tests", "--", "sh", "-c", "sleep 60 >/dev/null 2>&1 & echo $!"))
     assert soon_free(place)
     assert processes.is_running(pid, "")
     os.kill(pid, signal.SIGKILL)
 
 
-def test_the_name_is_kept_when_the_hub_is_killed(box: Box) -> None:
-    """And free when the command has ended."""
+def test_the_lock_survives_a_killed_hub(box: Box) -> None:
+    """The lock is still freed when the command ends."""
     box.cwd = box.init()
     running = Running(box, "sh -c 'until [ -e finish ]; do sleep 0.1; done'")
     os.kill(box.hub_pid(), signal.SIGKILL)
@@ -141,8 +145,8 @@ def test_the_name_is_kept_when_the_hub_is_killed(box: Box) -> None:
     assert running.process.wait() == 0
 
 
-def test_never_more_than_there_are_slots(place: Box) -> None:
-    """Eight commands of two agents at once, for two slots."""
+def test_slots_limit_the_number_of_concurrent_commands(place: Box) -> None:
+    """Two agents start eight commands at once, for two slots."""
     log = place.home / "log"
     script = f"echo + >>{log}; sleep 0.3; echo - >>{log}"
     line = [str(PROGRAMS / "synapse-git"), "with", "build", "--slots", "2", "--", "sh", "-c", script]
@@ -156,8 +160,8 @@ def test_never_more_than_there_are_slots(place: Box) -> None:
     assert (count, most) == (0, 2)
 
 
-def test_work_that_only_one_is_to_take(place: Box) -> None:
-    """A name is no path: nobody's files are touched, and a directory called so is free."""
+def test_a_claimed_name_is_exclusive_and_independent_of_paths(place: Box) -> None:
+    """Another agent cannot claim the name, but can claim a directory that has the same name."""
     Path(place.cwd / "issue-214").mkdir()
     granted = place.synapse("claim", "--name", "issue-214", agent="ana")
     assert granted.out.startswith("claimed issue-214 for task issue-214 as ana until ") and not granted.err
@@ -170,7 +174,7 @@ def test_work_that_only_one_is_to_take(place: Box) -> None:
     assert place.synapse("claim", "--name", "a", "b", agent="ben").code == 2
 
 
-def test_a_lost_lock_is_reported_while_its_command_goes_on(place):
+def test_a_lost_lock_is_reported_while_its_command_keeps_running(place):
     line = [PROGRAMS / "synapse-git", "with", "deploy", "--", "sh", "-c", "echo began; exec cat"]
     pipes = dict.fromkeys(("stdin", "stdout", "stderr"), subprocess.PIPE)
     with subprocess.Popen(line, cwd=place.cwd, env=place.env, text=True, **pipes) as holder:

@@ -1,4 +1,4 @@
-"""Commands say where they protect less than they seem to."""
+"""Commands warn when a claim protects less than the user would expect."""
 
 import pytest
 
@@ -8,14 +8,14 @@ from tests.simulated_agent.agent import SimulatedAgent
 GRANTS = ("run src -- true", "claim src --json", "claim docs --for-edit")
 
 
-def test_every_grant_repairs_displaced_hooks(box, repo):
+def test_every_claiming_command_restores_a_deleted_hook(box, repo):
     hook = repo / ".git/hooks/prepare-commit-msg"
     for grant in GRANTS:
         hook.unlink()
         assert "It is back now" in box.synapse(*grant.split()).err and hook.exists()
 
 
-def test_every_grant_says_that_no_hooks_are_installed(box):
+def test_every_claiming_command_warns_if_no_hooks_are_installed(box):
     root = box.init()
     for grant in GRANTS:
         assert "synapse-git install" in box.synapse(*grant.split(), cwd=root).err
@@ -30,7 +30,7 @@ def test_a_claim_names_the_holder_in_another_worktree(box, repo):
     assert granted.code == 0 and "ana also holds src/a.py" in granted.err and "--shared" in granted.err
 
 
-def test_a_clone_outside_its_team_says_so_until_it_is_silenced_or_joins(box, repo):
+def test_a_clone_outside_its_team_warns_until_silenced_or_joined(box, repo):
     box.write(".synapse.toml", '[team]\nnamespace = "acme/api"\n')
     warning = "not in the team acme/api"
     commands = ("run src -- true", "with db -- true", "check src", "status", "doctor")
@@ -50,7 +50,7 @@ def test_a_clone_outside_its_team_says_so_until_it_is_silenced_or_joins(box, rep
 
 
 @pytest.mark.parametrize("entry", [b"", b"namespace = 7", b'name = "acme"'])
-def test_a_mistake_in_the_teams_name_refuses_nothing(entry):
+def test_an_invalid_team_entry_is_a_remark_not_an_error(entry):
     tracked = guard_settings.read_content(b"[team]\n" + entry, ".synapse.toml")
     assert not tracked.errors and "names no team" in tracked.remarks[0]
 

@@ -1,4 +1,4 @@
-"""The verbs on a claim that is held, waiting for one, and the journal's own verbs, as a user types them."""
+"""Tests for the commands that act on a held claim, wait for a claim, or maintain the hub's journal."""
 
 from __future__ import annotations
 
@@ -29,19 +29,20 @@ def held(place: Box) -> Box:
 
 @pytest.fixture
 def alone(box: Box) -> Box:
-    """The same in an account of its own, whose journal may be broken."""
+    """Like ``held``, but in a separate account, so that the test may break the journal."""
     box.cwd = box.init()
     box.done("synapse-git", "claim", "src", "-t", "login", agent="ana")
     return box
 
 
 def shown(box: Box) -> dict[str, Any]:
+    """Return the JSON that `show` prints for the task login."""
     document: dict[str, Any] = box.synapse("show", "login", "--json").json()
     return document
 
 
 def test_update_changes_status_and_note_and_compares_versions(held: Box) -> None:
-    """Others see it in ``show``; a stale version is refused with the current one."""
+    """``show`` reports the change. An update that expects a stale version is refused."""
     done = held.synapse("update", "--status", "review", "--note", "look", agent="ana")
     assert done.out == "task login is review, version 1\n"
     assert (shown(held)["status"], shown(held)["note"]) == ("review", "look")
@@ -50,8 +51,7 @@ def test_update_changes_status_and_note_and_compares_versions(held: Box) -> None
     assert held.synapse("update", agent="ana").code == 2
 
 
-def test_handoff_moves_the_claim_and_fences_the_giver_out(held: Box) -> None:
-    """One step; afterwards it is the other's, whoever asks."""
+def test_handoff_transfers_the_claim_and_the_giver_cannot_release_it(held: Box) -> None:
     done = held.synapse("handoff", "ben", agent="ana")
     assert done.code == 0 and done.out.startswith("task login (src) is ben's now, until ")
     assert shown(held)["owner"] == "ben"
@@ -62,7 +62,7 @@ def test_handoff_moves_the_claim_and_fences_the_giver_out(held: Box) -> None:
 
 
 def test_a_checkpoint_is_kept_shown_and_given_to_the_next_claimant(held: Box) -> None:
-    """Any JSON value."""
+    """A checkpoint can be any JSON value."""
     assert held.synapse("checkpoint", "--data", '{"next": [1, null]}', agent="ana").code == 0
     assert held.synapse("checkpoint", "--show", agent="ana").json() == {"next": [1, None]}
     assert held.synapse("checkpoint", "--data", '"more"', agent="ana").code == 0
@@ -72,20 +72,18 @@ def test_a_checkpoint_is_kept_shown_and_given_to_the_next_claimant(held: Box) ->
 
 
 @pytest.mark.parametrize("words", [(), ("--data", "{"), ("--data", "1", "--show")])
-def test_a_checkpoint_that_makes_no_sense_is_wrong_usage(held: Box, words: tuple[str, ...]) -> None:
-    """Exit 2, and what was meant."""
+def test_invalid_checkpoint_arguments_are_a_usage_error(held: Box, words: tuple[str, ...]) -> None:
     refused = held.synapse("checkpoint", *words, agent="ana")
     assert refused.code == 2 and "Traceback" not in refused.text
 
 
-def test_a_file_is_taken_away_by_its_path(held: Box) -> None:
-    """Whoever wants it need not know how the claim on it is called."""
+def test_a_forced_release_accepts_a_path(held: Box) -> None:
+    """The caller need not know the name of the task that holds the file."""
     taken = held.synapse("release", "src/a.py", "--force", "--reason", "ana is away", agent="ben")
     assert taken.code == 0 and "login" in taken.out, taken.text
 
 
-def test_a_forced_release_needs_a_task_and_a_reason_and_is_on_record(held: Box) -> None:
-    """Who took it away, from whom, and why."""
+def test_a_forced_release_needs_task_and_reason_and_is_logged(held: Box) -> None:
     assert held.synapse("release", "-t", "login", "--force", agent="ben").code == 2
     assert held.synapse("release", "--force", "--reason", "x", agent="ben").code == 2
     assert held.synapse("release", "-t", "login", "--force", "--reason", "ana is away", agent="ben").code == 0
@@ -95,8 +93,7 @@ def test_a_forced_release_needs_a_task_and_a_reason_and_is_on_record(held: Box) 
     assert again.code == 1 and "(NOT_HELD)" in again.err.splitlines()[0]
 
 
-def test_a_renewal_keeps_its_length_and_can_be_fenced(held: Box) -> None:
-    """An epoch that is no longer current renews nothing."""
+def test_renew_keeps_the_lease_length_and_refuses_a_stale_epoch(held: Box) -> None:
     first = held.synapse("claim", "docs", "-t", "long", "--ttl", "1d", "--json", agent="ana").json()
     again = held.synapse("renew", "-t", "long", "--json", agent="ana").json()
     assert again["lease_expires_at"] - again["now"] == pytest.approx(86_400)
@@ -105,7 +102,7 @@ def test_a_renewal_keeps_its_length_and_can_be_fenced(held: Box) -> None:
 
 
 def waiting(box: Box, *words: str, agent: str = "ben") -> subprocess.Popen[str]:
-    """A claim that waits; returns once it does."""
+    """Start a `claim` that has to wait for Ana, and return its process once it is in the queue."""
     process = subprocess.Popen(
         [PROGRAMS / "synapse-git", "claim", *words],
         cwd=box.cwd,
@@ -119,22 +116,20 @@ def waiting(box: Box, *words: str, agent: str = "ben") -> subprocess.Popen[str]:
     return process
 
 
-def test_claim_wait_gets_it_when_the_holder_is_done(held: Box) -> None:
-    """Without asking again and again."""
+def test_claim_wait_succeeds_when_the_holder_releases(held: Box) -> None:
     process = waiting(held, "--wait", "10m", "src/a.py", "-t", "mine")
     assert held.synapse("release", "-t", "login", agent="ana").code == 0
     out, _ = process.communicate(timeout=20)
     assert process.returncode == 0 and out.startswith("claimed src/a.py for task mine as ben")
 
 
-def test_claim_wait_ends_with_its_time(held: Box) -> None:
-    """The refusal that it had all the while."""
+def test_claim_wait_times_out_with_the_conflict(held: Box) -> None:
     refused = held.synapse("claim", "--wait", "1", "src/a.py", agent="ben")
     assert refused.code == 1 and "SCOPE_CONFLICT" in refused.err
 
 
-def test_claim_wait_goes_on_over_a_restart_of_the_hub(held: Box) -> None:
-    """Killed while somebody waits: it waits on for what is left of its time, with the next hub, and gets it there."""
+def test_claim_wait_survives_a_restart_of_the_hub(held: Box) -> None:
+    """The hub is killed during the wait. The command waits on with the next hub, and gets the claim there."""
     process = waiting(held, "--wait", "10m", "src", "-t", "mine")
     assert hub_process.end(held.hub_pid(), signal.SIGKILL)
     until(held.hub_pid)  # the command that waits starts it
@@ -144,8 +139,8 @@ def test_claim_wait_goes_on_over_a_restart_of_the_hub(held: Box) -> None:
     assert process.returncode == 0 and out.startswith("claimed src for task mine as ben"), err
 
 
-def test_a_wait_over_a_restart_is_no_longer_than_asked_for(held: Box, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A hub that is killed during a wait does not make it begin anew: the next one is asked for what is left."""
+def test_a_hub_restart_does_not_extend_the_timeout(held: Box, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The hub is killed during a wait. The next hub is asked to wait only for the remaining time."""
     command, waits_s = hub_client.command, []
     killer = threading.Timer(1, os.kill, (held.hub_pid(), signal.SIGKILL))
 
@@ -164,7 +159,7 @@ def test_a_wait_over_a_restart_is_no_longer_than_asked_for(held: Box, monkeypatc
 
 
 def test_an_interrupted_wait_leaves_nothing_behind(held: Box) -> None:
-    """Ctrl-C is quiet, and the line moves on without the one who left."""
+    """Ctrl-C prints no error, and the interrupted command does not get the claim later."""
     process = waiting(held, "--wait", "10m", "src")
     process.send_signal(signal.SIGINT)
     _, err = process.communicate(timeout=20)
@@ -173,8 +168,8 @@ def test_an_interrupted_wait_leaves_nothing_behind(held: Box) -> None:
     assert held.synapse("status", "--json").json()["claims"] == []
 
 
-def test_two_who_wait_for_each_other_are_told(held: Box) -> None:
-    """The second is refused with WAIT_CYCLE, at once."""
+def test_a_wait_that_would_deadlock_is_refused(held: Box) -> None:
+    """Ben waits for Ana. Ana's wait for Ben is refused at once, with WAIT_CYCLE."""
     assert held.synapse("claim", "docs", agent="ben").code == 0
     process = waiting(held, "--wait", "10m", "src")
     stopwatch = Stopwatch(held.hub_pid())
@@ -186,7 +181,6 @@ def test_two_who_wait_for_each_other_are_told(held: Box) -> None:
 
 
 def test_check_records_nothing(held: Box) -> None:
-    """Asking is not trying."""
     before = held.synapse("hub", "status", "--json").json()["seq"]
     assert held.synapse("check", "src/a.py", agent="ben").code == 1
     assert held.synapse("hub", "status", "--json").json()["seq"] == before
@@ -200,7 +194,7 @@ def test_check_of_the_whole_checkout_finds_a_claim_inside(held: Box, paths: tupl
 
 
 def test_check_waits_until_a_path_is_free_and_claims_nothing(held: Box) -> None:
-    """So nothing is left behind by an agent that has given up meanwhile; its edit claims by itself."""
+    """An agent that has given up in the meantime thus leaves no claim behind. Its edit would take the claim anyway."""
     with subprocess.Popen(
         [PROGRAMS / "synapse-git", "check", "--wait", "100s", "src/a.py", "--agent", "ben"],
         cwd=held.cwd,
@@ -216,7 +210,7 @@ def test_check_waits_until_a_path_is_free_and_claims_nothing(held: Box) -> None:
 
 
 def test_the_journal_is_verified_exported_and_imported(alone: Box, tmp_path: Path) -> None:
-    """The way of a backup, with what was there kept and named."""
+    """Backup and restore. The import keeps the previous journal, and reports where."""
     assert alone.synapse("hub", "verify").code == 0
     backup = tmp_path / "backup.jsonl"
     assert alone.synapse("hub", "export", backup).code == 0
@@ -230,8 +224,8 @@ def test_the_journal_is_verified_exported_and_imported(alone: Box, tmp_path: Pat
     assert alone.synapse("hub", "import", tmp_path / "no such").code == 4
 
 
-def test_a_broken_journal_says_how_to_go_on_and_that_way_works(alone: Box) -> None:
-    """From the error to a hub that grants, by what the messages say."""
+def test_the_advised_import_repairs_a_broken_journal(alone: Box) -> None:
+    """First the journal's mark file is deleted, then its database. Each time `hub import` makes claims work again."""
     alone.synapse("hub", "stop")
     (alone.state / "journal.mark").unlink()
     refused = alone.synapse("claim", "docs", agent="ana")

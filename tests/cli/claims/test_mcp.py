@@ -1,4 +1,4 @@
-"""Agents without hooks: our commands as tools of an MCP server."""
+"""Tests for the MCP server, which offers our commands as tools to agents that have no hooks."""
 
 from __future__ import annotations
 
@@ -18,8 +18,8 @@ from tests.support.box import PROGRAMS, Box
 from tests.support.waiting import until
 
 
-def test_an_agent_without_hooks_claims_asks_and_talks_by_tools(box: Box, repo: Path) -> None:
-    """It has a name of its own, is refused what others have, and its person may commit what it claimed."""
+def test_an_agent_without_hooks_claims_and_sends_messages_through_tools(box: Box, repo: Path) -> None:
+    """The agent gets its own name, and cannot claim Ana's file. The user may commit a file that it has claimed."""
     from mcp import Client, StdioServerParameters, stdio_client
 
     box.done("synapse-git", "claim", "src/b.py", "-t", "rework", agent="ana")
@@ -120,7 +120,7 @@ asyncio.run(work())
 
 
 @pytest.mark.parametrize("options", [[], ["--agent", "bob"]])
-def test_a_commit_passes_only_the_claims_of_its_own_programs_server(box, repo, options):
+def test_a_program_may_commit_only_its_own_mcp_servers_claims(box, repo, options):
     async def work():
         async with tools(box) as call:
             await call("claim", paths=["src/a.py"])
@@ -163,7 +163,7 @@ def is_free(box, path):
     return box.synapse("check", path, agent="carl").code == 0
 
 
-def test_a_restarted_server_keeps_its_tasks_and_not_its_wait(box, repo):
+def test_a_restarted_server_keeps_its_tasks_but_stops_waiting(box, repo):
     box.done("synapse-git", "claim", "other", agent="ana")
     with connected(box) as first:
         first.call("claim", paths=["docs"], task="typo")
@@ -185,7 +185,7 @@ def test_a_restarted_server_keeps_its_tasks_and_not_its_wait(box, repo):
         assert "has claimed nothing" in third_chat.call("release")
 
 
-def test_a_server_acts_as_the_chat_that_calls_it(box, repo):
+def test_a_server_uses_the_name_of_the_calling_session(box, repo):
     box.done("synapse-git", "agents", "install", "codex")
     with connected(box) as client:
         for tool in client.ask("tools/list")["tools"]:  # Codex asks the user otherwise
@@ -209,7 +209,7 @@ def test_a_server_acts_as_the_chat_that_calls_it(box, repo):
         assert not is_free(box, "lib/by_shell")
 
 
-def test_a_commit_keeps_a_named_task_and_spares_a_working_agent(box, repo):
+def test_a_commit_keeps_named_tasks_and_cannot_include_another_agents_edit(box, repo):
     box.done("synapse-git", "agents", "install", "claude")
     neighbour = SimulatedAgent.started(box, route=OwnProcess)
     neighbour.event("UserPromptSubmit", prompt="write the guide")
@@ -226,12 +226,13 @@ def test_a_commit_keeps_a_named_task_and_spares_a_working_agent(box, repo):
         box.done("git", "commit", "-qam", "by the person, in the editor")
 
 
-def test_advice_leaves_quoted_text_and_the_names_of_files():
+def test_reword_leaves_quoted_text_and_file_names_unchanged():
     text = 'docs/your command.md has the note "run ls -t first"'
     assert reword(f"{text}. Repeat your command") == f"{text}. Repeat this call"
 
 
-def test_advice_names_tools_and_leaves_notes_and_other_commands():
+def test_reword_turns_a_command_into_a_tool_call():
+    """A command in a quoted note, or one that no tool offers, stays as it is."""
     advice = """Done: synapse-git release -t 'it'"'"'s. x' --agent ana. Go on"""
     assert reword(advice) == """Done: call the tool `release` with {"task": "it's. x"}. Go on"""
     for text in ('  a is held by ana: "synapse-git release -t x"', "synapse-git release -t x --force --reason ended"):

@@ -1,4 +1,4 @@
-"""`synapse_git.claim`, in programs of their own."""
+"""Tests for the Python API `synapse_git.claim` and the example scripts, mostly run as separate programs."""
 
 import re
 import signal
@@ -97,7 +97,9 @@ def test_a_second_ctrl_c_ends_the_example_fleet_while_its_tasks_wait(box, repo):
     until(lambda: not box.synapse("status", "--json").json()["waits"])
 
 
-def test_first_guesses_work_or_raise_an_error_about_python(box, repo):
+def test_likely_arguments_work_or_raise_a_helpful_error(box, repo):
+    """The error gives advice for the Python API, not for the command line."""
+
     def enter(arguments):
         return box.run(sys.executable, "-c", f"import synapse_git\nwith synapse_git.claim({arguments}): pass")
 
@@ -107,7 +109,7 @@ def test_first_guesses_work_or_raise_an_error_about_python(box, repo):
         assert error.startswith("synapse_git") and hint in error and "synapse-git run" not in error
 
 
-def test_a_late_worker_cannot_touch_the_next_attempt(box, repo):
+def test_a_worker_that_lost_its_claim_cannot_affect_the_retry(box, repo):
     assert "the retry has finished" in box.done(sys.executable, "-c", LATE_WORKER)
 
 
@@ -117,7 +119,8 @@ def test_a_program_that_is_killed_while_it_waits_leaves_no_process(box, repo):
     with subprocess.Popen(line, cwd=repo, env=box.env, stderr=subprocess.PIPE) as program:
         until_queued(box)
         program.kill()
-        _, said = program.communicate(timeout=30)  # its run has the same pipe
+        # The `synapse-git run` that the program started shares its stderr, so this also waits for that process.
+        _, said = program.communicate(timeout=30)
     assert b"waiting for ana" in said
 
 

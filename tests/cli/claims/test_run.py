@@ -20,7 +20,7 @@ SHOW = ("--", "synapse-git", "checkpoint", "--show")
 
 @contextmanager
 def running(box, *arguments, first="true"):
-    """Yield a run and its command's PID. The command ends with its input."""
+    """Start a `run`, and yield its process and its command's PID. The command exits when its stdin is closed."""
     line = [PROGRAMS / "synapse-git", "run", *arguments, "--", "sh", "-c", f"{first} >&2; echo $$; exec cat"]
     pipes = dict.fromkeys(("stdin", "stdout", "stderr"), subprocess.PIPE)
     with subprocess.Popen(line, cwd=box.cwd, env=box.env, text=True, start_new_session=True, **pipes) as process:
@@ -52,7 +52,7 @@ def test_a_wrong_command_line_claims_nothing(place):
     assert "wrong" not in place.synapse("log").out
 
 
-def test_the_commands_own_steps_do_not_end_its_task(box, repo):
+def test_commands_inside_a_run_cannot_end_its_task(box, repo):
     box.done("git", "config", "synapse.guard.releaseOn", "commit")
     steps = """echo more >>src/a.py && git commit -qam step && synapse-git renew && synapse-git release --all &&
         ! synapse-git release && ! synapse-git handoff bob && ! synapse-git run src -- true &&
@@ -62,7 +62,8 @@ def test_the_commands_own_steps_do_not_end_its_task(box, repo):
     assert not hub_client.claims(box.env)
 
 
-def test_a_shared_run_is_shown_under_its_worktree_and_never_told_to_release(box, repo):
+def test_a_shared_run_is_listed_under_its_worktree(box, repo):
+    """When it blocks another agent, it gets no message that asks it to release."""
     with running(box, "-t", "login", "--shared", "src", first="synapse-git update --status review"):
         assert "until its command ends" in box.synapse("claim", "--shared", "src", agent="bob").err
         row = "login run-login src its command ends repo, shared (review) sh"
@@ -90,7 +91,7 @@ def test_a_killed_run_frees_its_paths_and_keeps_its_checkpoint(box, repo):
     assert box.synapse("run", "-t", "job", "src", *SHOW).json() == 41
 
 
-def test_the_shell_guard_sees_through_a_run(box, repo):
+def test_the_shell_guard_checks_the_command_inside_a_run(box, repo):
     box.done("synapse-git", "agents", "install", "claude", "--user")
     writer, other = SimulatedAgent.started(box), SimulatedAgent.started(box)
     writer.append("src/a.py")
@@ -108,7 +109,8 @@ def test_no_worker_outlives_a_failure_or_a_killed_supervisor(place):
     until(lambda: not processes.is_running(worker.pid, ""))
 
 
-def test_a_killed_supervisor_gives_its_status_also_if_the_hub_notices_first(place):
+def test_a_killed_supervisor_gives_status_137_even_after_a_release(place):
+    """The claim is released before `run` notices that its supervisor process has been killed."""
     with running(place, "-t", "killed", "src") as (process, command):
         process.send_signal(signal.SIGSTOP)
         try:
@@ -120,7 +122,7 @@ def test_a_killed_supervisor_gives_its_status_also_if_the_hub_notices_first(plac
         assert process.wait(30) == 137
 
 
-def test_an_interrupted_run_is_unfinished_and_ctrl_c_reaches_its_shell(place):
+def test_an_interrupted_run_keeps_its_checkpoint_and_propagates_sigint(place):
     graceful = "trap 'synapse-git checkpoint --data half; exit 0' TERM; sleep 60 & echo $$; wait"
     with running(place, "-t", "job", "src", first=graceful) as (process, _):
         process.terminate()
@@ -131,7 +133,7 @@ def test_an_interrupted_run_is_unfinished_and_ctrl_c_reaches_its_shell(place):
     assert place.synapse("run", "-t", "job", "--wait", "0", "src", *SHOW).json() == "half"
 
 
-def test_the_printed_wait_claims_what_was_typed(place):
+def test_the_suggested_wait_command_repeats_the_original_claim(place):
     place.done("synapse-git", "claim", "--shared", "src", agent="ana")
     refused = place.synapse("claim", "-C", "src", "a.py", "../docs", "--shared", "-t", "search", "--agent", "bob")
     place.done("synapse-git", "release", agent="ana")
@@ -140,7 +142,8 @@ def test_the_printed_wait_claims_what_was_typed(place):
     assert (claim["worktree"], claim["paths"]) == ("", ["docs", "src/a.py"])
 
 
-def test_looking_at_a_failed_task_keeps_its_checkpoint_until_it_is_dismissed(box, repo):
+def test_a_failed_task_keeps_its_checkpoint_until_it_is_dismissed(box, repo):
+    """Neither `status`, a plain `release` nor `checkpoint --show` removes the checkpoint."""
     box.synapse("run", "-t", "job", "src", "--", "sh", "-c", "synapse-git checkpoint --data STEP7; exit 1")
     shown = box.synapse("status", "-t", "job")
     assert shown.code == 1 and "unfinished" in shown.out and "STEP7" in shown.out
@@ -170,12 +173,12 @@ def test_status_explains_a_suspended_run_and_its_waiter(box, repo):
     assert "run-next waited for src" in log and "task job ended, and released src" in log
 
 
-def test_paths_are_counted_before_any_is_looked_at(place):
+def test_the_path_limit_is_checked_before_the_paths_themselves(place):
     ended = place.synapse("run", "src/*.py", *map(str, range(5000)), "--", "true")
     assert "5001 paths" in ended.err and ended.code != 0
 
 
-def test_status_of_a_task_ignores_a_waiter_of_that_name_in_another_repository(box, repo):
+def test_status_ignores_a_waiting_task_of_another_repository(box, repo):
     line = [PROGRAMS / "synapse-git", "run", "-t", "next", "src", "--", "true"]
     with running(box, "-t", "job", "src"):
         waiter = subprocess.Popen(line, cwd=repo, env=box.env, stderr=subprocess.DEVNULL)

@@ -1,4 +1,4 @@
-"""A user who expects a claim to reach further than it does is told which command makes it so."""
+"""If a claim reaches less far than the user may expect, the output says which command widens it."""
 
 import shutil
 
@@ -20,7 +20,7 @@ def test_check_and_claim_name_the_holder_in_another_worktree(box, repo):
         assert "--shared" in ended.err
 
 
-def test_claim_says_that_it_counts_only_here_if_there_is_another_worktree(box, repo):
+def test_claim_suggests_shared_if_there_is_another_worktree(box, repo):
     linked = box.home / "linked"
     assert box.synapse("claim", "docs").err == ""
     box.done("git", "worktree", "add", "-q", str(linked))
@@ -33,7 +33,7 @@ def test_claim_says_that_it_counts_only_here_if_there_is_another_worktree(box, r
     assert box.synapse("claim", "docs").err == ""
 
 
-def test_your_shared_claim_keeps_your_agent_out_in_another_worktree(box, repo):
+def test_the_users_shared_claim_blocks_an_agent_in_another_worktree(box, repo):
     linked = box.home / "linked"
     box.done("git", "worktree", "add", "-q", str(linked))
     box.done("synapse-git", "claim", "src", "--shared", "--ttl", "30d")
@@ -53,7 +53,7 @@ def test_a_claim_inside_a_shared_run_is_not_warned_of_that_run(box, repo):
 
 
 @pytest.mark.parametrize("text", ['[namespaces."acme/api"]\nowner = "desk"', 'namespaces = ["acme/api"]'])
-def test_a_namespaces_key_in_the_tracked_file_leads_to_team_init(box, repo, text):
+def test_a_namespaces_key_in_synapse_toml_suggests_team_init(box, repo, text):
     box.write(".synapse.toml", text)
     said = box.synapse("status").text
     assert "synapse-git team init" in said

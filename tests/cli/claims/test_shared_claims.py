@@ -1,4 +1,4 @@
-"""A claim with --shared stops later claims in every worktree, but not the commit of an earlier one."""
+"""A --shared claim blocks later claims in every worktree. The holder of an earlier claim can still commit."""
 
 import subprocess
 
@@ -20,7 +20,7 @@ def commit(box, agent, path, cwd):
     return box.git("commit", "-qm", "x", "--", path, agent=agent, cwd=cwd)
 
 
-def test_a_shared_claim_stops_each_way_to_claim(box, second, monkeypatch):
+def test_a_shared_claim_blocks_every_way_of_claiming(box, second, monkeypatch):
     box.done("synapse-git", "claim", "--shared", "src/a.py", "-t", "login", agent="ana")
     for line in ("claim src", "claim --whole-worktree", "claim --for-edit src/a.py", "run --wait 0 src -- touch ran"):
         refused = box.synapse(*line.split(), agent="bob", cwd=second)
@@ -34,7 +34,8 @@ def test_a_shared_claim_stops_each_way_to_claim(box, second, monkeypatch):
     box.done("synapse-git", "claim", "src", agent="ana", cwd=second)
 
 
-def test_a_wait_behind_a_shared_claim_is_listed_refuses_a_deadlock_and_ends_with_the_release(box, second):
+def test_a_wait_for_a_shared_claim_ends_with_its_release(box, second):
+    """Meanwhile `status` lists the wait, and a second wait that would deadlock is refused."""
     box.done("synapse-git", "claim", "--shared", "src/a.py", "-t", "login", agent="ana")
     box.done("synapse-git", "claim", "--shared", "src/b.py", "-t", "speed", agent="bob")
     command = [PROGRAMS / "synapse-git", "claim", "--wait", "5m", "--agent", "bob", "src/a.py"]
@@ -48,7 +49,7 @@ def test_a_wait_behind_a_shared_claim_is_listed_refuses_a_deadlock_and_ends_with
             waiter.kill()
 
 
-def test_the_earlier_claim_is_renewed_handed_over_and_committed(box, repo, second):
+def test_an_earlier_claim_can_be_renewed_handed_over_and_committed(box, repo, second):
     box.done("synapse-git", "claim", "src/a.py", "-t", "speed", agent="bob", cwd=second)
     later = box.synapse("claim", "--shared", "src", "-t", "login", agent="ana")
     assert later.code == 0 and "does not stop its holder from committing" in later.err
@@ -65,7 +66,7 @@ def test_the_earlier_claim_is_renewed_handed_over_and_committed(box, repo, secon
     assert "ana" in commit(box, "cyd", "src/a.py", repo).err
 
 
-def test_the_earlier_holder_may_run_and_claim_again_only_what_it_had_first(box, repo, second):
+def test_an_earlier_holder_can_claim_again_only_its_original_paths(box, repo, second):
     box.done("synapse-git", "claim", "src/a.py", "-t", "speed", agent="bob", cwd=second)
     box.done("synapse-git", "claim", "--shared", "src", "-t", "login", agent="ana")
 
@@ -76,7 +77,7 @@ def test_the_earlier_holder_may_run_and_claim_again_only_what_it_had_first(box, 
     assert commit(box, "bob", "src/a.py", second).code == 0
 
 
-def test_release_says_that_a_waiter_goes_on_only_if_nothing_else_stops_it(box, repo):
+def test_release_announces_a_waiter_only_if_nothing_else_blocks_it(box, repo):
     box.done("synapse-git", "claim", "src/a.py", "-t", "first", agent="bob")
     command = [PROGRAMS / "synapse-git", "claim", "--wait", "5m", "--agent", "cyd", "src/a.py"]
     with subprocess.Popen(command, cwd=repo, env=box.env, stdout=subprocess.DEVNULL) as waiter:
@@ -90,7 +91,7 @@ def test_release_says_that_a_waiter_goes_on_only_if_nothing_else_stops_it(box, r
             waiter.kill()
 
 
-def test_the_earlier_claim_can_commit_a_merge_that_resolves_its_file(box, repo, second):
+def test_an_earlier_holder_can_commit_a_merge_that_resolves_its_file(box, repo, second):
     for cwd, paths in ((repo, ["src/a.py", "src/b.py"]), (second, ["src/a.py"])):
         for path in paths:
             box.write(path, f"{cwd.name}\n", cwd=cwd)

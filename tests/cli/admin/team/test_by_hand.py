@@ -1,4 +1,4 @@
-"""A team whose hub.toml is written by hand: the documented example, and what the commands say about mistakes."""
+"""Tests for a team whose hub.toml is written by hand: the README's example, and the reports of mistakes."""
 
 import re
 import socket
@@ -12,7 +12,7 @@ REMOTE = "git@example.com:acme/api.git"
 OWNED = f'id = "server"\n[namespaces."{NAMESPACE}"]\nowner = "server"\nremotes = ["{REMOTE}"]\n'
 
 
-def save(host, text):
+def write_hub_toml(host, text):
     host.write("hub.toml", text, cwd=host.state)
 
 
@@ -21,7 +21,8 @@ def clone(host, upstream):
     host.done("git", "remote", "set-url", "origin", REMOTE)
 
 
-def printed(host, name):
+def status_field(host, name):
+    """Return the value that `hub status` prints on the line that starts with ``name``."""
     return re.search(rf"^{name} (\S+)$", host.done("synapse-git", "hub", "status"), re.MULTILINE)[1]
 
 
@@ -32,7 +33,7 @@ def test_the_documented_configuration_makes_a_team_that_others_can_join(box, tmp
     with Host(tmp_path, "server") as server, Host(tmp_path, "laptop") as laptop:
         clone(server, upstream)
         clone(laptop, upstream)
-        save(server, re.sub(r'listen = "[^"]*"', 'listen = "127.0.0.1:0"', example))
+        write_hub_toml(server, re.sub(r'listen = "[^"]*"', 'listen = "127.0.0.1:0"', example))
         assert server.synapse("hub", "restart").err == ""
         assert join(laptop, *invite(server)).code == 0
         server.done("synapse-git", "claim", "src/a.py", agent="ana")
@@ -40,43 +41,45 @@ def test_the_documented_configuration_makes_a_team_that_others_can_join(box, tmp
         assert f"this clone is in the team {NAMESPACE}, which server owns" in laptop.done("synapse-git", "doctor")
 
 
-def test_what_hub_status_prints_is_enough_to_write_a_team_and_a_cut_key_is_named(box, tmp_path):
+def test_a_team_can_be_configured_from_the_output_of_hub_status(box, tmp_path):
+    """A key that was copied incompletely is reported by `hub restart`, `team status` and `doctor`."""
     upstream, address = origin(box), f"127.0.0.1:{free_port()}"
     with Host(tmp_path, "server") as server, Host(tmp_path, "laptop") as laptop:
         clone(server, upstream)
         clone(laptop, upstream)
-        key = printed(laptop, "key")
+        key = status_field(laptop, "key")
         owners = f'listen = "{address}"\n{OWNED}members = ["laptop"]\n[peers.laptop]\nkey = "{key}"\n'
-        save(server, owners.replace(key, key[4:]))
+        write_hub_toml(server, owners.replace(key, key[4:]))
         assert 'the key in [peers."laptop"]' in server.synapse("hub", "restart").err
         assert 'the key in [peers."laptop"]' in server.done("synapse-git", "team", "status")
         diagnosis = server.synapse("doctor")
         assert diagnosis.code == 1 and 'WRONG the key in [peers."laptop"]' in diagnosis.out
         server.done("synapse-git", "claim", "src/a.py", agent="ana")  # the hub works all the same
 
-        save(server, owners)
+        write_hub_toml(server, owners)
         server.done("synapse-git", "hub", "restart")
-        entries = "".join(f'{name} = "{printed(server, name)}"\n' for name in ("key", "certificate"))
+        entries = "".join(f'{name} = "{status_field(server, name)}"\n' for name in ("key", "certificate"))
         members = OWNED.replace('id = "server"', 'id = "laptop"')
-        save(laptop, f'{members}[peers.server]\nurl = "https://{address}"\n{entries}')
+        write_hub_toml(laptop, f'{members}[peers.server]\nurl = "https://{address}"\n{entries}')
         assert laptop.synapse("hub", "restart").err == ""
         assert "SCOPE_CONFLICT" in laptop.synapse("claim", "src/a.py", agent="ben").err
 
 
-def test_an_edit_is_mentioned_until_the_hub_reads_it_and_a_broken_one_stops_no_working_hub(box):
+def test_an_edited_hub_toml_is_reported_until_the_hub_reads_it(box):
+    """If the edited file is invalid, `hub restart` refuses to stop a working hub."""
     box.done("synapse-git", "hub", "start")
     working = box.hub_pid()
-    save(box, OWNED)
+    write_hub_toml(box, OWNED)
     assert "has changed since the hub read it" in box.done("synapse-git", "team", "status")
 
-    save(box, OWNED + 'members = "laptop"')
+    write_hub_toml(box, OWNED + 'members = "laptop"')
     refused = box.synapse("hub", "restart")
     assert refused.code == 4 and f'members in [namespaces."{NAMESPACE}"]' in refused.err
     assert box.hub_pid() == working
 
     box.stop_hub()
     assert box.synapse("hub", "restart").code == 1 and box.hub_pid()
-    save(box, OWNED)
+    write_hub_toml(box, OWNED)
     assert "has changed since the hub read it" in box.synapse("team", "status").out
     box.done("synapse-git", "hub", "restart")
     assert "has changed" not in box.done("synapse-git", "team", "status")
@@ -84,17 +87,17 @@ def test_an_edit_is_mentioned_until_the_hub_reads_it_and_a_broken_one_stops_no_w
 
 def test_hub_status_warns_if_another_program_has_the_address(box):
     with socket.create_server(("127.0.0.1", 0)) as other:
-        save(box, f'listen = "127.0.0.1:{other.getsockname()[1]}"\n{OWNED}')
+        write_hub_toml(box, f'listen = "127.0.0.1:{other.getsockname()[1]}"\n{OWNED}')
         box.done("synapse-git", "hub", "restart")
         # On a busy machine the hub answers before it has tried the address.
         assert until(lambda: "listen in hub.toml cannot be opened" in box.synapse("hub", "status").err)
 
 
-def test_doctor_says_that_a_clone_matches_no_team_and_its_advice_adds_it(box):
+def test_doctor_advises_how_to_add_a_clone_that_matches_no_team(box):
     box.cwd = box.init()
     box.done("git", "remote", "add", "origin", "https://me:secret@example.com/acme/apy.git")
     box.done("synapse-git", "install")
-    save(box, OWNED)
+    write_hub_toml(box, OWNED)
     box.done("synapse-git", "hub", "restart")
     told = box.done("synapse-git", "doctor")
     assert f"this clone is in none of this machine's teams ({NAMESPACE})" in told

@@ -16,7 +16,7 @@ INIT = ("team", "init", NAMESPACE, "--listen", "127.0.0.1:0")
 
 
 def on_a_terminal(box, typed, *options):
-    """The exit status of `team init`, where the person types ``typed``."""
+    """Run `team init` on a terminal, enter ``typed``, and return the exit status."""
     box.done("synapse-git", "hub", "start")
     return typed_into(box, [*INIT, *options], typed).code
 
@@ -24,7 +24,7 @@ def on_a_terminal(box, typed, *options):
 @pytest.mark.parametrize(
     ("typed", "options", "edits"), [(b"\n", [], "warn"), (b"what\nLock\n", [], "lock"), (b"\n", ["--json"], "")]
 )
-def test_a_person_is_asked_about_a_new_team_only(box, typed, options, edits):
+def test_only_a_new_team_asks_whether_edits_warn_or_lock(box, typed, options, edits):
     assert on_a_terminal(box, typed, *options) == 0
     assert edits_of(box) == edits
     assert on_a_terminal(box, b"\x04") == 0
@@ -37,7 +37,7 @@ def test_without_an_answer_no_team_is_started(box):
 
 
 @pytest.mark.parametrize("name", ["ana's api", "-api"])
-def test_a_script_gets_a_team_that_locks_and_status_says_how_to_switch(box, name):
+def test_without_a_terminal_edits_lock_and_status_says_how_to_switch(box, name):
     started = box.done("synapse-git", "team", "init", "--listen", "127.0.0.1:0", "--", name)
     assert "Edits lock" in started and "hub install-service" in started and "only through a tunnel" in started
     box.done("sh", "-c", re.search("To invite several: (.*)", started)[1])
@@ -45,7 +45,7 @@ def test_a_script_gets_a_team_that_locks_and_status_says_how_to_switch(box, name
     assert edits_of(box) == "warn"
 
 
-def test_the_listener_moves_and_members_keep_their_claims(box, tmp_path):
+def test_members_keep_their_claims_when_the_listen_address_changes(box, tmp_path):
     with pair(box, tmp_path) as (a, b):
         b.done("synapse-git", "claim", "src", agent="ben")
         until(lambda: "b: connected" in a.synapse("team", "status").out, PROMPTLY_S)
@@ -68,7 +68,7 @@ def test_the_listener_moves_and_members_keep_their_claims(box, tmp_path):
 
 
 def test_by_default_it_listens_on_all_interfaces_and_prints_a_reachable_address(tmp_path):
-    """In network namespaces that have no way out."""
+    """The hosts run in network namespaces that have no route to the outside."""
     if why := network.missing():
         pytest.skip(why)
     with network.Network() as net, net.host(tmp_path, "a") as a, net.host(tmp_path, "b") as b:

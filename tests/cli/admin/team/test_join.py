@@ -1,4 +1,4 @@
-"""Joining is one command: it names the machine, and guards the repository."""
+"""Tests for `team join`, which also chooses the machine's name and installs the guard in the repository."""
 
 import pytest
 
@@ -8,7 +8,7 @@ from tests.support.waiting import until
 
 @pytest.fixture
 def hosts(box, tmp_path):
-    """The owner a, and Ben's machine with a clone that has no hooks."""
+    """The team's owner `a`, and Ben's machine `b`, whose clone has no hooks."""
     upstream = origin(box)
     with Host(tmp_path, "a") as a, Host(tmp_path, "b") as b:
         a.clone(upstream)
@@ -19,6 +19,7 @@ def hosts(box, tmp_path):
 
 
 def join_unnamed(host, owner, *options):
+    """Join the team of ``owner`` without --name, and return the name that ``host`` gets."""
     url, token = invite(owner)
     joined = host.synapse("team", "join", url, "--json", *options, stdin=token.encode())
     assert joined.code == 0, joined.text
@@ -33,7 +34,7 @@ def test_joining_guards_the_repository(hosts):
     assert refused.code == 1 and "SCOPE_CONFLICT" in refused.text
 
 
-def test_an_unrelated_repository_is_left_alone_until_the_printed_command_adds_it(hosts):
+def test_an_unrelated_repository_is_guarded_only_by_the_printed_command(hosts):
     a, b = hosts
     b.done("git", "remote", "remove", "origin")
     joined = join(b, *invite(a))
@@ -43,7 +44,7 @@ def test_an_unrelated_repository_is_left_alone_until_the_printed_command_adds_it
     assert "SCOPE_CONFLICT" in b.commit("src/a.py", "cy").text
 
 
-def test_a_password_in_the_owners_remote_stays_there(hosts):
+def test_a_password_in_the_owners_remote_is_not_passed_to_members(hosts):
     a, b = hosts
     start_team(a, "--remote", "https://ana:made-up@example.invalid/acme/api")
     b.done("git", "remote", "set-url", "origin", "git@example.invalid:acme/api.git")
@@ -63,7 +64,7 @@ def test_a_refused_join_changes_nothing(hosts):
     b.done("synapse-git", "claim", "src")
 
 
-def test_a_name_that_is_taken_gets_a_suffix_and_keeps_it(hosts, tmp_path):
+def test_a_taken_machine_name_gets_a_stable_suffix(hosts, tmp_path):
     a, b = hosts
     with Host(tmp_path, "first") as first:
         first.env["USER"] = "ben"
@@ -74,7 +75,7 @@ def test_a_name_that_is_taken_gets_a_suffix_and_keeps_it(hosts, tmp_path):
     assert f"{name}/cy" in a.synapse("status").out
 
 
-def test_a_machine_does_not_take_the_name_of_an_agent_at_work(hosts):
+def test_a_machine_does_not_take_an_active_agents_name(hosts):
     a, b = hosts
     a.done("synapse-git", "claim", "src", agent="ben")
     assert join_unnamed(b, a).startswith("ben-")
@@ -99,7 +100,7 @@ def test_a_second_owner_of_the_same_name_does_not_replace_the_first(hosts, tmp_p
     b.done("synapse-git", "claim", "src")
 
 
-def test_what_is_said_about_the_other_machines_is_true(hosts):
+def test_status_reports_the_other_machines_claims_and_connection_state(hosts):
     a, b = hosts
     assert "is in no team" not in a.synapse("status", "--all-hosts").text
     assert f"Joined {NAMESPACE} as b. Its owner is a." in join(b, *invite(a)).out

@@ -1,4 +1,4 @@
-"""What an owner is asked and told when it leaves its team."""
+"""Tests for the questions and messages of `team leave` and `team remove`."""
 
 import re
 
@@ -15,7 +15,7 @@ def owners(host):
     return [team["owner"] for team in host.synapse("team", "status", "--json").json()["namespaces"]]
 
 
-def test_an_owner_is_asked_and_offered_a_transfer_that_works(box, tmp_path):
+def test_a_leaving_owner_must_confirm_and_is_offered_a_transfer(box, tmp_path):
     with pair(box, tmp_path) as (a, b):
         declined = leave(a, b"\n")
         assert declined.code == 1 and "also for b." in declined.out and "b must listen" in declined.out
@@ -38,7 +38,8 @@ def test_the_help_says_what_a_team_is_for_and_lists_transfer(box):
     assert "conflicts" in shown and re.search(r"^  transfer ", shown, re.MULTILINE)
 
 
-def test_a_removed_machine_is_only_said_to_work_alone_if_its_version_shows_it(box, tmp_path):
+def test_remove_adds_a_caveat_if_the_machines_version_is_unknown(box, tmp_path):
+    """A removed machine works alone from then on, unless it runs 0.6.5 or older."""
     with pair(box, tmp_path) as (a, b):
         until(lambda: "(version" in a.synapse("team", "status").out, PROMPTLY_S)
         assert a.done("synapse-git", "team", "remove", NAMESPACE, "b").count("It works alone from now on.") == 1

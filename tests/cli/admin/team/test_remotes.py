@@ -5,7 +5,8 @@ import re
 from tests.hub.team.hosts import NAMESPACE, invite, join, pair
 
 
-def test_an_added_remote_is_listed_without_credentials_and_reaches_a_member_that_joins_again(box, tmp_path):
+def test_an_added_remote_reaches_a_member_that_joins_again(box, tmp_path):
+    """The remote is listed without the credentials in its URL."""
     mirror = "https://example.org/acme/api.git"
     with pair(box, tmp_path) as (a, b):
         b.done("synapse-git", "claim", "src", agent="ben")
@@ -40,12 +41,12 @@ def test_the_advised_second_namespace_keeps_unrelated_repositories_apart(box, tm
         assert "is no repository of" in a.synapse("team", "init", NAMESPACE, "--remove-remote", "nonsense").err
 
 
-def test_a_team_that_is_started_outside_a_clone_is_told_to_name_its_repository(box):
+def test_team_init_outside_a_clone_asks_for_a_remote(box):
     assert "--remote URL" in box.synapse("team", "init", NAMESPACE, "--listen", "127.0.0.1:0").err
     assert "It names no repository" in box.synapse("team", "status").out
 
 
-def test_a_successor_team_is_joined_only_after_the_old_one_is_left(box, tmp_path):
+def test_joining_a_repositorys_new_team_requires_leaving_the_old_one(box, tmp_path):
     with pair(box, tmp_path) as (a, b):
         a.done("synapse-git", "team", "leave")
         a.done("synapse-git", "team", "init", "acme/new", "--listen", "127.0.0.1:0")
@@ -60,7 +61,7 @@ def test_a_successor_team_is_joined_only_after_the_old_one_is_left(box, tmp_path
         assert "SCOPE_CONFLICT" in b.commit("docs/guide.md", "ben").err
 
 
-def test_a_remote_that_has_moved_to_a_second_team_needs_the_first_joined_again(box, tmp_path):
+def test_a_remote_moved_between_teams_requires_rejoining_the_first_team(box, tmp_path):
     web = "https://example.org/acme/web.git"
     with pair(box, tmp_path, "--remote", web) as (a, b):
         a.done("synapse-git", "team", "init", NAMESPACE, "--remove-remote", web)
