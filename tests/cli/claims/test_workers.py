@@ -1,4 +1,4 @@
-"""Claims hold for scripts without hooks, and for subagents that run side by side."""
+"""Tests for claims by scripts that have no hooks, and by subagents that run in parallel."""
 
 import re
 
@@ -11,7 +11,8 @@ def foreign_edits(box):
     return box.done("synapse-git", "log", "--json").count('"foreign_edit"')
 
 
-def test_a_scripts_own_edit_is_logged_without_an_alarm_until_the_file_is_put_back(box, repo):
+def test_a_scripts_edit_is_logged_silently_but_a_revert_is_reported(box, repo):
+    """Bob has no hooks, so an edit of his claimed file may be his own. He is notified once it is reverted."""
     original = (repo / "src/b.py").read_text()
     box.done("synapse-git", "claim", "src/a.py", agent="ana")
     box.done("synapse-git", "claim", "src/b.py", agent="bob")
@@ -24,7 +25,7 @@ def test_a_scripts_own_edit_is_logged_without_an_alarm_until_the_file_is_put_bac
     until(lambda: "the writer is unknown" in box.done("synapse-git", "inbox", agent="bob"))
 
 
-def test_release_all_includes_names_and_an_epoch_is_for_one_task(box, repo):
+def test_release_all_includes_named_claims_and_epoch_needs_one_task(box, repo):
     box.done("synapse-git", "claim", "--name", "issue-7")
     box.done("synapse-git", "claim", "src", "-t", "files")
     for words in (["issue-7", "files"], ["--all"]):
@@ -35,7 +36,8 @@ def test_release_all_includes_names_and_an_epoch_is_for_one_task(box, repo):
 
 
 @pytest.mark.parametrize("command", ["claim --name job", "commit -m part", "alone -- test -e alpha"])
-def test_subagents_that_type_one_command_at_once_are_told_their_names(box, claude, command):
+def test_subagents_running_the_same_command_must_give_their_names(box, claude, command):
+    """The command could be either subagent's, so it is refused. Each subagent is told its own --agent option."""
     session, line = claude("parallel"), f"synapse-git {command}"
     session.write("alpha", agent_id="alpha")
     session.write("beta", agent_id="beta")
@@ -49,7 +51,7 @@ def test_subagents_that_type_one_command_at_once_are_told_their_names(box, claud
     assert "?? beta" in box.done("git", "status", "--porcelain")
 
 
-def test_a_command_that_has_replaced_its_shell_is_still_its_subagents(box, claude):
+def test_a_command_that_replaces_its_shell_is_attributed_to_its_subagent(box, claude):
     session, line = claude("parallel"), "cd src && synapse-git commit -m part"
     session.write("src/alpha", agent_id="alpha")
     session.write("src/beta", agent_id="beta")
@@ -59,7 +61,7 @@ def test_a_command_that_has_replaced_its_shell_is_still_its_subagents(box, claud
     assert box.done("git", "show", "--format=", "--name-only").split() == ["src/beta"]
 
 
-def test_a_background_claim_that_outlasts_its_subagent_is_the_sessions(claude):
+def test_a_background_claim_that_outlives_its_subagent_belongs_to_the_session(claude):
     session, line = claude("parallel"), "synapse-git claim --name job"
     session.end(session.begin("Bash", {"command": line, "run_in_background": True}, agent_id="alpha"))
     session.event("SubagentStop", agent_id="alpha")

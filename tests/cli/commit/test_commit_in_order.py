@@ -1,4 +1,7 @@
-"""Commits that build on a working agent's lines wait for it, and circles go in together."""
+"""A commit that depends on a working agent's uncommitted lines waits for that agent's commit.
+
+If two agents depend on each other's lines (a circle), their work goes into one joint commit.
+"""
 
 import json
 import signal
@@ -33,23 +36,27 @@ def chain(box, repo):
 
 @pytest.fixture
 def circle(chain):
+    """Each of the two agents has changes that depend on the other's uncommitted work."""
     first, second = chain
     second.edit("tax.py", "def rate", "ROUNDING = 2\n\n\ndef rate")
     first.write("bill.py", "from price import gross\n\nTOTAL = gross()\n")
     return chain
 
 
-def asks(agent, options):
+def start_waiting_commit(agent, options):
+    """Start `commit` in the background, and return the command once it is waiting."""
     return BackgroundCommand(agent, f"synapse-git commit {options}", SYNAPSE_TEST_COMMIT_WAIT_S="60").until_waiting()
 
 
-def refused(agent, options="-m mine"):
+def refused_commit(agent, options="-m mine"):
+    """Run `commit`, check that it is refused, and return its output."""
     outcome = agent.run(f"synapse-git commit {options}", check=False)
     assert outcome.status == 1, outcome.text
     return outcome.text
 
 
-def sleeps(agent, refusal):
+def wait_and_end_turn(agent, refusal):
+    """Start the wait command that ``refusal`` suggests in the background, and end the agent's turn."""
     wait = BackgroundCommand(agent, printed_wait(refusal))
     agent.event("Stop")
     return wait.until_waiting()
@@ -59,9 +66,9 @@ def subjects(box):
     return box.done("git", "log", "--reverse", "--format=%s").splitlines()[1:]
 
 
-def test_the_later_commit_follows_by_itself_and_holds_no_lock(box, chain):
+def test_a_dependent_commit_waits_without_a_lock_and_then_proceeds(box, chain):
     first, second = chain
-    waiting = asks(second, "-m second")
+    waiting = start_waiting_commit(second, "-m second")
     assert "its commit waits for yours" in first.heard_by_next_call()
     assert "waits" not in first.heard_by_next_call()
     box.done("git", "add", "src/a.py")
@@ -74,12 +81,13 @@ def test_the_later_commit_follows_by_itself_and_holds_no_lock(box, chain):
     assert subjects(box) == ["first", "second"]
 
 
-def test_the_printed_wait_ends_with_the_earlier_commit_although_a_third_agent_works_there(box, chain):
+def test_the_suggested_wait_ends_once_the_needed_work_is_committed(box, chain):
+    """A third agent still works in the same file, which does not prolong the wait."""
     first, second = chain
     working(box).edit("tax.py", "def rate", "LIMIT = 9\n\n\ndef rate")
-    refusal = refused(second)
+    refusal = refused_commit(second)
     assert "other files" not in refusal
-    wait = sleeps(second, refusal)
+    wait = wait_and_end_turn(second, refusal)
 
     first.run("synapse-git commit -m first")
 
@@ -88,11 +96,12 @@ def test_the_printed_wait_ends_with_the_earlier_commit_although_a_third_agent_wo
     second.run("synapse-git commit -m second")
 
 
-def test_an_agent_that_nothing_wakes_gets_a_short_wait_and_hears_of_the_commit(box, chain):
+def test_an_unattended_agent_gets_a_short_wait_and_a_notice(box, chain):
+    """Nothing can wake this agent, so its next tool call tells it that the earlier commit has been made."""
     first, _ = chain
     third = working(box, attended="0")
     third.write("report.py", "from tax import rate\n\nprint(rate())\n")
-    wait = printed_wait(refused(third))
+    wait = printed_wait(refused_commit(third))
     timed_out = third.run(wait.replace("100s", "0.1s"), check=False)
     assert timed_out.status == 1 and printed_wait(timed_out.text) == wait
 
@@ -103,25 +112,27 @@ def test_an_agent_that_nothing_wakes_gets_a_short_wait_and_hears_of_the_commit(b
 
 def test_the_wait_ends_when_the_earlier_agent_becomes_idle(box, chain):
     first, second = chain
-    waiting = asks(second, "-m second")
+    waiting = start_waiting_commit(second, "-m second")
     first.event("Stop")
     assert "asks the user" in waiting.output()
     assert not printed_wait(waiting.output()) and not subjects(box)
 
 
-def test_an_agent_that_sleeps_for_a_file_is_woken_for_its_holders_commit(chain):
+def test_an_agent_waiting_for_a_file_is_woken_to_commit(chain):
+    """The file's holder has started a commit that needs the waiting agent's work."""
     first, second = chain
-    wait = sleeps(first, first.edit("price.py", "return rate()", "return 0", check=False).refusal)
-    asks(second, "-m second")
+    wait = wait_and_end_turn(first, first.edit("price.py", "return rate()", "return 0", check=False).refusal)
+    start_waiting_commit(second, "-m second")
     assert "synapse-git commit -m" in wait.output()
 
 
-def test_a_circle_goes_in_with_both_messages_and_runs_hooks_unless_all_skip_them(box, repo, circle):
+def test_a_circle_is_committed_jointly_with_both_messages(box, repo, circle):
+    """The Git hooks run although one of the two agents asked to skip them."""
     first, second = circle
     box.write(".git/hooks/commit-msg", '#!/bin/sh\necho "Checked: yes" >>"$1"\n').chmod(0o755)
     second.run("synapse-git claim price.py -t price")
-    assert "commit of all your work" in refused(second, "-m part -- price.py")
-    waiting = asks(second, "-q --json -m second")
+    assert "commit of all your work" in refused_commit(second, "-m part -- price.py")
+    waiting = start_waiting_commit(second, "-q --json -m second")
 
     assert second.name in first.run("echo first | synapse-git commit -n -F -").text
 
@@ -132,12 +143,12 @@ def test_a_circle_goes_in_with_both_messages_and_runs_hooks_unless_all_skip_them
 
 
 @pytest.mark.parametrize("end", ["kill", "prompt", "new lines", "no wait"])
-def test_a_request_that_has_ended_is_not_committed(box, circle, end):
+def test_a_cancelled_or_outdated_request_is_not_committed_jointly(box, circle, end):
     first, second = circle
     if end == "no wait":
-        refused(first)
+        refused_commit(first)
     else:
-        waiting = asks(first, "-m first")
+        waiting = start_waiting_commit(first, "-m first")
     if end == "kill":
         waiting.kill(signal.SIGKILL)
     elif end == "prompt":
@@ -145,13 +156,14 @@ def test_a_request_that_has_ended_is_not_committed(box, circle, end):
     elif end == "new lines":
         first.write("draft.py", "HALF = 1\n")
 
-    assert printed_wait(refused(second))
+    assert printed_wait(refused_commit(second))
     assert not subjects(box)
 
 
-def test_a_sleepers_request_outlasts_the_hub_and_it_sees_its_replaced_line(box, circle):
+def test_a_waiting_agents_commit_request_survives_a_hub_restart(box, circle):
+    """After the joint commit, the agent is shown its line that the partner has replaced."""
     first, second = circle
-    wait = sleeps(first, refused(first, "-m first"))
+    wait = wait_and_end_turn(first, refused_commit(first, "-m first"))
     second.edit("tax.py", "return 7", "return 19")
     box.stop_hub()
     wait.until_waiting()
@@ -164,12 +176,12 @@ def test_a_sleepers_request_outlasts_the_hub_and_it_sees_its_replaced_line(box, 
     assert subjects(box) == ["first"]
 
 
-def test_a_joint_commit_is_what_each_agent_has_tested(box, circle):
+def test_a_joint_commit_respects_each_agents_if_tested(box, circle):
     first, second = circle
     first.run("synapse-git alone -- true")
-    waiting = asks(first, "--if-tested -m first")
+    waiting = start_waiting_commit(first, "--if-tested -m first")
     second.write("later.py", "LATER = 1\n")
-    wait = sleeps(second, refused(second, "-m second"))
+    wait = wait_and_end_turn(second, refused_commit(second, "-m second"))
     assert "later.py" in waiting.output() and not subjects(box)
 
     first.run("synapse-git alone -- true && synapse-git commit --if-tested -m first")
@@ -177,15 +189,15 @@ def test_a_joint_commit_is_what_each_agent_has_tested(box, circle):
     assert "Your work is committed" in wait.output()
 
 
-def test_a_partner_gets_to_see_the_hook_that_fails_on_its_lines(box, circle):
+def test_a_partner_sees_the_hook_failure_that_its_lines_cause(box, circle):
     first, second = circle
     box.write(".git/hooks/pre-commit", "#!/bin/sh\n! git grep --cached TOTAL\n").chmod(0o755)
-    first_wait = sleeps(first, refused(first, "-m first"))
-    second_wait = sleeps(second, refused(second, "-m second"))
+    first_wait = wait_and_end_turn(first, refused_commit(first, "-m first"))
+    second_wait = wait_and_end_turn(second, refused_commit(second, "-m second"))
 
     assert "repeat the whole line" in first_wait.output()
     first.event("UserPromptSubmit", prompt=WAKE_UP)
-    assert "bill.py:TOTAL" in refused(first, "-m first")
+    assert "bill.py:TOTAL" in refused_commit(first, "-m first")
     first.edit("bill.py", "TOTAL", "total")
     first.run("synapse-git commit -m first")
 
@@ -209,29 +221,31 @@ def test_agents_that_cannot_find_each_others_test_runs_do_not_both_wait(box, cir
     assert subjects(box) == ["mine"]
 
 
-def test_a_wait_after_the_retry_has_passed_is_for_the_file(chain):
+def test_after_a_successful_retry_check_waits_for_the_file_again(chain):
+    """Once the refused commit has succeeded, `check --wait` no longer waits for the other agent's commit."""
     first, second = chain
-    refused(second)
+    refused_commit(second)
     first.run("synapse-git commit -m first")
     first.edit("tax.py", "def rate", "LIMIT = 9\n\n\ndef rate")
     second.run("synapse-git commit -m second")
     assert "still working" in second.run("synapse-git check --wait 0.1s tax.py", check=False).text
 
 
-def test_a_waiting_commit_does_not_go_in_when_the_work_that_it_needs_is_deleted(box, chain):
+def test_a_waiting_commit_fails_if_the_needed_work_is_deleted(box, chain):
     first, second = chain
-    waiting = asks(second, "-m second")
+    waiting = start_waiting_commit(second, "-m second")
     first.run("rm tax.py")
     assert "has changed or is gone" in waiting.output() and not subjects(box)
 
 
 @pytest.mark.parametrize(("hook", "is_too_late"), [("pre-commit", False), ("commit-msg", True)])
-def test_a_partner_that_is_interrupted_during_a_hook_stops_the_commit_or_hears_of_it(box, circle, hook, is_too_late):
+def test_a_partner_interrupted_during_a_hook_stops_the_commit_or_is_notified(box, circle, hook, is_too_late):
+    """During pre-commit the interruption stops the joint commit. During commit-msg it comes too late."""
     first, second = circle
     running = box.home / "hook-runs"
     script = f"#!/bin/sh\ntouch {running}\nwhile [ -e {running} ]; do sleep 0.1; done\n"
     box.write(f".git/hooks/{hook}", script).chmod(0o755)
-    waiting = asks(first, "-m first")
+    waiting = start_waiting_commit(first, "-m first")
     maker = BackgroundCommand(second, "synapse-git commit -m second")
     until(running.exists)
 
@@ -243,14 +257,14 @@ def test_a_partner_that_is_interrupted_during_a_hook_stops_the_commit_or_hears_o
     assert ("has your work and message" in first.heard_by_next_call()) == is_too_late
 
 
-def test_a_writer_without_the_files_claim_hears_that_its_lines_were_committed(box, circle):
+def test_a_writer_without_the_claim_is_notified_when_its_lines_are_committed(box, circle):
     _, second = circle
     box.done("git", "add", "tax.py")
     box.done("git", "commit", "-qm", "tax")
     assert "has committed tax.py" in second.heard_by_next_call()
 
 
-def test_a_script_right_after_a_neighbours_edit_keeps_its_line(box, claude):
+def test_a_scripts_line_is_attributed_correctly_right_after_another_agents_edit(box, claude):
     editor, scripter = claude("editor"), claude("scripter")
     script = box.write("edit.py", "open('src/a.py', 'a').write('LIMIT = 9\\n')\n", cwd=box.home)
     editor.edit("src/a.py", "a = 1", "a = 2")
@@ -259,14 +273,14 @@ def test_a_script_right_after_a_neighbours_edit_keeps_its_line(box, claude):
     assert "+LIMIT = 9" in box.done("synapse-git", "diff", scripter.name)
 
 
-def test_a_commit_that_builds_on_your_correction_waits_for_the_corrected_agent(box, repo):
+def test_a_commit_built_on_the_users_correction_waits_for_the_original_writer(box, repo):
     box.done("synapse-git", "agents", "install", "claude", "--user")
     first, second = working(box), working(box)
     first.edit("src/a.py", "a = 1\n", "a = 1\nSIZES = [3]\n")
     first.run("true")
     box.write("src/a.py", "a = 1\nSIZES = [4]\n")
     second.edit("src/a.py", "SIZES = [4]", "SIZES = [4, 5]")
-    waiting = asks(second, "-m second")
+    waiting = start_waiting_commit(second, "-m second")
 
     first.run("synapse-git commit -m first")
 
@@ -274,15 +288,15 @@ def test_a_commit_that_builds_on_your_correction_waits_for_the_corrected_agent(b
     assert not box.done("git", "status", "--porcelain")
 
 
-def test_naming_a_working_partner_is_answered_with_a_command_that_works(box, circle):
+def test_of_with_a_working_partner_is_refused_with_advice_to_omit_it(box, circle):
     first, second = circle
     first.event("Stop")
     second.edit("tax.py", "return 7", "return 19")
     first.event("UserPromptSubmit", prompt="commit it")
-    refusal = refused(second, f"-m both --of {first.name} --of {second.name} -- tax.py")
+    refusal = refused_commit(second, f"-m both --of {first.name} --of {second.name} -- tax.py")
     assert "Commit without --of" in refusal and f"--of {first.name}" not in refusal
 
 
-def test_the_trailers_of_a_joint_message_stand_last_and_once():
+def test_a_joint_message_has_each_trailer_once_at_the_end():
     messages = ["feat: tax\n\nWhy.\n\nCo-authored-by: A <a@b>\n", "fix: price\n\nRefs: 7\nCo-authored-by: A <a@b>"]
     assert joint.message(messages) == "feat: tax\n\nWhy.\n\nfix: price\n\nCo-authored-by: A <a@b>\nRefs: 7"

@@ -3,7 +3,7 @@
 from tests.changes.recorded import Recorded
 
 
-def test_only_a_number_that_was_unique_and_is_taken_gets_a_note(box):
+def test_a_note_appears_only_if_a_unique_number_is_duplicated(box):
     committed = ["shop/0002_paid.py", "blog/0001_start.py", "db/3_a.up.sql", "cases/1-a.txt", "cases/1-b.txt"]
     repo = Recorded(box, dict.fromkeys(committed, "old\n"))
     for path in ("shop/0002_colour.py", "blog/0002_tags.py", "db/3_a.down.sql", "cases/1-c.txt"):

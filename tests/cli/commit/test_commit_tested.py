@@ -1,4 +1,4 @@
-"""`commit --if-tested` commits only the tree on which `alone` has passed."""
+"""`commit --if-tested` commits only a tree on which tests run with `alone` have passed."""
 
 import json
 
@@ -49,7 +49,8 @@ def test_the_last_run_must_have_passed(project):
 
 
 @pytest.mark.parametrize("change", ["echo new >old.txt", "rm old.txt", "chmod +x old.txt"])
-def test_a_later_change_is_named_whether_or_not_it_is_committed(project, change):
+def test_a_change_after_the_test_run_is_named_in_the_refusal(project, change):
+    """It makes no difference whether the change has been committed."""
     alone(project)
     project.run("ana", change)
     assert "in old.txt." in refusal(project)
@@ -59,7 +60,7 @@ def test_a_later_change_is_named_whether_or_not_it_is_committed(project, change)
 
 
 @pytest.mark.parametrize("path", ["long.txt", "old.txt", "added.txt"])
-def test_what_the_tests_change_in_the_tested_tree_must_be_brought_over(project, path):
+def test_changes_made_by_the_tests_must_be_copied_back_first(project, path):
     project.write("ana", "added.txt", "added\n")
     fix = f"grep -q fixed {path} || echo fixed >>{path}"
     advice = alone(project, fix).err.partition("To bring that over: ")[2]
@@ -71,7 +72,7 @@ def test_what_the_tests_change_in_the_tested_tree_must_be_brought_over(project, 
     assert "fixed" in project.git("show", f"HEAD:{path}")
 
 
-def test_the_tests_may_write_the_same_content_again_and_rebuild_a_deleted_file(project):
+def test_the_tests_may_rewrite_identical_content_and_rebuild_a_deleted_file(project):
     project.run("ana", "rm old.txt")
     alone(project, "cp long.txt copy && mv copy long.txt && echo built >old.txt")
     project.synapse(*COMMIT)
@@ -93,14 +94,16 @@ def test_head_may_move_if_the_result_is_the_tested_tree(project):
     assert not project.status()
 
 
-def test_slow_tests_are_a_reason_to_offer_leaving_the_option_out(project, tmp_path):
+def test_the_refusal_suggests_omitting_if_tested_for_slow_tests(project, tmp_path):
     alone(project)
     change_record(tmp_path, lambda record: record.update(started_at=record["ended_at"] - 300))
     project.write("ana", "old.txt", "new\n")
     assert "leave out --if-tested" in refusal(project)
 
 
-def test_being_overtaken_twice_in_a_row_is_a_reason_to_offer_leaving_the_option_out(project):
+def test_the_refusal_suggests_omitting_if_tested_after_two_lost_races(project):
+    """Twice in a row, somebody else commits between the test run and the commit."""
+
     def overtaken(text):
         alone(project)
         project.write("ben", "old.txt", text)
@@ -115,7 +118,7 @@ def test_being_overtaken_twice_in_a_row_is_a_reason_to_offer_leaving_the_option_
     assert "leave out" not in overtaken("third\n")
 
 
-def test_it_refuses_if_the_comparison_fails(project, tmp_path):
+def test_the_commit_is_refused_if_the_comparison_fails(project, tmp_path):
     alone(project)
     change_record(tmp_path, lambda record: record["tree"].update(head="1" * 40))
     assert "cannot be compared" in refusal(project)
@@ -124,7 +127,7 @@ def test_it_refuses_if_the_comparison_fails(project, tmp_path):
     project.synapse("commit", "-m", "anyway", "--of", "ana")
 
 
-def test_a_lock_file_that_the_tests_update_must_go_in_with_its_manifest(project):
+def test_a_lock_file_that_tests_update_must_be_committed_with_its_manifest(project):
     update = "echo locked >Cargo.lock"
     alone(project, update)
     project.synapse(*COMMIT)
@@ -137,7 +140,7 @@ def test_a_lock_file_that_the_tests_update_must_go_in_with_its_manifest(project)
     assert "locked" in project.git("show", "HEAD:Cargo.lock")
 
 
-def test_the_advice_for_lines_that_were_left_out_does_not_demand_a_test_of_them(project):
+def test_the_advised_commit_of_omitted_lines_needs_no_test_run(project):
     project.write(("ana", "ben"), "unsure.txt", "1\n")
     alone(project)
     advice = project.box.synapse(*COMMIT).err.partition("name the files: ")[2].partition("    ")[0]
@@ -153,7 +156,12 @@ def test_alone_needs_no_write_access_to_the_repository(project):
     project.synapse(*COMMIT)
 
 
-def test_the_greetings_line_is_its_own_retry_but_pushes_nothing_for_a_bystander(box, repo, tmp_path):
+def test_the_suggested_commit_and_push_command_can_be_repeated(box, repo, tmp_path):
+    """The greeting suggests one command that tests, commits and pushes.
+
+    After a rejected push, repeating it pushes the existing commit. For an agent without changes, it stops at "nothing
+    to commit".
+    """
     box.env["TMPDIR"] = str(tmp_path / "temporary")
     box.done("sh", "-ec", "git init -q --bare ../up.git; git remote add up ../up.git; git push -qu up main")
     writer, bystander = SimulatedAgent.started(box), SimulatedAgent.started(box)

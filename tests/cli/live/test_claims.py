@@ -12,7 +12,7 @@ def owners(box):
     }
 
 
-def test_claims_go_to_a_shown_agent_at_once(box, repo):
+def test_a_handover_to_a_listed_agent_needs_no_confirmation(box, repo):
     box.done("synapse-git", "claim", "src", "-t", "login", "--agent", "ana")
     box.done("synapse-git", "claim", "docs", "-t", "guide", "--agent", "ben")
     with live_view(box, LINES="30") as type_until:
@@ -22,7 +22,7 @@ def test_claims_go_to_a_shown_agent_at_once(box, repo):
     assert owners(box) == {"login": "ben", "guide": "ben"}
 
 
-def test_a_name_that_is_not_shown_needs_a_yes(box, repo):
+def test_a_handover_to_an_unknown_name_needs_confirmation(box, repo):
     box.done("synapse-git", "claim", "src", "-t", "login", "--agent", "ana")
     with live_view(box, COLUMNS="80", LINES="24") as type_until:
         type_until("", "ana")
@@ -36,7 +36,7 @@ def test_a_name_that_is_not_shown_needs_a_yes(box, repo):
     assert owners(box) == {"login": "ben"}
 
 
-def test_releasing_an_agents_claims_takes_a_reason_and_tells_it(box, repo):
+def test_releasing_an_agents_claims_sends_it_the_reason(box, repo):
     box.done("synapse-git", "claim", "src", "-t", "login", "--agent", "ana")
     with live_view(box, LINES="30") as type_until:
         type_until("", "ana")

@@ -1,4 +1,4 @@
-"""The list of what needs the person in the live view, and the keys that mark it as seen."""
+"""Tests for the live view's "Needs you" list, and for the keys that review, commit and undo turns."""
 
 import json
 
@@ -6,7 +6,8 @@ from tests.support.live_terminal import live_view
 from tests.support.waiting import until
 
 
-def test_what_needs_the_person_comes_first_and_unseen_turns_are_reviewed_until_they_are_marked(box, claude):
+def test_unseen_turns_are_shown_until_they_are_marked_as_seen(box, claude):
+    """The "Needs you" list is above the worktrees. `v` marks one agent's turns as seen, and `V` marks all."""
     first, second = claude("first"), claude("second")
     for agent, path, prompt in ((first, "old.py", "Begin"), (first, "new.py", "Go on"), (second, "other.py", "Help")):
         agent.event("UserPromptSubmit", prompt=prompt)
@@ -30,7 +31,7 @@ def test_what_needs_the_person_comes_first_and_unseen_turns_are_reviewed_until_t
         until(lambda: not any(unseen().values()))
 
 
-def test_c_commits_only_the_selected_turn(box, claude):
+def test_the_c_key_commits_only_the_selected_turn(box, claude):
     agent = claude("first")
     for path in ("one.txt", "two.txt"):
         agent.event("UserPromptSubmit", prompt=f"Write {path}")
@@ -44,7 +45,7 @@ def test_c_commits_only_the_selected_turn(box, claude):
     assert box.done("git", "show", "--format=", "--name-only").split() == ["one.txt"]
 
 
-def test_an_undo_asks_about_the_later_turn_in_its_way(box, claude):
+def test_undo_asks_about_a_later_turn_that_depends_on_it(box, claude):
     agent = claude("first")
     for path, text in (("tax.py", "def rate():\n    return 1\n"), ("bill.py", "from tax import rate\n")):
         agent.event("UserPromptSubmit", prompt=f"Write {path}")

@@ -7,7 +7,8 @@ PATH = "pages/[id] x.txt"
 BASE = "".join(f"line {number}\n" for number in range(1, 13))
 
 
-def test_the_marked_change_is_undone_where_it_is_now_and_only_as_previewed(box, repo):
+def test_undoing_one_change_follows_it_when_its_line_moves(box, repo):
+    """If the file is edited after the preview, the undo is refused. The next preview has the new line number."""
     file = box.write(PATH, BASE)
     box.done("sh", "-c", "git add . && git commit -qm page")
     agent = SimulatedAgent.started(box)
@@ -32,7 +33,8 @@ def test_the_marked_change_is_undone_where_it_is_now_and_only_as_previewed(box, 
     assert "(partly undone)" in box.done("synapse-git", "turns")
 
 
-def test_the_keys_step_back_and_forward_and_a_committed_turn_is_asked_about(box, repo, claude):
+def test_the_z_keys_undo_and_redo_turns(box, repo, claude):
+    """For a committed turn, the view asks whether to undo it as an uncommitted change."""
     agent = claude("first")
     for line in ("one", "two"):
         agent.event("UserPromptSubmit", prompt=line)

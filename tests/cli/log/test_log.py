@@ -1,4 +1,4 @@
-"""log: its newest part, what a terminal gets of it, and following it over restarts of the hub."""
+"""Tests for `log`: --limit, output on a terminal, and --follow across restarts of the hub."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ RENEWALS = 60
 
 @pytest.fixture
 def busy(crowd: Box) -> Iterator[Box]:
-    """Ana took src for the task login, and renewed it again and again."""
+    """Ana has claimed src for the task login, and has renewed the claim RENEWALS times."""
     if not (crowd.cwd / "repo").exists():
         crowd.init()
     home, crowd.cwd = crowd.cwd, crowd.cwd / "repo"
@@ -37,7 +37,7 @@ def busy(crowd: Box) -> Iterator[Box]:
 
 
 def test_limit_gives_the_newest_lines(busy: Box) -> None:
-    """Lines, not events: what makes no line does not count. More than there is gives all there is."""
+    """The limit counts printed lines, so events that print no line do not count."""
     everything = busy.synapse("log").out.splitlines()
     assert busy.synapse("log", "--limit", "3").out.splitlines() == everything[-3:]
     assert busy.synapse("log", "--limit", "100000").out.splitlines() == everything
@@ -45,14 +45,14 @@ def test_limit_gives_the_newest_lines(busy: Box) -> None:
     assert busy.synapse("log", "--limit", "-1").code == 2
 
 
-def test_limit_counts_events_in_documents(busy: Box) -> None:
-    """The newest two of all, bookkeeping included."""
+def test_limit_counts_events_with_json(busy: Box) -> None:
+    """Bookkeeping events count too."""
     everything = busy.synapse("log", "--json").json()["events"]
     assert busy.synapse("log", "--json", "--limit", "2").json()["events"] == everything[-2:]
 
 
 def test_a_terminal_gets_the_newest_screenful(busy: Box) -> None:
-    """A person did not ask for all of it; a pipe gets everything."""
+    """A terminal gets 50 lines, while a pipe gets the whole log."""
     assert len(busy.synapse("log").out.splitlines()) > RENEWALS
     ours, theirs = pty.openpty()
     env = busy.env | {"TERM": "xterm"}
@@ -63,7 +63,8 @@ def test_a_terminal_gets_the_newest_screenful(busy: Box) -> None:
             while part := os.read(ours, 65536):
                 shown += part
         except OSError:
-            pass  # how a terminal ends whose other side is closed
+            # Reading from a terminal fails once its other side is closed.
+            pass
     os.close(ours)
     assert process.returncode == 0
     assert shown.count(b"\n") == 50
@@ -71,7 +72,7 @@ def test_a_terminal_gets_the_newest_screenful(busy: Box) -> None:
 
 @contextmanager
 def followed(box: Box, *words: str, verb: Sequence[str] = ("log", "--follow")) -> Iterator[subprocess.Popen[str]]:
-    """``log --follow --json`` while the block runs, for half a minute at most."""
+    """Run ``log --follow --json`` during the block, for 30 seconds at most."""
     argv = [str(PROGRAMS / "synapse-git"), *verb, "--json", *words]
     with subprocess.Popen(
         argv, cwd=box.cwd, env=box.env, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True
@@ -86,7 +87,7 @@ def followed(box: Box, *words: str, verb: Sequence[str] = ("log", "--follow")) -
 
 
 def until_release(process: subprocess.Popen[str]) -> list[int]:
-    """The numbers of the events up to the next release."""
+    """Return the sequence numbers of the events up to and including the next release."""
     assert process.stdout
     numbers = []
     for line in process.stdout:
@@ -97,8 +98,7 @@ def until_release(process: subprocess.Popen[str]) -> list[int]:
     raise AssertionError("the stream ended")
 
 
-def test_following_begins_with_the_newest(busy: Box) -> None:
-    """``--limit 1 --follow``: the last event there is, then what comes."""
+def test_follow_with_limit_starts_at_the_newest_event(busy: Box) -> None:
     present = busy.synapse("hub", "status", "--json").json()["seq"]
     with followed(busy, "--limit", "1") as process:
         assert process.stdout
@@ -107,8 +107,7 @@ def test_following_begins_with_the_newest(busy: Box) -> None:
         assert until_release(process)[0] == present + 1
 
 
-def test_watch_is_an_earlier_name_for_following(busy: Box) -> None:
-    """From now on."""
+def test_watch_is_an_alias_that_follows_new_events(busy: Box) -> None:
     with followed(busy, verb=["watch"]) as process:
         assert process.stdout
         threading.Timer(1.0, lambda: busy.done("synapse-git", "claim", "-t", "late", "late", agent="ana")).start()
@@ -116,9 +115,8 @@ def test_watch_is_an_earlier_name_for_following(busy: Box) -> None:
 
 
 @pytest.mark.parametrize("way", ["stop", "kill"])
-def test_following_goes_on_without_a_gap_over_a_restart(busy: Box, way: str) -> None:
-    """The hub is stopped or killed; what happens after the next start follows at once, nothing twice, and it is not
-    the follower that starts it."""
+def test_follow_continues_without_a_gap_after_a_hub_restart(busy: Box, way: str) -> None:
+    """The hub is stopped or killed. The follower does not start a new hub, and misses or repeats no event."""
     present = busy.synapse("hub", "status", "--json").json()["seq"]
     with followed(busy) as process:
         assert process.stdout and process.stderr
@@ -140,8 +138,8 @@ def test_following_goes_on_without_a_gap_over_a_restart(busy: Box, way: str) -> 
         assert numbers == list(range(present + 1, present + 1 + len(numbers)))
 
 
-def test_the_log_is_about_this_repository(box: Box) -> None:
-    """With --all, and outside of any, each line says which one it is about."""
+def test_log_shows_only_the_current_repository(box: Box) -> None:
+    """With --all, or outside any repository, it shows all repositories and names each line's repository."""
     shop, blog = box.init("shop"), box.init("blog")
     box.done("synapse-git", "claim", "src", agent="ana", cwd=shop)
     box.done("synapse-git", "claim", "docs", agent="ben", cwd=blog)
@@ -151,7 +149,7 @@ def test_the_log_is_about_this_repository(box: Box) -> None:
         assert [line.split()[-1] for line in said.splitlines() if " claimed " in line] == [f"[{shop}]", f"[{blog}]"]
 
 
-def test_a_commit_goes_by_the_name_that_its_maker_has_chosen(box: Box, repo: Path) -> None:
+def test_a_commit_is_logged_under_the_committers_agent_name(box: Box, repo: Path) -> None:
     for agent in ("bob", ""):
         box.done("git", "commit", "-q", "--allow-empty", "-m", f"by {agent or 'me'}", agent=agent)
     until(lambda: '"by me"' in box.done("synapse-git", "log"))

@@ -9,7 +9,7 @@ import pytest
 
 from tests.support.releases import RELEASES, Installation
 
-# What that release's watcher called to put a holder's content back.
+# This script quarantines files as the first release's watcher did, when it restored a holder's content.
 _QUARANTINE = """
 import hashlib, os, sys
 from synapse_git import quarantine
@@ -27,14 +27,14 @@ def old(tmp_path_factory):
 
 @pytest.fixture
 def name(place, old):
-    """Of the entry that holds bob's content of src/a.py. A second entry says that he deleted src/b.py."""
+    """The name of the quarantine entry with Bob's content of src/a.py. A second entry has his deletion of src/b.py."""
     place.write("src/a.py", "by bob \x1b[2J\n")
     (place.cwd / "src/b.py").unlink()
     place.done(old.python, "-I", "-c", _QUARANTINE, "src/a.py", "src/b.py")
     return place.synapse("quarantine", "list", "--json").json()["entries"][0]["name"]
 
 
-def test_list_and_show_answer_as_they_did(place, old, name):
+def test_list_and_show_print_the_same_json_as_the_first_release(place, old, name):
     for words in (["list"], ["show", name]):
         before = json.loads(place.done(old.program, "quarantine", *words, "--json"))
         assert place.synapse("quarantine", *words, "--json").json() == before
@@ -71,7 +71,7 @@ def test_apply_does_not_write_through_a_link(place, name):
     assert (place.cwd / "moved/a.py").read_text() == "by ana\n"
 
 
-def test_recover_lists_it_and_brings_it_back(place, name):
+def test_recover_lists_and_restores_a_quarantined_file(place, name):
     assert [one["path"] for one in place.synapse("recover", "--json").json()["lost"]] == ["src/a.py"]
     assert "bob" in place.synapse("recover", "--list", "src/a.py").out
     assert "--force" in place.synapse("recover", "src/a.py").err

@@ -1,4 +1,4 @@
-"""A printed command does no more than its sentence says. Each test runs the advice."""
+"""A suggested command does no more than the sentence that introduces it says. Each test runs the command."""
 
 import pytest
 
@@ -8,12 +8,13 @@ ODD_NAMES = ["plain", "two words", "[o]ther", "*", "-dash", ":!colon"]
 
 
 def advice(text, sentence):
+    """Return the command that follows ``sentence`` on its line of ``text``."""
     (line,) = [line for line in text.splitlines() if sentence in line]
     return line[line.index("synapse-git ", line.index(sentence)) :]
 
 
 def tied(box, name="plain"):
-    """You have rewritten a line of ana's. Both of you have unrelated changes in src/other."""
+    """Return a repository in which the user has rewritten a line of Ana's. Both also have changes in src/other."""
     repo = Recorded(box, {f"src/{name}": "send(body)\n", "src/other": numbered(), "docs/guide": "guide\n"})
     repo.begin_turn("ana")
     repo.write("ana", f"src/{name}", "send(body, a)\n")
@@ -24,7 +25,7 @@ def tied(box, name="plain"):
 
 
 @pytest.mark.parametrize("name", ODD_NAMES)
-def test_a_refused_undo_advises_taking_only_your_correction_along(box, name):
+def test_a_refused_undo_advises_including_only_the_users_dependent_edit(box, name):
     repo = tied(box, name)
     repo.synapse("install")
     box.cwd = repo.root / "src"
@@ -48,7 +49,7 @@ def test_the_advice_of_a_dry_run_is_a_dry_run_in_the_same_checkout(box):
     assert repo.picture() == before
 
 
-def test_a_later_turn_in_the_way_is_undone_whole_and_its_files_are_named(box):
+def test_the_advised_undo_includes_all_of_a_dependent_later_turn(box):
     repo = Recorded(box, {"a": "send(body)\n"})
     for parameter in ("first", "second"):
         repo.begin_turn("ana")
@@ -70,7 +71,7 @@ def test_the_previous_turn_is_offered_for_the_same_paths(box):
 
 
 @pytest.mark.parametrize("name", ODD_NAMES)
-def test_a_refused_commit_advises_taking_your_edits_in_that_file_only(box, name):
+def test_a_refused_commit_advises_including_the_users_edits_of_one_file(box, name):
     repo = tied(box, name)
     box.cwd = repo.root / "src"
     commit = ("commit", "--of", "ana", "-sm", "It's done")
@@ -81,7 +82,7 @@ def test_a_refused_commit_advises_taking_your_edits_in_that_file_only(box, name)
     assert repo.git("show", "HEAD:src/other") == numbered().replace("line 2", "by ana")
 
 
-def test_a_commit_together_takes_the_definitions_that_it_needs_from_other_files(box):
+def test_the_advised_commit_includes_needed_definitions_from_other_files(box):
     repo = Recorded(box, dict.fromkeys(("app.py", "prices.py", "rates.py", "unrelated.py"), "import os\n"))
     repo.write("you", "rates.py", "import os\n\ndef tax_rate():\n    return 2\n")
     repo.write("you", "prices.py", "import os\nfrom rates import tax_rate\n\ndef gross():\n    return tax_rate()\n")
@@ -91,7 +92,7 @@ def test_a_commit_together_takes_the_definitions_that_it_needs_from_other_files(
     assert repo.status() == [" M unrelated.py"]
 
 
-def test_the_rest_of_a_claimed_commit_is_still_that_writers_turn(box):
+def test_the_advised_commit_of_unclaimed_files_keeps_the_selected_turn(box):
     repo = Recorded(box, {"src/held": "held\n", "src/free": numbered()})
     repo.begin_turn("ana")
     repo.write("ana", "src/held", "changed\n")
@@ -107,7 +108,7 @@ def test_the_rest_of_a_claimed_commit_is_still_that_writers_turn(box):
     assert repo.git("show", "HEAD:src/free") == numbered().replace("line 2", "first")
 
 
-def test_a_listing_of_a_pattern_is_not_turned_into_a_recovery(box):
+def test_the_advice_for_recover_list_with_a_glob_only_lists(box):
     repo = Recorded(box, {"a.txt": "a\n"})
     repo.write("you", "a.txt", "a\nMINE\n")
     repo.run("ana", "git restore a.txt")

@@ -1,4 +1,4 @@
-"""`comment`: who gets a comment, when, and what becomes of the hook that waits for one."""
+"""Tests for `comment`: which agent gets a comment, when it gets it, and the hook that waits to wake it."""
 
 import json
 import shlex
@@ -28,6 +28,7 @@ def comment(box, *words):
 
 
 def after_a_turn(agent, old, new):
+    """Let ``agent`` finish a turn that replaces ``old`` with ``new`` in long.txt, and return the agent."""
     agent.event("UserPromptSubmit", prompt="Work")
     agent.edit("long.txt", old, new)
     agent.event("Stop")
@@ -60,7 +61,8 @@ class WaitingHook:
         return int(self._file.read_text()), Path(f"{self._file}.out").read_text()
 
 
-def test_a_comment_wakes_only_the_writer_across_a_restart_of_the_hub_and_begins_a_turn(box, claude):
+def test_a_comment_wakes_only_the_lines_writer_and_begins_a_turn(box, claude):
+    """This works although the hub was stopped while the hooks were waiting."""
     first = after_a_turn(claude("first"), "line 5\n", "five\nand a half\n")
     second = after_a_turn(claude("second"), "line 20", 'twenty " \x1b[2J')
     first_hook, second_hook = WaitingHook(box, first), WaitingHook(box, second)
@@ -80,7 +82,7 @@ def test_a_comment_wakes_only_the_writer_across_a_restart_of_the_hub_and_begins_
     assert first_hook.outcome() == (0, "")
 
 
-def test_a_comment_right_after_the_one_that_woke_the_agent_needs_no_prompt(box, claude):
+def test_a_second_comment_reaches_a_just_woken_agent_without_a_prompt(box, claude):
     agent = after_a_turn(claude("first"), "line 5", "five")
     WaitingHook(box, agent)
     assert "Woke" in comment(box, "long.txt:5", "first")
@@ -90,7 +92,7 @@ def test_a_comment_right_after_the_one_that_woke_the_agent_needs_no_prompt(box, 
     assert sorted(turn["prompt"] for turn in turns) == ["Work", "long.txt:5: first"]
 
 
-def test_a_hook_waits_only_where_a_person_attends_and_until_its_session_ends(box, claude):
+def test_the_hook_waits_only_in_an_attended_session_until_it_ends(box, claude):
     agent = after_a_turn(claude("first"), "line 5", "five")
     assert WaitingHook(box, agent, attended="0").outcome() == (0, "")
     replaced, hook = WaitingHook(box, agent), WaitingHook(box, agent)
@@ -99,7 +101,8 @@ def test_a_hook_waits_only_where_a_person_attends_and_until_its_session_ends(box
     assert hook.outcome() == (0, "") and not pipes(box)
 
 
-def test_a_working_agent_reads_a_comment_once_and_is_woken_by_one_that_came_after_its_last_call(box, claude):
+def test_a_working_agent_gets_a_comment_once_with_its_next_call(box, claude):
+    """A comment that arrives after the turn's last tool call wakes the agent instead."""
     agent = claude("first")
     agent.event("UserPromptSubmit", prompt="Work")
     agent.edit("long.txt", "line 5", "five")
@@ -113,7 +116,8 @@ def test_a_working_agent_reads_a_comment_once_and_is_woken_by_one_that_came_afte
     assert status == 2 and "too late" in said
 
 
-def test_the_printed_command_resumes_an_ended_writer_which_reads_the_comment_once(box, claude):
+def test_the_printed_command_resumes_an_ended_session_with_the_comment(box, claude):
+    """The resumed agent does not get that comment a second time."""
     agent = after_a_turn(claude("first"), "line 5", "it's $HOME")
     agent.exit()
     said = json.loads(comment(box, "long.txt:5", "don't `do` that", "--json"))
@@ -129,7 +133,8 @@ def test_the_printed_command_resumes_an_ended_writer_which_reads_the_comment_onc
     assert "and another thing" in heard and "`do`" not in heard
 
 
-def test_a_committed_line_in_another_worktree_is_still_its_writers_and_not_the_next_one_with_that_name(box, claude):
+def test_a_comment_on_a_committed_line_goes_to_the_writers_session(box, claude):
+    """The line is in another worktree. A later session that reuses the writer's name does not get the comment."""
     there = box.home / "feature"
     box.done("git", "worktree", "add", "-q", there)
     agent = after_a_turn(claude("first", cwd=there), "line 5", "five")
@@ -143,7 +148,8 @@ def test_a_committed_line_in_another_worktree_is_still_its_writers_and_not_the_n
 
 
 @pytest.mark.parametrize(("status", "delivery"), [(0, "queued"), (2, "next_prompt")])
-def test_an_idle_codex_gets_a_queued_prompt_or_else_reads_the_comment_at_its_next_one(box, status, delivery):
+def test_an_idle_codex_gets_a_comment_as_a_queued_prompt(box, status, delivery):
+    """If `codex queue` fails, the agent gets the comment with its next prompt."""
     agent = after_a_turn(SimulatedAgent.started(box, program="codex"), "line 5", "five")
     program = box.write("programs/codex", f'#!/bin/sh\necho "$@" >"$0.log"\nexit {status}\n', cwd=box.home)
     program.chmod(0o755)
@@ -186,7 +192,7 @@ def test_an_agent_can_neither_comment_nor_mark_its_turns_as_seen(claude):
     assert "delete it" not in writer.heard_by_next_call()
 
 
-def test_the_live_view_sends_comments_together_with_the_numbers_that_the_lines_have_now(box, claude):
+def test_the_live_view_sends_comments_together_with_current_line_numbers(box, claude):
     agent = after_a_turn(claude("first"), "line 20\n", "same\nsame\n")
     hook = WaitingHook(box, agent)
     box.write("long.txt", "by hand\n" + (box.cwd / "long.txt").read_text())
@@ -222,7 +228,7 @@ def in_worktree(box, claude, name):
     return claude(name, cwd=box.home / name)
 
 
-def test_a_path_is_taken_as_the_diff_of_another_worktree_showed_it(box, claude):
+def test_a_path_copied_from_another_worktrees_diff_is_accepted(box, claude):
     earlier = after_a_turn(claude("earlier"), "line 5\n", "five\n")
     earlier.run("git commit -qam five")
     agent = after_a_turn(in_worktree(box, claude, "feature"), "five", "cinq")

@@ -1,10 +1,11 @@
-"""`status` and `check` say what an agent has only protected by its edits."""
+"""Tests for what `status` and `check` say about files that an agent has edited but not explicitly claimed."""
 
 from tests.support import shop
 from tests.support.reviewing import start_agent
 
 
-def test_status_names_an_agents_first_few_files_and_check_allows_their_other_lines(box):
+def test_status_lists_edited_files_and_check_mentions_their_other_lines(box):
+    """`status` names the first few files. `check` says that other lines may be edited, until the file is claimed."""
     shop.create(box)
     agent = start_agent(box)
     agent.event("UserPromptSubmit", prompt="Write the notes")

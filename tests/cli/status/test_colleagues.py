@@ -6,7 +6,7 @@ from tests.hub.team.hosts import pair
 from tests.support.waiting import until
 
 
-def test_their_claims_are_counted_and_their_message_needs_the_person_until_it_is_read(box, tmp_path):
+def test_status_counts_colleagues_claims_and_lists_their_unread_message(box, tmp_path):
     with pair(box, tmp_path) as (a, b):
         a.done("synapse-git", "claim", "src/a.py")
         until(lambda: "your colleagues have 1 claim" in b.synapse("status").out)

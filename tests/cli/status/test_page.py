@@ -1,4 +1,4 @@
-"""Where the page opens, its colours, and its narrow layout."""
+"""Tests for the web page: the repository that it opens with, syntax highlighting, and the narrow layout."""
 
 from tests.cli.status.views import link
 from tests.simulated_agent.agent import SimulatedAgent
@@ -16,7 +16,7 @@ def finished_work(box, name, text):
     return root
 
 
-def test_the_page_opens_where_it_was_asked_for_with_coloured_text(box, chromium):
+def test_the_page_opens_on_the_current_repository_with_highlighted_code(box, chromium):
     first = finished_work(box, "api", "in the api")
     (box.home / "link").symlink_to(finished_work(box, "web & #ü+", MARKUP))
     box.cwd = box.home / "link/src"

@@ -1,4 +1,4 @@
-"""With a worktree for each agent: its row in `status`, the review in the live view, and the day in `log`."""
+"""Tests for `status`, the live view and `log` when each agent has its own worktree."""
 
 import json
 
@@ -34,7 +34,8 @@ def test_status_has_a_row_for_each_worktree_the_most_urgent_first(day):
     assert "Try again: synapse-git land search" in text
 
 
-def test_a_turn_is_reviewed_undone_and_recovered_a_branch_lands_and_log_tells_it_all(day):
+def test_undo_land_and_recover_all_appear_in_the_log(day):
+    """The user reviews and undoes a turn in the live view, lands a branch, and then recovers the undone file."""
     cart = day.home / "shop-coupons/shop/cart.py"
     with live_view(day, LINES="30") as type_until:
         type_until("", "+def search(query):")
@@ -69,7 +70,7 @@ def test_a_turn_is_reviewed_undone_and_recovered_a_branch_lands_and_log_tells_it
     assert "undo" in {one["kind"] for one in document["activity"]} and "Apply them" not in json.dumps(document)
 
 
-def test_the_name_of_the_selected_file_is_no_pattern(box):
+def test_the_selected_files_name_is_not_treated_as_a_glob(box):
     box.cwd = box.init()
     box.done("synapse-git", "install")
     agent = SimulatedAgent.started(box)

@@ -1,4 +1,4 @@
-"""`status`, the live view and the page show each agent's task, state and changes, the losses, and who really waits."""
+"""`status`, the live view and the web page show each agent's task, state and changes, lost work, and waits."""
 
 import json
 import subprocess
@@ -35,7 +35,7 @@ def two_agents(box):
 
 @pytest.fixture(scope="module")
 def shop(tmp_path_factory):
-    """claude-1 works, and has deleted a file of the person's. claude-2 is idle."""
+    """claude-1 is working, and has deleted a file of the user's. claude-2 is idle."""
     with Box(tmp_path_factory.mktemp("shop")) as box:
         first, second = two_agents(box)
         box.write("notes.txt", "call the bank about the fees\n")
@@ -52,7 +52,7 @@ def shop(tmp_path_factory):
         yield box
 
 
-def test_status_tells_task_state_and_lines(shop):
+def test_status_shows_each_agents_task_state_and_line_counts(shop):
     rows = {row["name"]: row for row in shop.synapse("status", "--json").json()["agents"]}
     assert {name: [row[key] for key in ("state", "files", "added", "removed")] for name, row in rows.items()} == {
         "claude-1": ["working", 1, 2, 1],
@@ -65,7 +65,7 @@ def test_status_tells_task_state_and_lines(shop):
     assert "the menu" in text and "\x1b" not in text
 
 
-def test_only_the_page_gets_a_diff_and_never_of_ignored_or_hidden_files(shop):
+def test_a_diff_needs_the_cookie_and_omits_ignored_and_hidden_files(shop):
     url = link(shop)
     cookie = fetch(url)[1]
     (worktree,) = overview(shop)["worktrees"]
@@ -112,7 +112,7 @@ def test_the_live_view_shows_a_diff_and_the_losses(shop):
         type_until("l", f"synapse-git recover {shop.cwd}/notes.txt")
 
 
-def test_the_live_view_undoes_commits_and_allows_only_after_a_yes(box):
+def test_the_live_view_confirms_before_it_allows_undoes_or_commits(box):
     first, second = two_agents(box)
     first.write("src/a.py", "a = 2\n")
     second.write("src/b.py", "b = 2\n")
@@ -142,7 +142,7 @@ def test_the_live_view_undoes_commits_and_allows_only_after_a_yes(box):
 
 
 def test_the_work_of_an_ended_session_is_shown_until_it_is_committed(box):
-    """Nobody is at work there, so the hub records the checkout only because somebody looks."""
+    """No agent is active in the checkout, so the hub records it only because somebody asks for the overview."""
 
     def shown():
         return [(one["name"], one["state"]) for worktree in overview(box)["worktrees"] for one in worktree["agents"]]
@@ -158,7 +158,7 @@ def test_the_work_of_an_ended_session_is_shown_until_it_is_committed(box):
     assert box.synapse("status", "--json").json()["agents"] == []
 
 
-def test_a_refused_agent_waits_only_until_it_does_something_else(box):
+def test_a_refused_agent_is_shown_as_waiting_until_it_moves_on(box):
     first, second = two_agents(box)
     box.done("git", "config", "synapse.guard.share", "false")
     first.write("src/a.py", "a = 2\n")
@@ -173,7 +173,7 @@ def test_a_refused_agent_waits_only_until_it_does_something_else(box):
         assert waiting(box) == set()
 
 
-def test_a_claim_that_waits_is_shown_while_it_does(box):
+def test_a_waiting_claim_is_shown_until_it_is_granted(box):
     box.cwd = box.init()
     box.done("synapse-git", "claim", "src", agent="ana")
     command = [PROGRAMS / "synapse-git", "claim", "--wait", "60s", "--agent", "ben", "-t", "b", "src/a.py"]
@@ -202,7 +202,7 @@ def test_a_claim_that_restores_the_guard_does_not_call_it_missing(box):
     assert "It is back now" in told and "not installed" not in told
 
 
-def test_the_person_gets_no_empty_row_for_having_been_here(box, repo):
+def test_the_user_has_no_row_after_releasing_all_claims(box, repo):
     box.done("sh", "-c", "synapse-git claim src && synapse-git claim docs --agent ana && synapse-git release")
     (worktree,) = hub_client.query(box.env, "/v2/overview").document["worktrees"]
     assert [one["name"] for one in worktree["agents"]] == ["ana"]

@@ -19,7 +19,8 @@ def opened(box, tmp_path):
     return tmp_path / "opened"
 
 
-def test_typed_in_an_agent_only_the_browser_gets_the_right_to_undo(box, opened, chromium):
+def test_in_an_agents_shell_only_the_browsers_link_can_undo(box, opened, chromium):
+    """The agent can read the printed link, so that link is read-only."""
     agent, newer = start_agent(box), another_session(box, "newer")
     with turn(agent, "Write"):
         agent.write("one.txt", "one\n")
@@ -40,7 +41,8 @@ def test_typed_in_an_agent_only_the_browser_gets_the_right_to_undo(box, opened, 
     assert not (box.cwd / "one.txt").exists() and (box.cwd / "two.txt").exists()
 
 
-def test_over_ssh_an_editors_browser_opens_the_page_also_behind_tls(box, opened):
+def test_over_ssh_the_configured_browser_opens_the_page(box, opened):
+    """An editor may forward the page through TLS, so the page also accepts its own origin with https."""
     agent = start_agent(box)
     with turn(agent, "Write"):
         agent.write("one.txt", "one\n")

@@ -10,11 +10,12 @@ from tests.support.box import Box
 
 
 def link(box: Box) -> str:
+    """Return a new link to the read-only web page."""
     return str(box.done("synapse-git", "web", "--no-browser", "--read-only").strip())
 
 
 def fetch(url: str, **headers: str) -> tuple[int, str, str]:
-    """Status, cookie and text."""
+    """Send a GET request, and return the response's status, cookie and body."""
     place = urlsplit(url)
     line = http.client.HTTPConnection(str(place.hostname), place.port, timeout=10)
     line.request("GET", f"{place.path}?{place.query}", headers=headers)
@@ -29,6 +30,7 @@ def overview(box):
 
 
 def waiting(box):
+    """Return the (waiter, holder) pairs that the hub's overview shows."""
     agents = (agent for worktree in overview(box)["worktrees"] for agent in worktree["agents"])
     return {(agent["name"], wait["for"]) for agent in agents for wait in agent["waits"]}
 
@@ -38,4 +40,5 @@ def status(box):
 
 
 def waits(box):
+    """Return the (waiter, holder) pairs that `status --json` lists under "waits"."""
     return {(wait["agent"], wait["for"]) for wait in status(box)["waits"]}

@@ -28,10 +28,12 @@ def work(box, repo):
 
 
 def remaining(work):
+    """Return the lines that still have the agent's edit. "a1 b4" means line 1 of file a and line 4 of file b."""
     return " ".join(work.sh("grep -h NEW a b || true").replace(" NEW", "").split())
 
 
 def advised(result):
+    """Return the words of the last command that the output suggests."""
     return ["synapse-git", *shlex.split(result.text.rpartition(": synapse-git ")[2].splitlines()[0])]
 
 
@@ -61,7 +63,7 @@ def asking(box):
             os.close(outer)
 
 
-def test_a_terminal_is_asked_about_each_change_and_the_agent_hears_which_went(box, work):
+def test_undo_p_asks_about_each_change_and_notifies_the_agent(box, work):
     with asking(box) as (undo, answer):
         assert "+a NEW1" in answer(b"?\n")
         assert "d - keep" in answer(b"y\n")
@@ -74,7 +76,7 @@ def test_a_terminal_is_asked_about_each_change_and_the_agent_hears_which_went(bo
     assert "b:4 (where you wrote `b NEW4`)" in heard and "a:4" not in heard, heard
 
 
-def test_nothing_is_written_after_ctrl_c_or_a_save(box, work):
+def test_nothing_is_undone_after_ctrl_c_or_a_concurrent_edit(box, work):
     with asking(box) as (interrupted, answer):
         answer(b"y\n")
         answer(b"\x03")
@@ -86,7 +88,7 @@ def test_nothing_is_written_after_ctrl_c_or_a_save(box, work):
     assert remaining(work) == "a1 a4 a7 b1 b4 b7"
 
 
-def test_piped_answers_count_up_to_a_quit(box, work):
+def test_piped_answers_are_applied_up_to_a_quit(box, work):
     assert box.synapse("undo", "--last", "-p").code == 2
     assert box.synapse("undo", "--last", "-p", stdin=b"q\n").code == 0
     undo = box.synapse("undo", work.agent.name, "-p", "--json", stdin=b"n\ny\nq\ny\n")
@@ -94,7 +96,7 @@ def test_piped_answers_count_up_to_a_quit(box, work):
     assert remaining(work) == "a1 a7 b1 b4 b7"
 
 
-def test_a_bad_range_stops_all(box, work):
+def test_one_invalid_range_cancels_the_whole_undo(box, work):
     for operand, code in {"a:0": 2, "a:5-4": 2, "a:4-": 2, "a:9": 2, "c:1": 2, ".:1": 2, "a:2-3": 1}.items():
         undo = box.synapse("undo", "--last", "--", "b:1", operand)
         assert undo.code == code, undo.text
@@ -102,19 +104,21 @@ def test_a_bad_range_stops_all(box, work):
     assert remaining(work) == "a1 a4 a7 b1 b4 b7"
 
 
-def test_a_file_with_that_very_name_wins_and_a_range_has_no_wildcards(box, work):
+def test_an_operand_is_a_file_name_first_and_never_a_glob(box, work):
+    """`a:1` means the file of that name if there is one. In a line range, `[ab]` is a literal name."""
     work.turn("echo new >a:1; echo new >'[ab]'; mkdir sub")
     box.done("synapse-git", "undo", work.agent.name, "--", "../a:1", "../[ab]:1", ":/b:2-99", cwd=box.cwd / "sub")
     assert (sorted(work.files()), remaining(work)) == (["a", "b"], "a1 a4 a7 b1")
 
 
-def test_a_path_in_the_writers_place_gets_the_right_command(box, work):
+def test_a_path_given_instead_of_a_writer_gets_a_corrected_command(box, work):
     box.done(*advised(box.synapse("undo", "a")))
     box.done(*advised(box.synapse("undo", "--turn", "1", "b:4")))
     assert remaining(work) == "b1 b7"
 
 
-def test_the_command_for_a_committed_turn_keeps_the_lines_and_the_undo_is_yours(box, work):
+def test_the_advised_undo_of_a_committed_turn_keeps_the_line_range(box, work):
+    """The resulting uncommitted change is attributed to the user."""
     work.sh("git commit -qam turn")
     command = advised(box.synapse("undo", "--last", "--", "a:4"))
     work.turn("true")
@@ -140,7 +144,7 @@ def test_a_turn_that_landed_from_a_removed_worktree_is_undone_here(box, work):
     work.sh("git diff --exit-code HEAD~")
 
 
-def test_an_agents_undo_of_a_commit_stays_out_of_a_later_claim(box, work):
+def test_an_agents_undo_of_a_commit_respects_a_later_claim(box, work):
     work.turn("git commit -qam turn")
     box.done("synapse-git", "claim", "b", agent="ana")
     undo = "synapse-git undo --turn 1 --committed"
@@ -149,7 +153,7 @@ def test_an_agents_undo_of_a_commit_stays_out_of_a_later_claim(box, work):
     assert remaining(work) == "b1 b4 b7"
 
 
-def test_an_agents_undo_of_a_commit_needs_a_yes_under_the_persons_claim(box, work):
+def test_an_agents_undo_of_a_commit_needs_approval_under_the_users_claim(box, work):
     work.turn("git commit -qam turn")
     box.done("synapse-git", "claim", "b")
     undo = "synapse-git undo --turn 1 --committed"

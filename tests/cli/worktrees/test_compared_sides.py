@@ -1,4 +1,4 @@
-"""conflicts: which sides are compared, and what is said of those that cannot be."""
+"""Tests for which branches and worktrees ("sides") `conflicts` compares, and for those that it cannot compare."""
 
 import random
 import shutil
@@ -24,6 +24,11 @@ def repo(box):
 
 
 def sh(box, script):
+    """Run a shell script that can use the functions in HELPERS.
+
+    `put N TEXT` replaces line N of the file `text`, and `save` commits everything. `on BRANCH N TEXT [BASE]` creates a
+    branch with one such commit, and returns to main.
+    """
     return box.done("sh", "-ec", HELPERS + script)
 
 
@@ -42,7 +47,7 @@ def elsewhere(box):
     return [[conflict["ours"]["branch"], conflict["theirs"]["branch"]] for conflict in found]
 
 
-def test_only_sides_with_one_base_are_compared(repo):
+def test_only_sides_with_the_same_base_are_compared(repo):
     sh(repo, "on 1.x 5 old; put 5 new; save; on their-fix 20 a 1.x; on their-feature 20 b")
     clone(repo)
     sh(repo, "on fix 20 c origin/1.x; on feature 20 d; on near 4 e origin/1.x~")
@@ -57,7 +62,7 @@ def test_a_conflict_with_a_release_names_that_branch(repo):
     assert "git -C ../fix merge 1.x" in repo.synapse("conflicts").out
 
 
-def test_a_copy_of_a_pull_request_is_no_side_unless_it_is_named(repo):
+def test_a_local_copy_of_a_remote_branch_is_compared_only_on_request(repo):
     sh(repo, "on cart 5 theirs")
     clone(repo)
     sh(repo, "git switch -q cart; git switch -q main; on mine 5 mine")
@@ -77,7 +82,7 @@ def test_a_shallow_clone_names_the_branch_that_it_cannot_compare(repo):
 
 
 @pytest.mark.parametrize("omitted", ["blob:none", "tree:0"])
-def test_what_a_partial_clone_lacks_does_not_silence_the_other_sides(repo, omitted):
+def test_a_partial_clones_missing_objects_do_not_hide_other_conflicts(repo, omitted):
     sh(repo, "on cart 30 theirs")
     clone(repo, f"--filter={omitted}")
     sh(repo, "on one 5 a; on two 5 b; on three 30 c")
@@ -106,14 +111,15 @@ def test_an_edit_conflicts_with_a_deletion_only_if_the_clean_filter_keeps_it(rep
     assert len(pairs(repo)) == conflicts
 
 
-def test_uncommitted_content_with_a_clean_filter_only_also_changes(repo):
+def test_an_uncommitted_filtered_file_is_reported_as_uncertain(repo):
+    """The file has a clean filter, so the output says "also changes" instead of giving a verdict."""
     repo.write(".git/info/attributes", "text filter=strip\n")
     sh(repo, "git config filter.strip.clean 'sed s/#.*//'; on one 5 a; put 5 'line 5#output'; put 30 b")
     ended = repo.synapse("conflicts")
     assert ended.code == 0 and "also changes" in ended.out and "cleanly" not in ended.out
 
 
-def test_uncommitted_content_with_a_clean_filter_only_also_changes_after_the_base_has_renamed_its_file(repo):
+def test_an_uncommitted_filtered_file_stays_uncertain_after_a_rename_in_the_base(repo):
     repo.write(".git/info/attributes", "text filter=strip\nmoved filter=strip\n")
     sh(repo, "git config filter.strip.clean 'sed s/#.*//'; on one 6 a; git worktree add -q ../two -b two")
     sh(repo, "git mv text moved; save; cd ../two; put 5 'line 5#output'; put 30 b")
@@ -122,7 +128,8 @@ def test_uncommitted_content_with_a_clean_filter_only_also_changes_after_the_bas
 
 
 @pytest.mark.parametrize(("change", "key"), [("mv text moved", "uncertain"), ("rm text", "conflicts")])
-def test_an_uncommitted_rename_that_only_the_clean_filter_would_show_is_no_deletion(repo, change, key):
+def test_an_uncommitted_rename_of_a_filtered_file_is_not_a_deletion(repo, change, key):
+    """Only the clean filter would show that the new file has the old file's content."""
     repo.write(".git/info/attributes", "text filter=case\nmoved filter=case\n")
     sh(repo, "git config filter.case.clean 'tr A-Z a-z'; git config filter.case.smudge 'tr a-z A-Z'; on one 5 a")
     sh(repo, change)
@@ -138,7 +145,7 @@ def test_a_deletion_conflicts_beside_other_uncommitted_files_with_a_clean_filter
 
 
 @pytest.mark.skipif(not shutil.which("git-lfs"), reason="git-lfs is not installed")
-def test_an_uncommitted_rename_of_a_file_in_lfs_does_not_merge_cleanly_with_its_deletion(repo):
+def test_an_uncommitted_lfs_rename_against_a_deletion_is_not_called_clean(repo):
     sh(repo, "git lfs install --local; git lfs track '*.dat'; seq 700000 >a.dat; save")
     sh(repo, "git switch -qc one; git rm -q a.dat; save; git switch -q main; mv a.dat b.dat")
     assert pairs(repo) + pairs(repo, key="uncertain") == [["main", "one"]]
@@ -146,14 +153,14 @@ def test_an_uncommitted_rename_of_a_file_in_lfs_does_not_merge_cleanly_with_its_
     assert repo.git("merge-tree", "--write-tree", "main", "one").code == 1
 
 
-def test_sides_that_share_a_commit_conflict_if_one_takes_back_what_the_other_changes(repo):
+def test_reverting_a_shared_commit_conflicts_with_changing_its_line(repo):
     sh(repo, "on lower 5 'line 50'; on one 50 'line 5' lower; on two 50 b lower; git branch -qD lower")
     assert pairs(repo) == [["one", "two"]]
 
 
 @pytest.mark.parametrize("seed", range(2))
 def test_many_branches_in_one_file_conflict_as_in_git(repo, seed):
-    """Few distinct lines, so that edits often slide or come to the same result."""
+    """The file has few distinct lines, so a diff can often place an edit in several ways, or two edits are equal."""
     chance, names = random.Random(seed), [f"b{number:02}" for number in range(2 * MIN_SIDES)]
     lines = [f"{chance.randrange(6)}\n" for _ in range(25)]
     repo.write("text", "".join(lines))
@@ -180,7 +187,7 @@ def test_a_conflict_with_one_of_two_possible_bases_says_so(repo):
     assert "only if both are meant for the same branch" in repo.synapse("conflicts").out
 
 
-def test_many_conflicts_elsewhere_are_counted_after_those_of_this_worktree(repo):
+def test_remote_conflicts_list_this_worktree_first_and_count_the_excess(repo):
     sh(repo, "for n in $(seq 12); do on crowd-$n 5 $n; done; on rival 20 theirs")
     clone(repo)
     sh(repo, "on other 5 ours; on mine 20 ours; git switch -q other; git worktree add -q ../mine mine")

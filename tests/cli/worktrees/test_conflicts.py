@@ -1,4 +1,4 @@
-"""conflicts: what would conflict if it were merged now, without touching anything."""
+"""`conflicts` reports what would conflict if it were merged now, and changes nothing."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ TEXT = "".join(f"line {number}\n" for number in range(1, 31))
 
 @pytest.fixture(scope="module")
 def _three(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """A repository with a worktree each for ana and ben, to be copied."""
+    """A repository with two committed text files, which each test copies."""
     with Box(tmp_path_factory.mktemp("three")) as box:
         box.cwd = root = box.init("main")
         box.write("a.txt", TEXT)
@@ -28,6 +28,7 @@ def _three(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.fixture
 def three(box: Box, _three: Path) -> Box:
+    """A repository with three worktrees: main, ana and ben."""
     box.cwd = box.copy(_three, "main")
     for name in ("ana", "ben"):
         box.done("git", "worktree", "add", "-q", "-b", name, f"../{name}")
@@ -45,8 +46,8 @@ def commit(box: Box, where: str) -> None:
     box.done("git", "commit", "-qm", "work", cwd=box.cwd.parent / where)
 
 
-def test_the_same_lines_in_two_worktrees(three: Box) -> None:
-    """Committed in one, not in the other, whose file has two more lines above. Nothing of the user's is touched."""
+def test_edits_of_the_same_line_in_two_worktrees_conflict(three: Box) -> None:
+    """Ana's edit is committed. Ben's is not, and his file has two more lines above it. The checkout is not changed."""
     edit(three, "ana", "a.txt", 10)
     commit(three, "ana")
     edit(three, "ben", "a.txt", 2, "two\nmore\nlines")
@@ -67,15 +68,15 @@ def test_the_same_lines_in_two_worktrees(three: Box) -> None:
     assert picture(three.cwd) == before
 
 
-def test_the_same_file_in_different_places(three: Box) -> None:
+def test_edits_far_apart_in_one_file_merge_cleanly(three: Box) -> None:
     edit(three, "ana", "a.txt", 3)
     edit(three, "ben", "a.txt", 20)
     ended = three.synapse("conflicts")
     assert (ended.code, ended.out) == (0, "All 3 worktrees and branches merge cleanly\n")
 
 
-def test_who_conflicts_with_main_is_not_blamed_on_others(three: Box) -> None:
-    """Ana and main have changed the same line; ben has main's. The lines are counted as ana has them."""
+def test_a_conflict_with_main_is_not_blamed_on_another_branch(three: Box) -> None:
+    """Ana and main have changed the same line, and Ben has merged main. Each side has its own line numbers."""
     edit(three, "ana", "a.txt", 10)
     edit(three, "main", "a.txt", 1, "two\nlines")
     edit(three, "main", "a.txt", 10)
@@ -89,8 +90,8 @@ def test_who_conflicts_with_main_is_not_blamed_on_others(three: Box) -> None:
     assert "once the work is committed: git -C ../ana merge main" in three.synapse("conflicts").out
 
 
-def test_branches_without_a_worktree(three: Box) -> None:
-    """Recent local ones; with --refs others instead; with --only what concerns one."""
+def test_branches_without_a_worktree_are_compared_too(three: Box) -> None:
+    """Recent local branches are the default. --refs selects other refs, and --only keeps one branch's conflicts."""
     edit(three, "ana", "a.txt", 10)
     edit(three, "ben", "b.txt", 10)
     commit(three, "ben")
@@ -110,8 +111,8 @@ def test_branches_without_a_worktree(three: Box) -> None:
     assert mistyped.code == 2 and "no branch here is called anna" in mistyped.err
 
 
-def test_work_that_is_in_main_already(three: Box) -> None:
-    """A branch that was squashed into main, and one that goes on from another."""
+def test_squashed_and_stacked_branches_do_not_conflict(three: Box) -> None:
+    """One branch was squashed into main, and another continues from an earlier branch."""
     edit(three, "ana", "a.txt", 10)
     commit(three, "ana")
     three.done("git", "merge", "-q", "--squash", "ana")
@@ -124,8 +125,8 @@ def test_work_that_is_in_main_already(three: Box) -> None:
     assert three.synapse("conflicts").code == 0
 
 
-def test_what_nobody_can_tell(three: Box) -> None:
-    """A merge that is not finished, and a history that is cut off: never called clean."""
+def test_a_side_that_cannot_be_compared_is_not_called_clean(three: Box) -> None:
+    """One worktree has an unfinished merge, and one branch has an unrelated history."""
     edit(three, "ana", "a.txt", 10)
     commit(three, "ana")
     edit(three, "ben", "a.txt", 10)
@@ -140,7 +141,7 @@ def test_what_nobody_can_tell(three: Box) -> None:
     assert "apart: refusing to merge unrelated histories" in ended.out
 
 
-def test_no_program_of_the_repository_is_run(three: Box) -> None:
+def test_merge_drivers_are_not_run(three: Box) -> None:
     """Merge drivers may change files in the checkout."""
     three.done("git", "config", "merge.lock.driver", f"touch {three.home}/ran")
     three.write(".gitattributes", "a.txt merge=lock\n")
@@ -152,8 +153,8 @@ def test_no_program_of_the_repository_is_run(three: Box) -> None:
     assert not (three.home / "ran").exists()
 
 
-def test_line_ends_that_git_converts(three: Box) -> None:
-    """In the worktree they are CRLF, in commits they are not."""
+def test_line_endings_that_git_converts_cause_no_conflict(three: Box) -> None:
+    """The file has CRLF in the worktree, and LF in commits."""
     three.done("git", "config", "core.autocrlf", "true")
     edit(three, "ana", "a.txt", 3)
     file = three.cwd.parent / "ben/a.txt"
@@ -161,8 +162,8 @@ def test_line_ends_that_git_converts(three: Box) -> None:
     assert three.synapse("conflicts").code == 0
 
 
-def test_agents_are_named(three: Box) -> None:
-    """By a hub that runs; none is started."""
+def test_the_agents_on_each_side_are_named_if_a_hub_runs(three: Box) -> None:
+    """`conflicts` does not start a hub for this."""
     edit(three, "ana", "a.txt", 10)
     edit(three, "ben", "a.txt", 10)
     assert three.synapse("conflicts").code == 1 and not three.hub_pid()
@@ -175,7 +176,7 @@ def test_agents_are_named(three: Box) -> None:
     assert "you" in three.synapse("conflicts").out.partition("ben (with ")[2].partition(")")[0]
 
 
-def test_odd_files_and_a_huge_one_leave_nothing_behind(three: Box) -> None:
+def test_unusual_files_are_compared_without_leaving_temporary_files(three: Box) -> None:
     """A file replaces a directory, names need quoting, and a sparse file is larger than memory."""
     (scratch := three.home / "tmp").mkdir()
     for number, name in enumerate(("ana", "ben")):

@@ -1,4 +1,4 @@
-"""new: a branch with a prepared worktree, and a command in it."""
+"""Tests for `new`, which creates a branch with a prepared worktree, and can run a command there."""
 
 import pytest
 
@@ -26,7 +26,7 @@ def test_without_a_command_only_the_path_is_printed(repo):
     assert repo.done("synapse-git", "new", "a/b") == f"{repo.cwd.with_name('shop-a-b')}\n"
 
 
-def test_the_branch_that_it_starts_from_is_its_base(repo):
+def test_the_from_branch_becomes_the_new_branchs_base(repo):
     repo.done("sh", "-ec", "synapse-git install; git branch 2.x; synapse-git new fix --from 2.x")
     assert repo.synapse("diff", "fix", "--branch", "--json").json()["main"] == "2.x"
 
@@ -57,7 +57,7 @@ def test_tab_completes_branches(repo, line):
     assert repo.done("synapse-git", env=asked | {"_SYNAPSE_GIT_COMPLETE": "bash_complete"}) == "plain,fix\n"
 
 
-def test_a_branch_of_the_remote_is_tracked_and_its_name_is_not_taken(repo):
+def test_a_remote_branch_can_be_tracked_but_its_name_is_refused(repo):
     repo.done("sh", "-ec", "git init -q --bare ../o.git; git remote add origin ../o.git; git push -q origin main:lower")
     assert "--from origin/lower" in repo.synapse("new", "lower").err
     assert repo.synapse("new", "origin/x").code == 2
@@ -73,7 +73,8 @@ def test_inherited_commits_are_named_with_a_way_to_drop_them(repo):
     assert repo.done("git", "rev-list", "main..typo") == ""
 
 
-def test_reuse_keeps_the_work_also_after_a_failure_and_runs_the_step_once(repo):
+def test_reuse_keeps_existing_work_and_prepares_only_once(repo):
+    """A failed command does not remove the existing branch or the work in its worktree."""
     repo.done("sh", "-ec", "git branch fix; git config synapse.prepare.run 'echo step >>work'")
     was = state(repo)
     assert repo.synapse("new", "fix", "--reuse", "--", "./missing").code == 2
@@ -84,7 +85,7 @@ def test_reuse_keeps_the_work_also_after_a_failure_and_runs_the_step_once(repo):
     assert repo.done("synapse-git", "new", "main", "--reuse") == f"{repo.cwd}\n"
 
 
-def test_a_subdirectory_is_named_and_the_printed_path_stays_the_top(repo):
+def test_from_a_subdirectory_new_prints_the_root_and_suggests_cd(repo):
     ended = repo.synapse("new", "fix", cwd=repo.cwd / "src")
     root = repo.cwd.with_name("shop-fix")
     assert ended.out == f"{root}\n" and f"cd {root}/src" in ended.err
@@ -100,7 +101,8 @@ def test_dependencies_that_are_older_than_their_lock_file_are_named(repo):
     assert "yarn install" in repo.synapse("new", "stale").err
 
 
-def test_it_says_how_far_the_branch_is_behind_and_advises_no_update_of_a_tag(repo):
+def test_new_reports_how_far_the_branch_is_behind(repo):
+    """It suggests a rebase, unless the branch starts from a tag."""
     assert "behind" not in repo.synapse("new", "fresh").err
     repo.done("sh", "-ec", "git tag v1; git remote add origin ../none")
     repo.done("sh", "-ec", "git update-ref refs/remotes/origin/main $(git commit-tree -p HEAD -m newer HEAD^{tree})")
@@ -110,7 +112,7 @@ def test_it_says_how_far_the_branch_is_behind_and_advises_no_update_of_a_tag(rep
     assert "1 commit behind origin/main" in pinned and "--rebase" not in pinned
 
 
-def test_it_advises_no_update_that_brings_unpushed_commits(repo):
+def test_new_does_not_suggest_a_rebase_onto_unpushed_commits(repo):
     repo.done("sh", "-ec", "git remote add origin ../none; git update-ref refs/remotes/origin/main HEAD")
     repo.done("git", "commit", "-q", "--allow-empty", "-m", "unfinished")
     note = repo.synapse("new", "cart", "--from", "origin/main").err
