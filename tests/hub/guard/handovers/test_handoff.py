@@ -133,7 +133,7 @@ def test_a_recipient_in_another_worktree_gets_the_claim_and_the_checkpoint(box, 
 
 
 @pytest.mark.parametrize("end", ["git commit -qam yours", "git worktree remove --force ../other"])
-def test_a_claim_that_ends_by_itself_keeps_its_checkpoint(box, repo, claude, end):
+def test_a_claim_that_ends_automatically_keeps_its_checkpoint(box, repo, claude, end):
     other = repo.parent / "other"
     box.done("git", "worktree", "add", "-q", other)
     worker = claude("worker", cwd=other)

@@ -119,7 +119,7 @@ def test_the_users_commit_of_an_agents_work_leaves_corrections_out(box, agent):
     assert committed(box) == BASE + FUNCTION
 
 
-def test_a_users_line_later_surrounded_by_the_agents_is_not_a_correction(box, agent):
+def test_a_users_line_that_the_agent_later_surrounds_is_not_a_correction(box, agent):
     prompt(agent)
     agent.edit("cut.py", NOTE, f"import re\n{NOTE}import sys\n")
     agent.run("synapse-git commit -m cut")
