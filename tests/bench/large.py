@@ -1,4 +1,4 @@
-"""What the edit history costs in large repositories, beside `git status` and Git's own commit.
+"""Measure the cost of the edit history in large repositories, against `git status` and a plain commit.
 
 ``python -m tests.bench.large REPOSITORY`` measures a clone of a real repository instead of generated ones.
 """
@@ -40,7 +40,7 @@ _stopwatch = Stopwatch()
 
 
 class _TimedHooks(Route):
-    """Runs our hook commands at the least cost to the measurement: no configuration is read, and no answer."""
+    """Runs and times our hook commands. To keep the overhead low, it reads neither the configuration nor the answer."""
 
     def fire(self, event: str, raw: bytes, tool: str, env: dict[str, str]) -> list[Result]:
         given = self._box.write("payload.json", raw.decode(), cwd=self._box.home)
@@ -69,7 +69,7 @@ def rows(box: Box) -> list[Row]:
 
 
 def _calls(box: Box, root: Path, size: str) -> list[Row]:
-    """One agent, and a person with a changed file."""
+    """Measure the hooks around one agent's tool calls, while the user also has a changed file."""
     paths = iter(_text_files(box, root))
     own, edited = next(paths), []
     _append(root, own)
@@ -119,7 +119,10 @@ def _calls(box: Box, root: Path, size: str) -> list[Row]:
 
 
 def _commit(box: Box, root: Path, size: str) -> Row:
-    """Processor time of an agent's `git commit`: its tool hooks, Git with our hooks, the hub, and what that starts."""
+    """Measure the processor time of an agent's `git commit`, against a commit without hooks.
+
+    The time includes the agent's tool hooks, Git with our hooks, the hub, and the processes that the hub starts.
+    """
     paths = iter(_text_files(box, root))
     agent = _start(box, root)
     env = box.env | {"CLAUDE_CODE_SESSION_ID": agent.session}
@@ -161,7 +164,7 @@ def _worktrees(box: Box) -> list[Row]:
 
 
 def _start(box: Box, root: Path) -> SimulatedAgent:
-    """A session in ``root``, with a hub that has seen nothing else."""
+    """Restart the hub with empty state, and start a session in ``root``."""
     box.stop_hub()
     shutil.rmtree(box.state, ignore_errors=True)
     box.done("synapse-git", "install", cwd=root)
@@ -176,6 +179,7 @@ def _require_claims(box: Box, root: Path) -> None:
 
 
 def _generated(box: Box, files: int) -> Path:
+    """Create a repository with this many small C files, and return its root."""
     root = box.cwd / f"files-{files}"
     box.done("git", "init", "-q", root)
     stream = [f"blob\nmark :{number + 1}\ndata 9\nint x{number:02};\n\n" for number in range(100)]
@@ -188,13 +192,14 @@ def _generated(box: Box, files: int) -> Path:
 def _checked_out(box: Box, root: Path) -> Path:
     box.done("git", "config", "gc.auto", "0", cwd=root)
     box.done("git", "reset", "-q", "--hard", cwd=root, timeout_s=900)
-    time.sleep(1.1)  # files as young as the index would be read again by every status
+    # Wait, because every `git status` would reread files that are as new as the index.
+    time.sleep(1.1)
     box.run("git", "update-index", "-q", "--really-refresh", "--force-write-index", cwd=root, timeout_s=900)
     return root
 
 
 def _text_files(box: Box, root: Path) -> list[str]:
-    """A hundred source files from all over the repository."""
+    """Return about a hundred source files, spread evenly over the repository."""
     listed = box.done("git", "ls-files", "*.c", "*.py", "*.ts", "*.go", "*.rs", "*.java", cwd=root).splitlines()
     return listed[:: max(1, len(listed) // 100)]
 
@@ -213,10 +218,12 @@ def _family(box: Box) -> list[psutil.Process]:
 
 
 def _children_s() -> float:
+    """Return the processor time so far of this process's finished children."""
     return sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
 
 
 def _processor_s(box: Box) -> float:
+    """Return the processor time so far of the finished commands, the hub and the hub's children."""
     return _children_s() + hub_processor_s(box)
 
 

@@ -1,4 +1,7 @@
-"""``claim``, ``status`` and an edit's hooks, in turns with the last release. Each has a hub and a repository."""
+"""Compare ``claim``, ``status`` and an edit's hooks with those of the last release.
+
+The two programs run alternately, each with its own hub and repository.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Durable claims per second of many clients on the hub's socket, beside an empty POST on the same server."""
+"""Measure durable claims per second from many clients on the hub's socket. The baseline is an empty POST."""
 
 from __future__ import annotations
 
@@ -16,12 +16,12 @@ CLIENTS = 16
 TASKS = 6
 ROUNDS = 7
 ROUND_S = 1.5
-# The accepted rate is 0.26 to 0.30 of that of empty requests. It must not get worse.
+# The accepted rate of claims is 0.26 to 0.30 times the rate of empty requests. It must not get worse.
 GOAL = 0.25
 
 
 def rows(box: Box) -> list[Row]:
-    """One row: each client takes its own tasks again and again, on a path that is new each time."""
+    """Each client claims repeatedly under its own few task IDs, with a new path each time."""
     box.done("synapse-git", "hub", "start")
     path = box.address()
     claims, pings = [], []
@@ -68,7 +68,7 @@ class _Client:
         self._ask()
 
     def read(self) -> int:
-        """Take what has arrived, and ask again if that was the end of an answer; how many ended."""
+        """Read the available bytes. If they complete an answer, send the next request and return 1, otherwise 0."""
         self._answer += self.line.recv(65536)
         head, mark, body = self._answer.partition(b"\r\n\r\n")
         if not mark or len(body) < int(head.lower().partition(b"content-length: ")[2].partition(b"\r\n")[0]):
@@ -84,7 +84,7 @@ class _Client:
 
 
 def _rate(path: str, requests: Callable[[int], Iterator[bytes]]) -> float:
-    """Answers per second, all clients driven by this one thread."""
+    """Return the answers per second. This one thread drives all clients."""
     answered = 0
     with selectors.DefaultSelector() as selector:
         clients = [_Client(path, requests(number)) for number in range(CLIENTS)]

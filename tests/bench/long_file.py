@@ -1,6 +1,7 @@
-"""The hub's processor time for an edit in a long file, beside one in a short file.
+"""Compare the hub's processor time for an edit in a long file with that for an edit in a short file.
 
-It covers the edit's three hooks and what the hub does after them. Both files are real code, from Python's library.
+The time covers the edit's three hooks and the hub's work after them. Both files are real code from Python's standard
+library.
 """
 
 import importlib.util
@@ -35,7 +36,7 @@ def rows(box):
     for length in (SHORT, LONG):
         actions[length] = partial(_edit_each_place, agent, f"lines_{length}.py", itertools.count())
     taken = turns(actions, ROUNDS, clock=partial(hub_processor_s, box))
-    # The clock counts in steps of 10 ms, which a median would keep.
+    # The clock has a resolution of 10 ms. A median would be just as coarse, so use the mean.
     short_ms, long_ms = (statistics.mean(seconds) / PLACES * 1e3 for seconds in taken.values())
     return [
         Row(f"the hub's processor time for an edit in {LONG:,} lines; baseline: in {SHORT}", long_ms, short_ms, GOAL)

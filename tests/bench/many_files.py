@@ -1,4 +1,7 @@
-"""Recording and undoing a turn whose script rewrites many files, beside Git's own look at that change."""
+"""Measure recording and undoing a turn whose script rewrites many files.
+
+The baselines are `git add` with `git diff` for the same change, and the same turn with a tenth of the files.
+"""
 
 import os
 import statistics
@@ -67,7 +70,10 @@ def _play(box, root, files, samples):
 
 
 def project(box, name, files):
-    """Each file has 200 lines, of which every fifth has a string in single quotes."""
+    """Create a repository with ``files`` modules and a script, quotes.py, that changes their single quotes to double.
+
+    Each module has 200 lines, and every fifth line has a string.
+    """
     root = box.init(name)
     box.write("quotes.py", SCRIPT, cwd=root)
     for file in range(files):
@@ -88,7 +94,7 @@ def _timed(samples_ms):
 
 
 def _peak_mb(pid):
-    """Only Linux tells the peak of another process. Elsewhere this is its present size."""
+    """Return a process's peak memory. Only Linux reports that, so return its current memory elsewhere."""
     if not psutil.LINUX:
         return psutil.Process(pid).memory_info().rss / 1e6
     status = Path(f"/proc/{pid}/status").read_text()

@@ -1,4 +1,7 @@
-"""Time things in turns, so that a busy moment of the machine hits all of them alike."""
+"""Timing and reporting for the benchmarks.
+
+The actions that are compared run alternately, so that a burst of load on the machine affects all of them alike.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +23,10 @@ Clock = Callable[[], float]
 
 
 class Row(NamedTuple):
-    """One line of the report. ``goal``: the ratio that ``value / floor`` must not pass (``at_least``: must reach)."""
+    """One line of the report: a measured ``value`` and its baseline, ``floor``.
+
+    ``goal`` is the highest acceptable ``value / floor``, or the lowest if ``at_least`` is true.
+    """
 
     what: str
     value: float
@@ -64,7 +70,7 @@ def medians(
     before: Mapping[str, Action] | None = None,
     clock: Clock = time.perf_counter,
 ) -> dict[str, float]:
-    """The median of what `turns` measured of each action, in seconds."""
+    """Run the actions with `turns`, and return the median seconds of each."""
     return {name: statistics.median(seconds) for name, seconds in turns(actions, rounds, before, clock).items()}
 
 
@@ -74,9 +80,10 @@ def turns(
     before: Mapping[str, Action] | None = None,
     clock: Clock = time.perf_counter,
 ) -> dict[str, list[float]]:
-    """Seconds that each action took in each of ``rounds``; ``before`` prepares it and is not timed.
+    """Run each action ``rounds`` times after one warm-up round, and return the seconds of each run.
 
-    The order turns with every round, so that none profits from what its neighbour left in a cache.
+    ``before`` maps an action's name to a preparation that is not timed. The order of the actions rotates with every
+    round, to even out the benefit of what the previous action left in a cache.
     """
     taken: dict[str, list[float]] = {name: [] for name in actions}
     names = list(actions)
@@ -96,14 +103,14 @@ def turns(
 
 
 def process(argv: Sequence[str | Path], env: Mapping[str, str], cwd: Path, *, stdin: Path | str = os.devnull) -> Action:
-    """An action that runs a program to its end, which must be a good one."""
+    """Return an action that runs a program to completion, and raises if its exit status is not 0."""
 
     quiet = [(os.POSIX_SPAWN_OPEN, stream, os.devnull, os.O_RDWR, 0) for stream in (1, 2)]
     quiet.append((os.POSIX_SPAWN_OPEN, 0, str(stdin), os.O_RDONLY, 0))
     words = [str(word) for word in argv]
 
     def run() -> None:
-        # Not `subprocess`: its own cost would be added to both sides of every ratio.
+        # `subprocess` is not used, because its overhead would be added to both sides of every ratio.
         os.chdir(cwd)
         child = os.posix_spawnp(words[0], words, env, file_actions=quiet)
         if status := os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]):
@@ -135,5 +142,5 @@ def report(rows: Sequence[Row]) -> str:
 
 
 def figure(value: float) -> str:
-    """Three digits that matter, and no exponent."""
+    """Format a number without an exponent: as a whole number from 100 up, and otherwise to three significant digits."""
     return f"{value:,.0f}" if abs(value) >= 100 else f"{value:.3g}"

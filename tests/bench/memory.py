@@ -1,4 +1,4 @@
-"""The hub's memory after a large undo, beside that of a fresh hub. The agent's session stays open."""
+"""Compare the hub's memory after a large undo with that of a fresh hub. The agent's session stays open."""
 
 import time
 
@@ -14,7 +14,7 @@ from tests.support.waiting import until
 
 GOAL = 1.3
 PATIENCE_S = 600
-# A hub that has just restarted is small until it has looked at the checkout again.
+# A hub that has just restarted uses little memory until it has scanned the checkout again, so wait for that.
 SETTLE_S = 20
 
 

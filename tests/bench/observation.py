@@ -1,4 +1,4 @@
-"""How soon a hub that starts knows what is held at a peer with very many claims."""
+"""Measure how soon after its start a hub has received all claims of a peer that has very many."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ _STEP_S = 0.05
 
 
 def rows(box: Box) -> list[Row]:
-    """Limits instead of floors. Two hubs on one machine, over TLS on the loopback."""
+    """Two hubs run on one machine, and use TLS over loopback. The baselines are fixed limits."""
     with pair(box, box.cwd) as (a, b):
         a.stop_hub()
         b.stop_hub()
@@ -49,7 +49,7 @@ def _known(host: Host) -> int:
 
 
 def _fill(directory: Path) -> None:
-    """Have the hub of ``directory`` hold very many claims of the namespace that it owns."""
+    """Write `CLAIMS` claims into the journal in ``directory``, in the namespace that its hub owns."""
     journal = Journal(str(directory))
     state = journal.replay()
     hub = Hub(journal, open_clock(str(directory), state.last_at), state=state)

@@ -1,7 +1,9 @@
-"""Does ordinary work report a loss? Three agents and a person redo a repository's latest commits in one checkout.
+"""Check that ordinary work is never recorded as a loss of uncommitted changes.
 
-``python -m tests.bench.ordinary_work [REPOSITORY [COMMITS]]`` prints a table, and fails if a loss was recorded. It uses
-real Git, the real hooks and Ruff as the formatter. Sixty commits stand for an hour; nothing sleeps.
+Three agents and a user redo a repository's latest commits in one checkout, with real Git, the real hooks, and Ruff as
+the formatter. Sixty commits represent an hour of work, but the replay does not pause between steps.
+
+``python -m tests.bench.ordinary_work [REPOSITORY [COMMITS]]`` prints a table, and fails if a loss was recorded.
 """
 
 from __future__ import annotations
@@ -29,12 +31,15 @@ MAX_EDITS_PER_FILE = 6
 ARTEFACTS = ("__pycache__/a.pyc", ".pytest_cache/v/cache/lastfailed", ".coverage", "test.log", "junit.xml")
 OWN_REPOSITORY = str(Path(__file__).resolve().parents[2])
 PERSON = None
-# The person answers every question with yes, and a denial is only counted.
+# The user approves every question. A denied call is counted, and does not stop the replay.
 _SAYS_YES = {"yes": True, "check": False}
 
 
 def tasks(repository, count):
-    """The commit to start from, and for each later one its changed text files: the content, or None if deleted."""
+    """Return the commit to start from, and one task for each later commit.
+
+    A task maps the commit's changed text files to their new content, or to None if the file was deleted.
+    """
 
     def git(*words):
         return subprocess.check_output(["git", "-C", repository, *words])
@@ -54,7 +59,7 @@ def tasks(repository, count):
 
 
 class Replay:
-    """A worker is a `SimulatedAgent` or `PERSON`."""
+    """Redoes the tasks in a guarded clone. A *worker* is a `SimulatedAgent`, or `PERSON` for the user."""
 
     def __init__(self, box, repository, start):
         self.counts = Counter()
@@ -74,7 +79,7 @@ class Replay:
             agent.start_session()
 
     def run(self, todo):
-        """Tasks on different files are in progress at the same time, their steps in random order."""
+        """Do all tasks. Tasks on different files run concurrently, with their steps interleaved at random."""
         todo, busy = list(todo), {}
         while todo or busy:
             idle = [worker for worker in (*self._agents, PERSON) if worker not in busy]
@@ -91,13 +96,13 @@ class Replay:
         print(file=sys.stderr)
 
     def losses(self):
-        """What was recorded as lost, even if it was back before anybody was told."""
+        """Return the entries that record a loss, even if the lines were restored before anybody was notified."""
         self._test()
         with closing(Store(location.folder(self._box.env, f"{self._root}/.git"))) as store:
             return [stored for stored in store.entries() if stored.entry.victims]
 
     def lose_something(self):
-        """Shows that a loss would have been seen."""
+        """Cause a real loss, as a control that losses are detected at all."""
         self._agents[0].write("control.txt", "a line that will be lost\n", **_SAYS_YES)
         (self._root / "control.txt").unlink()
 
@@ -150,7 +155,7 @@ class Replay:
             self._count("whole-file writes", worker.write(path, content, **_SAYS_YES))
 
     def _save(self, path, content):
-        """In place or, as some editors do, by renaming a new file."""
+        """Save a file as the user: in place or, as some editors do, by renaming a new file."""
         self.counts["saves by the person"] += 1
         if self._dice.random() < 0.5:
             self._box.write(path, content)
@@ -185,7 +190,7 @@ class Replay:
             worker.call("Bash", {"command": "python -m pytest -q"}, run, **_SAYS_YES)
 
     def _format(self):
-        """Anybody formats everybody's finished files, sometimes with another line length."""
+        """Let a random worker format everybody's finished files, sometimes with a different line length."""
         paths = [path for path in self._finished_files if path.endswith(".py") and (self._root / path).exists()]
         if paths:
             width = self._dice.choice([88, 88, 88, 72])
@@ -193,7 +198,7 @@ class Replay:
             self._shell(self._dice.choice([*self._agents, PERSON]), "formatter runs", command)
 
     def _touch_up(self):
-        """The person corrects a word in a line that an agent has written."""
+        """Let the user correct a word in an uncommitted line of a finished file."""
         path = self._dice.choice(self._finished_files or [""])
         diff = self._box.done("git", "diff", "-U0", "HEAD", "--", path).splitlines() if path else []
         added = [line[1:] for line in diff if line.startswith("+") and not line.startswith("+++") and " the " in line]
@@ -202,7 +207,10 @@ class Replay:
             self._save(path, content.replace(added[0], added[0].replace(" the ", " this ", 1), 1))
 
     def _use_git(self):
-        """The person, while the agents' work is in the checkout. Tests run in between, so the hub sees each state."""
+        """Let the user run a Git operation and reverse it, while the agents have uncommitted work in the checkout.
+
+        A test run in between makes sure that the hub sees the intermediate state.
+        """
         earlier = "HEAD~3" if not self._box.git("rev-parse", "-q", "--verify", "HEAD~3").code else "HEAD"
         upstream = "$(git commit-tree -p HEAD~1 -m upstream 'HEAD~1^{tree}')"
         what, there, back = self._dice.choice(
@@ -226,7 +234,7 @@ class Replay:
         return bool(self._box.done("git", "stash", "list"))
 
     def _shell(self, worker, what, command):
-        """Did it succeed?"""
+        """Run ``command`` as ``worker``, and return true if it succeeded. A success is counted under ``what``."""
         outcome = worker.run(command, **_SAYS_YES) if worker else None
         ended = outcome.result if worker else self._as_person(command)
         if ended is None or ended.code:
@@ -236,7 +244,7 @@ class Replay:
         return True
 
     def _as_person(self, command):
-        """In an orphaned shell: this process is the agents', and so would be its children."""
+        """Run ``command`` in an orphaned shell. This process counts as the agents', and so would its children."""
         ended = self._box.run("sh", "-c", f"{{ sleep 0.01; ({command}) >&2; echo $?; }} &")
         return ended._replace(code=int(ended.out))
 
@@ -248,7 +256,7 @@ class Replay:
 
 
 def _unformatted(path, old, new):
-    """``new`` with its new lines of Python as an agent may write them before the formatter has run."""
+    """Return ``new`` with its added Python lines badly formatted, as an agent may write them before formatting."""
     known = set(old)
 
     def sloppy(line):

@@ -1,4 +1,7 @@
-"""From a click on Undo to the new diff on the screen, beside the same undo as a command. Needs Chromium."""
+"""Measure the time from a click on Undo until the page shows the new diff. Needs Chromium.
+
+The baseline is the same undo as a command.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +19,7 @@ ROUNDS = 11
 TURNS = 40
 FILES_IN_A_TURN = 3
 LINES = 300
-# The hub's overview and the list of turns follow an undo. They must not slow down the next sample.
+# The hub updates its overview and the list of turns after an undo. Pause, so that this does not slow the next sample.
 _REST_S = 1.0
 # The part to select, the button, and the arguments of `undo`.
 _CASES = {
@@ -65,7 +68,8 @@ def _measure(box: Box, chromium: browser.Browser, what: str) -> Row:
             page.click(part, "#parts")
             page.wait_for("Undo file")
             time.sleep(_REST_S)
-            nth = number if part == "Uncommitted" else 0  # a patch that recurs would have its colours cached
+            # Pick a different hunk in each round, because the syntax highlighting of a repeated patch would be cached.
+            nth = number if part == "Uncommitted" else 0
             clicks_ms.append(page.run(f"({_TIMED_CLICK})({json.dumps(scope)}, {nth})"))
         box.done("synapse-git", "redo")
         time.sleep(_REST_S)

@@ -1,6 +1,7 @@
-"""``synapse-git prepare`` in a new worktree, beside the project's own install from a warm cache. npm and uv fetch.
+"""Compare ``synapse-git prepare`` in a new worktree with the project's own install from a warm cache.
 
-The disk space is that of the files which have no second name. Reflinks count in full.
+This benchmark downloads packages with npm and uv. Disk space counts only files without a second hard link. Reflinks
+count in full.
 """
 
 from __future__ import annotations
@@ -36,7 +37,7 @@ def rows(box: Box) -> list[Row]:
         root = box.init("with-npm")
         box.write("package.json", json.dumps({"name": "shop"}), cwd=root)
         options = ("--silent", "--no-audit", "--no-fund", "--ignore-scripts")
-        # Without the tarballs' addresses in the lock file, an offline install needs metadata that is not cached.
+        # Keep the tarballs' URLs in the lock file. Without them, an offline install needs metadata that is not cached.
         _install(box, root, [npm, "install", *options, "--omit-lockfile-registry-resolved=false", *PACKAGES])
         measured += _measure(box, root, "node_modules", [npm, "ci", "--offline", *options], "`npm ci --offline`")
     if uv := shutil.which("uv"):

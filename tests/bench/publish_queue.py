@@ -1,9 +1,10 @@
-"""How often stand-ins for agents run their tests for each commit, when all push to one branch.
+"""Count how many test runs each commit needs when several simulated agents push to one branch.
 
     python -m tests.bench.publish_queue --agents 3 --seconds 20 --place worktrees
 
-Each stand-in writes a file and types the greeting's line, three times. It repeats a line that has failed. Its tests
-only sleep, so several of these benchmarks can run at once.
+Each agent makes three commits. For each, it writes a file and runs the command line that a session's greeting
+recommends, and repeats that line until it succeeds. The tests only sleep, so several of these benchmarks can run at
+once.
 """
 
 from __future__ import annotations

@@ -1,8 +1,9 @@
-"""How well outlines predict conflicts: ``python -m tests.bench.real_merges REPOSITORY…``.
+"""Measure how well outlines predict conflicts: ``python -m tests.bench.real_merges REPOSITORY…``.
 
-The two parents of each real merge play two machines, and each sees only the other's outline. Git's merge is the oracle.
-Where it can, every second merge gets different bases: half of the first parent's commits count as main, which only
-that machine has. A file that conflicts with that main is not counted. The repositories are only read.
+The two parents of each real merge stand for two machines, and each sees only the other's outline. Git's merge is the
+oracle. Where possible, every second merge gives the machines different bases: the older half of the first parent's
+commits counts as main, which only that machine has. A file that conflicts with that main is not counted. The
+repositories are only read.
 
 Goals: 98 % of the conflicting files are found, with at most 2 % false alarms.
 """
@@ -55,7 +56,7 @@ class Replay:
         return closing(survey)
 
     def predicted(self, ours, our_main, theirs, their_main):
-        """The files that are said to conflict, and those of which only "also changes" is said."""
+        """Return the files that are predicted to conflict, and those that are only reported as "also changes"."""
         with self.survey(their_main) as survey:
             sent = outlining.of(survey, _source(theirs))
         received = (outline.decode(msgspec.Raw(msgspec.json.encode(sent))),) if sent else ()
@@ -81,13 +82,17 @@ class Replay:
         counts = self.counts["same base" if main == base else "different bases"]
         counts["merges"] += 1
         sides = (first, main, second, base) if counts["merges"] % 2 else (second, base, first, main)
-        told, unknown = (paths - with_main for paths in self.predicted(*sides))
+        found, unknown = (paths - with_main for paths in self.predicted(*sides))
         counts.update(
-            both=len(both), real=len(real), found=len(real & told), false=len(told - real), unknown=len(unknown)
+            both=len(both),
+            real=len(real),
+            found=len(real & found),
+            false=len(found - real),
+            unknown=len(unknown),
         )
-        if real != told:
+        if real != found:
             print(
-                f"{first:.10} {second:.10} on {main:.10}: missed {sorted(real - told)}, false {sorted(told - real)}",
+                f"{first:.10} {second:.10} on {main:.10}: missed {sorted(real - found)}, false {sorted(found - real)}",
                 file=sys.stderr,
             )
 

@@ -1,10 +1,11 @@
-"""How well ``undo --committed`` does on real changes: ``python -m tests.bench.real_reverts REPOSITORY…``.
+"""Test ``undo --committed`` on real changes: ``python -m tests.bench.real_reverts REPOSITORY…``.
 
-The last ``COMMITS`` (200) commits of each repository's main line are replayed as turns that commit. After each, one
-of the last ten is undone, and the printed command reverses that. ``git revert -n`` in a second repository without a
-guard is the oracle. The given repositories are only read.
+The last ``COMMITS`` (200) commits of each repository's main line are replayed as turns that commit. After each turn,
+one of the last ten is undone, and the command that `undo` prints then reverses the undo. The oracle is ``git revert
+-n`` in a second, unguarded repository. The given repositories are only read.
 
-Goals: no result differs from Git's, 95 % of its clean reverts are done, and one takes at most 1.5 times ``status``.
+Goals: no result differs from Git's, `undo` succeeds for 95 % of Git's clean reverts, and an undo takes at most 1.5
+times as long as ``status``.
 """
 
 import os
@@ -87,7 +88,10 @@ class Replay:
         return None if reverted.code else self.git(self.oracle, "write-tree")
 
     def undo(self, turn, expected):
-        """Returns the verdict, what the command changed, and what it said."""
+        """Undo ``turn`` and reverse that. Return the verdict, the undo's patch, and its output.
+
+        ``expected`` is the tree that Git's revert gives, or None if Git has a conflict.
+        """
         before = self.tree()
         self.timed("status")
         undo = self.timed("undo", self.agent.name, "--turn", str(turn), "--committed")
@@ -113,7 +117,7 @@ class Replay:
         return result
 
     def tree(self):
-        """The files of the replay, as the oracle's repository would commit them."""
+        """Return the ID of a tree with the replay's current files. The tree is written in the oracle's repository."""
         self.git(self.oracle, "read-tree", self.git(self.root, "rev-parse", "HEAD^{tree}"))
         self.git(self.oracle, f"--work-tree={self.root}", "add", "--all", "--force")
         return self.git(self.oracle, "write-tree")

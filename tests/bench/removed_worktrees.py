@@ -1,4 +1,7 @@
-"""`status`, an edit's hooks and the idle hub after many worktrees were used and removed, beside a new repository."""
+"""Measure `status`, an edit's hooks and the idle hub after many worktrees were used and removed.
+
+The baseline is a new repository.
+"""
 
 from __future__ import annotations
 
@@ -48,7 +51,7 @@ def rows(box: Box) -> list[Row]:
 
 
 def _use_and_remove(box: Box, number: int) -> None:
-    """A session makes one turn with an edit, which is committed."""
+    """Add a worktree, let a session edit and commit in it, and remove it."""
     if not number % 100:
         print(f"  {number} of {WORKTREES} worktrees", file=sys.stderr)
     root = box.cwd.parent / f"task-{number}"

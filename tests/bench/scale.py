@@ -1,4 +1,4 @@
-"""What a hub costs that has seen much and holds much: restart, memory, a verdict."""
+"""Measure a hub with many claims or a long journal: its memory, the time of a verdict, and a restart."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ _IN_FLIGHT = 4_000
 
 
 def rows(box: Box) -> list[Row]:
-    """Limits instead of floors: the ratio is the share of the limit that was used."""
+    """The baselines are fixed limits, so each ratio is the share of the limit that was used."""
     found = [Row("memory of an idle hub; limit", _memory(box), 60, 1, "MB")]
     box.stop_hub()
     state = _fill(box.state, LIVE, LIVE)
@@ -45,7 +45,7 @@ def rows(box: Box) -> list[Row]:
 
 
 def _memory(box: Box) -> float:
-    """Resident megabytes of the box's hub, started if need be and left alone for a moment."""
+    """Start the box's hub if necessary, wait a second, and return its resident megabytes."""
     box.done("synapse-git", "hub", "start", timeout_s=120)
     time.sleep(1)
     pages = int(Path(f"/proc/{box.hub_pid()}/statm").read_text().split()[1])
@@ -53,7 +53,7 @@ def _memory(box: Box) -> float:
 
 
 def _restart(box: Box) -> float:
-    """Seconds from nothing to an acknowledged claim, command line included."""
+    """Return the seconds that a `claim` command takes when it first has to start the hub."""
     root = box.init()
     start = time.perf_counter()
     box.done("synapse-git", "claim", "src", cwd=root, timeout_s=120)
@@ -61,7 +61,7 @@ def _restart(box: Box) -> float:
 
 
 def _fill(directory: Path, live: int, events: int) -> State:
-    """A journal of ``events`` grants on ``live`` tasks; the state it tells."""
+    """Write a journal of ``events`` grants for ``live`` tasks, and return the resulting state."""
     directory.mkdir(parents=True, exist_ok=True, mode=0o700)
     journal = Journal(str(directory))
     hub = Hub(journal, open_clock(str(directory), 0.0), state=journal.replay())
@@ -73,7 +73,8 @@ def _fill(directory: Path, live: int, events: int) -> State:
             answers.get()
     for _ in range(min(events, _IN_FLIGHT)):
         answers.get()
-    time.sleep(1)  # for the snapshot that is due
+    # Give the hub time to write the snapshot that is due.
+    time.sleep(1)
     state = hub.state
     hub.stop()
     return state
@@ -88,7 +89,7 @@ def _claim(number: int) -> TakeClaim:
 
 
 def _verdict(state: State, name: str) -> float:
-    """Seconds for one look at many paths, in directories full of others' claims."""
+    """Return the seconds for one verdict on many paths, in directories that are full of other agents' claims."""
     paths = [f"src/{number // 500}/{name}-{number}" for number in range(0, LIVE, LIVE // PATHS)]
     start = time.perf_counter()
     verdict = Verdict(state, Query("ana", "", "w", "commit"), 0.0)

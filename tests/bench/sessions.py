@@ -1,4 +1,4 @@
-"""Many agents with a session open: what a claim then takes beside one with nobody there, and memory a session."""
+"""Measure the latency of a claim while many agents have a session open, and the memory for each session."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ _PATIENCE_S = 120.0
 
 
 def rows(box: Box) -> list[Row]:
-    """The slowest of a hundred claims beside the usual one of an idle hub; memory beside its limit."""
+    """Compare a claim's 99th percentile with the median on an idle hub, and the memory with a fixed limit."""
     box.done("synapse-git", "hub", "start")
     path = box.address()
     idle = statistics.median(_claims(path))
@@ -58,7 +58,7 @@ async def _session(path: str, agent: str) -> AsyncIterator[None]:
 
 
 def _claims(path: str) -> list[float]:
-    """Seconds that each of many claims took, one after another on one connection."""
+    """Make many claims in sequence on one connection, and return the seconds of each."""
     taken = []
     with HubConnection(path, time.monotonic() + _PATIENCE_S) as line:
         for number in range(CLAIMS):

@@ -1,4 +1,4 @@
-"""``synapse-git status`` with 30 worktrees, beside one `git status` in each."""
+"""Compare ``synapse-git status`` for 30 worktrees with one `git status` in each."""
 
 from __future__ import annotations
 
@@ -26,7 +26,8 @@ def rows(box: Box) -> list[Row]:
         box.done("git", "worktree", "add", "-q", root, cwd=roots[0])
         box.done("git", "commit", "-q", "--allow-empty", "-m", root.name, cwd=root)
         _edit(SimulatedAgent.started(box, root), paths[number])
-    for root in roots:  # files as young as the index would be read again by every status
+    # Rewrite each index, because every `git status` would reread files that are as new as the index.
+    for root in roots:
         box.run("git", "update-index", "-q", "--really-refresh", "--force-write-index", cwd=root)
     shown = box.done("synapse-git", "status", cwd=roots[0])
     assert shown.count("1 ahead") == shown.count("+1 -0") == WORKTREES - 1, shown

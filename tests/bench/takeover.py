@@ -1,4 +1,7 @@
-"""How long grants stop when one of two hubs on one PostgreSQL, or the database itself, fails under 16 clients."""
+"""Measure how long no claim is granted after a failure, with two hubs on one PostgreSQL and 16 clients.
+
+Either a hub or the database fails.
+"""
 
 import statistics
 
@@ -12,7 +15,7 @@ GOAL_S = 4.0
 
 
 def rows(box):
-    """Nothing where PostgreSQL is missing."""
+    """Return no rows if PostgreSQL is not installed."""
     if postgres.MISSING:
         return []
     with Owners(box.home, tree.ROOT, replicated=True, outage_s=FULL_OUTAGE_S) as owners:

@@ -1,4 +1,7 @@
-"""What a team costs: a forwarded claim, a commit that a cached lease covers and an edit, beside local ones."""
+"""Compare a team member's claims, commits and edits with the same operations outside a team.
+
+A member forwards its claim to the team's owner. Its commit may be covered by a cached lease.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +25,8 @@ from tests.support.box import Box
 CLAIMS = 400
 COMMITS = 30
 CLAIM_GOAL = 3.0
-# An agent claims now and then. Right behind a release, what the hub has yet to write of that is in the way.
+# The pause after a release. Real agents claim only now and then, and a claim directly after a release would wait for
+# the hub to finish writing that release.
 APART_S = 0.012
 COMMIT_GOAL = 1.1
 EDITS = 60
@@ -33,7 +37,7 @@ IDLE_COMMITS = 7
 
 
 def rows(box: Box) -> list[Row]:
-    """Two hubs on one machine, over TLS on the loopback; what is local is asked of the same hub."""
+    """Two hubs run on one machine, and use TLS over loopback. Local claims and commits use the member's hub."""
     with pair(box, box.cwd, "--edits", "warn") as (owner, member), Host(box.cwd, "lone") as lone:
         lone.clone(member.repo)
         edits = {"member": _editor(member), "lone": _editor(lone)}
@@ -51,7 +55,7 @@ def rows(box: Box) -> list[Row]:
 
 
 def link_rows(box: Box) -> list[Row]:
-    """A commit that no lease covers, after a pause, behind links of several round trips. Then offline."""
+    """Measure a commit that no lease covers: after an idle pause at several round-trip times, and then offline."""
     with (
         Box(box.cwd / "direct") as direct,
         pair(direct, direct.cwd, "--edits", "warn") as (_, near),
@@ -87,7 +91,7 @@ def _edits(title: str, edits: dict[str, Action]) -> Row:
 
 
 def _editor(host: Host) -> Action:
-    """An edit with both of its hooks. Each is of a new file, so it takes a hold."""
+    """Return an action that makes an edit with both hooks. Each edit writes a new file, so it takes a claim."""
     host.done("synapse-git", "agents", "install", "claude", "--user")
     agent, numbers = SimulatedAgent.started(host, route=InstalledHooks, batches=False), itertools.count()
     return lambda: agent.write(f"edit-{next(numbers)}.py")
@@ -106,7 +110,7 @@ def _claims(host: Host) -> Row:
 
 
 def _pair(line: _Line, namespace: str) -> tuple[Callable[[], None], Callable[[], None]]:
-    """A claim of a free path, and its release with a moment after it."""
+    """Return two actions: one claims a free path, and the other releases it and pauses."""
     numbers = itertools.count()
     held: list[str] = []
 
@@ -124,7 +128,7 @@ def _pair(line: _Line, namespace: str) -> tuple[Callable[[], None], Callable[[],
 
 
 class _Line:
-    """A kept connection to the hub whose state lies in ``state``."""
+    """A persistent connection to the hub whose state directory is ``state``."""
 
     def __init__(self, state: Path) -> None:
         self._socket = socket.socket(socket.AF_UNIX)
@@ -147,7 +151,7 @@ class _Line:
 
 
 def _commits(host: Host) -> Row:
-    """A commit of one claimed file: in a repository of the team, and in one of this machine alone."""
+    """Compare a commit of one claimed file in the team's repository with one in a purely local repository."""
     home = host.repo.with_name("alone")
     host.done("git", "clone", "-q", host.repo, home)
     host.done("synapse-git", "install", cwd=home)

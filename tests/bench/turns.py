@@ -1,4 +1,4 @@
-"""The processor time of ``turns`` and ``diff --turn`` with 100,000 entries, beside the start of our program."""
+"""Measure the processor time of ``turns`` and ``diff --turn`` with 100,000 entries, against ``--version``."""
 
 from __future__ import annotations
 
@@ -32,7 +32,8 @@ def rows(box: Box) -> list[Row]:
         _work(session)
     finally:
         session.exit()
-    box.stop_hub()  # these commands ask no hub, and it would thin the history
+    # These commands need no hub, and a running hub would thin out the history.
+    box.stop_hub()
     with store_of(box.env, box.cwd) as store:
         grow(store, store.worktree(str(box.cwd)).id, ENTRIES, "src/busy.py")
     return _measure(box)
@@ -66,7 +67,7 @@ def _measure(box: Box) -> list[Row]:
             samples[what].append((_children_s() - before_s) * 1e3)
     with store_of(box.env, box.cwd) as store:
         assert len(store.entries()) >= ENTRIES, "the hub has thinned the history meanwhile"
-    # Means, because the speed of a shared machine switches between levels, and a median jumps with it.
+    # Use means. A shared machine alternates between faster and slower phases, and a median would jump between them.
     start_ms = statistics.mean(samples.pop("start"))
     return [
         Row(f"{ENTRIES:,} entries: processor time of {what}; baseline: `--version`", statistics.mean(ms), start_ms)

@@ -1,4 +1,4 @@
-"""The time of `undo`, `redo` and `turns` as a prompt, beside that of the same command."""
+"""Compare the time of `undo`, `redo` and `turns` when typed as an agent's prompt and when run as a command."""
 
 import json
 import os

@@ -1,4 +1,4 @@
-"""The time of ``undo`` beside that of ``status``, and with ten times the hunks or turns."""
+"""Compare the time of ``undo`` with that of ``status``, and measure its growth with ten times the hunks or turns."""
 
 import os
 from functools import partial
@@ -16,7 +16,10 @@ TEN_TIMES = 12
 
 
 class Worked:
-    """A repository with one file. Each turn has changed ``hunks`` functions of its own, spread over that file."""
+    """A repository in which an agent has edited one file in ``turns`` turns.
+
+    Each turn has changed ``hunks`` functions that no other turn changes, spread over the file.
+    """
 
     def __init__(self, box, turns, hunks, *, commits):
         self.box = box

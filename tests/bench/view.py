@@ -1,4 +1,7 @@
-"""What an open live view costs the hub and how soon it shows a change, with 50 agents and two new claims a second."""
+"""Measure what an open live view costs the hub, and how soon it shows a change.
+
+There are 50 agents, and two new claims a second.
+"""
 
 import statistics
 import time

@@ -1,4 +1,4 @@
-"""What waiting costs: how soon a waiter has its claim, and what many waiters do to an unrelated one."""
+"""Measure how soon a waiting claim is granted, and how much many waiters slow down an unrelated claim."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ APART_S = 0.012
 
 
 class Client:
-    """An agent with a kept connection to its hub. Its task has its name."""
+    """An agent with a persistent connection to its hub. Its name is also its task ID."""
 
     def __init__(self, host: Box, namespace: str, agent: str) -> None:
         self._task = {"task_id": agent, "agent": agent, "namespace": namespace}
@@ -43,7 +43,7 @@ class Client:
             raise RuntimeError(f"the hub answered {body!r}")
 
     def ask(self, verb: str, **fields: object) -> float:
-        """Returns the seconds that it took."""
+        """Send a request, wait for the answer, and return the seconds that this took."""
         time.sleep(APART_S)
         began = time.perf_counter()
         self.send(verb, **fields)
@@ -55,7 +55,7 @@ class Client:
 
 
 def rows(box: Box) -> list[Row]:
-    """Over HTTP, so without the start of a command."""
+    """The clients use HTTP directly, so the start of a command is not included."""
     box.done("synapse-git", "hub", "start")
     found = [_grant("alone", box, box, "local:bench"), _crowd("alone", box, box, "local:bench")]
     with pair(box, box.cwd) as (owner, member):
@@ -64,7 +64,7 @@ def rows(box: Box) -> list[Row]:
 
 
 def _grant(where: str, host: Box, owner: Box, namespace: str) -> Row:
-    """The time counts from sending the release, so it includes that request."""
+    """Measure the time from sending a release until the waiter's grant. It includes the release request."""
     plain, passed = [], []
     with closing(Client(host, namespace, "ana")) as holder, closing(Client(host, namespace, "bob")) as waiter:
         for _ in range(ROUNDS):

@@ -1,4 +1,7 @@
-"""How soon the watcher's verdict follows an edit, beside watchfiles alone, in a large tree; what an idle one costs."""
+"""Measure how soon the watcher reports an edit in a large tree, and the processor use of an idle hub.
+
+The baseline for the delay is the watchfiles library alone.
+"""
 
 from __future__ import annotations
 
@@ -19,17 +22,17 @@ from tests.support.waiting import until
 
 FILES = 50_000
 ROUNDS = 11
-# The watcher rests after a look, so that one edit is timed at a time.
+# The watcher rests after each scan. Pause before each edit, so that only one edit is timed at a time.
 REST_S = 0.5
-# The goal is this much above the floor: between calls, the hub waits 200 ms for a pause in the writes.
+# The goal is the baseline plus this margin. Outside tool calls, the hub waits 200 ms for a pause in the writes.
 MARGIN_MS = 260.0
-# Of one core, for the hub and its child together.
+# The limit for the idle hub, as a share of one core.
 IDLE_SHARE = 0.01
 IDLE_S = 10.0
 
 
 def rows(box: Box) -> list[Row]:
-    """An edit in another's scope by a program without hooks, until the log has it."""
+    """Time an edit of a claimed path by a program without hooks, until the hub's log reports it."""
     box.cwd = box.init("watch")
     _fill(box)
     box.done("synapse-git", "install")
@@ -56,7 +59,7 @@ def rows(box: Box) -> list[Row]:
 
 
 def _fill(box: Box) -> None:
-    """A commit of many files, checked out."""
+    """Commit `FILES` files, and check them out."""
     files = "".join(f"M 100644 inline lib/{number % 500}/{number}\ndata 2\nx\n" for number in range(FILES))
     commit = f"commit refs/heads/main\ncommitter t <t@t> 1 +0000\ndata 4\nmany\nfrom refs/heads/main^0\n{files}\n"
     box.done("git", "fast-import", "--quiet", stdin=commit.encode())

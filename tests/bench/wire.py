@@ -1,4 +1,4 @@
-"""A lean HTTP client. One process plays hundreds of clients with it, and still leaves the processor to the hub."""
+"""A minimal HTTP client, so that one process can simulate hundreds of clients and leave the processor to the hub."""
 
 import asyncio
 import base64
@@ -22,7 +22,7 @@ class Refused(Exception):
 
 
 class Connection:
-    """``sign`` adds a member's signature to a request."""
+    """An HTTP connection to a hub. ``sign``, if given, adds a member's signature to each request."""
 
     def __init__(self, reader, writer, sign=None):
         self._reader, self._writer, self._sign = reader, writer, sign
@@ -57,7 +57,10 @@ class Connection:
 
 
 class Enrolment:
-    """Has up to ``size`` members without a hub join the team of the host ``owner``, and connects in their names."""
+    """Adds up to ``size`` simulated members to the team of the host ``owner``, and opens connections as them.
+
+    These members have no hub.
+    """
 
     def __init__(self, owner, size):
         self._owner = owner.name
@@ -82,5 +85,5 @@ class Enrolment:
 
 
 def forwarding_headers(uid=1000):
-    """What a member adds to a command of its user."""
+    """Return the headers that a member adds when it forwards its user's command to the owner."""
     return {"idempotency-key": secrets.token_hex(16), "synapse-principal": f"uid:{uid}"}

@@ -1,8 +1,9 @@
-"""What a worktree's life costs in a large repository, beside plain Git in a worktree that the guard never sees.
+"""Measure the first use, rebase and removal of a worktree in a large repository.
+
+The baseline is plain Git in a worktree that the guard never sees. Each figure is the median processor time of the
+command, its hooks, and the hub until the hub is idle again.
 
 ``python -m tests.bench.worktrees REPOSITORY [ROUNDS]`` measures a clone of a real repository, not a generated one.
-
-Each figure is the median processor time of the command, its hooks, and the hub until that is quiet again.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ from tests.support.box import Box
 
 ROUNDS = 3
 FILES = 27_000
-# The branch has this many commits of as many files each.
+# The branch has this many commits, and each changes this many files.
 COMMITS = 3
 INCOMING_FILES = 20
 # The hub is quiet if it uses no more processor time than this during the pause.
@@ -45,7 +46,7 @@ class _Samples:
 
     @contextlib.contextmanager
     def taking(self, name: str, prepare: Action = lambda: None) -> Iterator[None]:
-        """Of ``prepare``, only the work that it causes in the hub counts."""
+        """Record the processor time of the block under ``name``. For ``prepare``, only the hub's work counts."""
         hub_before_s = self._quiet_hub_s()
         prepare()
         caller_before_s = _children_s()
@@ -124,7 +125,8 @@ def _diverge(box: Box, main: Path) -> None:
 
 def _add_worktree(box: Box, main: Path, root: Path) -> None:
     _git(box, main, "worktree", "add", "-q", "-B", root.name, root, "topic")
-    time.sleep(1.1)  # files as young as the index would be read again by every status
+    # Wait, because every `git status` would reread files that are as new as the index.
+    time.sleep(1.1)
     _git(box, root, "update-index", "-q", "--refresh", "--force-write-index")
 
 

@@ -1,1 +1,4 @@
-"""How well clean merges that break are found, on the history of real projects. The repositories are only read."""
+"""Benchmarks for the detection of *breaks*: changes that merge without a conflict and then fail.
+
+Most of them use the history of real projects, whose repositories are only read.
+"""

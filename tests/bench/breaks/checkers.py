@@ -1,4 +1,8 @@
-"""The oracles: mypy for Python, TypeScript's for it and JavaScript, and Go's own. `tsc` and `go` must be on PATH."""
+"""Type checkers that serve as oracles for whether a merge really breaks the code.
+
+They are mypy for Python, the TypeScript compiler for TypeScript and JavaScript, and Go's own type checker. `tsc` and
+`go` must be on PATH.
+"""
 
 import os
 import re
@@ -9,7 +13,8 @@ import tempfile
 from functools import cache
 from pathlib import Path
 
-_ENV = dict(os.environ)  # a replay changes it
+# A copy of the original environment, since a replay changes `os.environ`.
+_ENV = dict(os.environ)
 _SCRATCH = tempfile.TemporaryDirectory(prefix="bench-checkers-")
 _MYPY = ("--check-untyped-defs", "--follow-imports=silent", "--no-site-packages", "--config-file=", "--no-pretty")
 _TSC = ("--allowJs", "--checkJs", "--noEmit", "--noImplicitThis", "--lib", "es5", "--module", "commonjs")
@@ -24,7 +29,7 @@ def _go_checker():
 
 
 def errors(root, path, name):
-    """How many errors in the file ``path`` have ``name`` in their text. None for a language without a checker."""
+    """Count the errors in the file ``path`` that mention ``name``. Return None for a language without a checker."""
     env = _ENV
     match os.path.splitext(path)[1]:
         case ".py":
@@ -44,7 +49,7 @@ def errors(root, path, name):
 
 
 def confirms(replay, side, merged, path, name):
-    """Has the merged file more errors about the name than it has on its own side?"""
+    """Return true if the file has more errors about ``name`` in the tree ``merged`` than in the commit ``side``."""
     replay.check_out(merged)
     after = errors(replay.box.cwd, replay.follow(side, merged, path), name)
     if not after:

@@ -1,6 +1,6 @@
-"""How the processor time of a search grows with its input: ``python -m tests.bench.breaks.cost``.
+"""Measure how the search for breaks scales with its input: ``python -m tests.bench.breaks.cost``.
 
-Goal: ten times the input takes at most 12 times as long.
+Goal: ten times the input takes at most 12 times the processor time.
 """
 
 import gc
@@ -23,6 +23,7 @@ def lines(template, count):
 
 
 def renaming(base, user):
+    """Return the files of a base, of a branch that renames "total" to "amount", and of a branch that uses "total"."""
     return base, {path: text.replace("total", "amount") for path, text in base.items()}, user
 
 

@@ -1,10 +1,10 @@
-"""Replay real merges: ``python -m tests.bench.breaks.false_alarms REPOSITORY…``.
+"""Count false warnings about breaks in real merges: ``python -m tests.bench.breaks.false_alarms REPOSITORY…``.
 
-A warning is true only by evidence that the product has no part in: the language's checker finds a new error about the
-name in Git's merge, or the project's own merge commit mended it. It then took out every line that was warned of, or
-put back a line with the name that Git's merge lacks.
+A warning counts as true only on evidence that is independent of the product. Either the language's checker finds a new
+error about the name in Git's merge, or the project's own merge commit fixed the problem. A merge commit fixed it if it
+removed every line in the warning, or restored a line with the name that Git's merge lacks.
 
-A file that conflicts is checked with the lines of the side that uses the name, and is counted apart.
+A conflicted file is checked with the lines of the side that uses the name, and is counted separately.
 
 Goal: at most one merge in 1,000 has an unconfirmed warning.
 """
@@ -31,7 +31,7 @@ CONFLICT = re.compile(rb"^<{7} .*?\n(.*?)^={7}\r?\n(.*?)^>{7} .*?\n", re.MULTILI
 
 
 def resolved(project, merged, path, *, takes_second):
-    """The tree of the merge, with one side of each conflict in ``path``."""
+    """Return the merged tree with each conflict in ``path`` resolved in favour of one side."""
     project.check_out(merged)
     content = CONFLICT.sub(rb"\2" if takes_second else rb"\1", project.read(merged, path))
     (project.box.cwd / path).write_bytes(content)
@@ -40,6 +40,7 @@ def resolved(project, merged, path, *, takes_second):
 
 
 def verdict(project, merge, first, second, found):
+    """Return the column for the warning ``found``: the evidence that confirms it, or "false alarms"."""
     user = second if found.is_ours else first
     merged, conflicting = project.merge(first, second)
     place = project.follow(user, merged, found.path)

@@ -1,7 +1,8 @@
-"""Rename a name that a real commit uses: ``python -m tests.bench.breaks.recall REPOSITORY…``.
+"""Measure how many real breaks are found: ``python -m tests.bench.breaks.recall REPOSITORY…``.
 
-Regular expressions choose the name, so the product has no say in it. A second branch replaces it as a word in all files
-of that language. A case counts if Git merges the two cleanly, and the language's checker then has a new error about it.
+For a real commit, regular expressions choose a name that the commit uses, so the product does not influence the choice.
+A second branch renames that name in all files of the language. A case counts if Git merges the two cleanly, and the
+language's checker then reports a new error about the name.
 
 Goal: 95 % of the top-level names are found.
 """
@@ -15,7 +16,7 @@ from collections import Counter
 from tests.bench.breaks import checkers, replay
 
 MAX_CASES = int(os.environ.get("CASES", "30"))
-# The first group is there for a method, and the second is the name.
+# In these patterns, the first group is non-empty only for a method. The second group is the name.
 TYPESCRIPT = re.compile(r"^()(?:export )?(?:function|const|class|type|interface|enum) (\w{4,})\b", re.MULTILINE)
 DEFINITIONS = {
     ".ts": TYPESCRIPT,
@@ -32,7 +33,11 @@ def of_language(extension):
 
 
 def choose(project, commit, parent, chance):
-    """A file, a name that the commit uses more often in it, and whether that is a method. It is defined only once."""
+    """Pick a name that is defined only once, and that occurs in the lines that ``commit`` adds to a file.
+
+    Return the file, the name, and whether it is a method. Return None if the randomly chosen file has no such name, or
+    the commit changes no file of a supported language.
+    """
     paths = [path for path in project.changed(parent, commit) if os.path.splitext(path)[1] in DEFINITIONS]
     if not paths:
         return None
