@@ -12,10 +12,10 @@ def pytest_configure(config):
 
 @pytest.fixture
 def row_agent(box, request, monkeypatch):
-    """Makes a repository for one row of a table, and gives the function that starts the agent there.
+    """Create a repository for one row of a parametrised test, and yield the function that starts an agent in it.
 
-    The first row has hooks and a hub, as have those marked `needs_hub`, and all in the long form. The others run in
-    process.
+    The first row runs with real hooks and a hub. So do rows marked `needs_hub`, and all rows in the long form of the
+    suite. The other rows run in the test process.
     """
     is_first_row = not any(request.node.callspec.indices.values())
     if is_first_row or LONG or request.node.get_closest_marker("needs_hub"):

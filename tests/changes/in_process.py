@@ -1,7 +1,7 @@
-"""Play an agent's turns and undo them without a hub, for tables with many rows.
+"""Run an agent's turns and undo them without a hub, to speed up tests that have many parametrised rows.
 
 The shell parser, the attribution, the recorder, the commands and their routes are the real ones. There are no hooks,
-rules, claims, sessions or file events, so a table about those needs a hub for each row.
+rules, claims, sessions or file events, so a test of those needs a hub for each row.
 """
 
 import asyncio
@@ -28,13 +28,14 @@ from synapse_hub.history_services.undoing import Undoing
 from synapse_hub.watch import file_clock
 from tests.changes.recorded import open_recorder
 
-# By name, since `tests.comparison` imports this module with releases that lack some.
+# The handlers are looked up by name, because `tests.comparison` imports this module with releases that lack some of
+# them.
 _HANDLERS = {"/v2/undo": "ask", "/v2/redo": "redo"}
 _call_numbers = count()
 
 
 class InProcessAgent:
-    """Records its own calls in the history of the box's repository."""
+    """An agent that records its own tool calls directly in the history of the box's repository."""
 
     name = "claude-1"
 
@@ -60,7 +61,8 @@ class InProcessAgent:
     def _run(self, recorder, command):
         call, calls = self._call_of(command), Calls(recorder.store)
         calls.put(call)
-        file_clock.wait_until_past(call.began)  # or its writes could look older than the call
+        # Without this wait, the timestamps of the command's writes could be older than the call.
+        file_clock.wait_until_past(call.began)
         self._box.run("bash", "-c", command)
         recorder.record(None, lambda reading: calls.cause_of(recorder.tree, self._root, reading, call.synced))
         calls.close(call)
@@ -94,12 +96,12 @@ class _UnwatchedUndoing(Undoing):
 
 
 def answer_command(context, route, body, **_):
-    """Stands in for `Context.command`: calls the route's handler instead of a hub."""
+    """Replace `Context.command`: call the route's handler directly instead of asking a hub."""
 
     async def receive():
         return {"type": "http.request", "body": json.dumps(body).encode()}
 
-    # The service's other parts are about claims and notices.
+    # The service's other parts only deal with claims and notices, so mocks are enough.
     parts = dict.fromkeys(Undoing._fields, mock.Mock())
     parts["checkout_at"] = lambda root: checkout.find(root, context.env)
     host = mock.Mock(undoing=_UnwatchedUndoing(**parts))

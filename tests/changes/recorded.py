@@ -15,10 +15,13 @@ from tests.support.box import called
 
 
 def numbered(count=12):
+    """Return a text with the lines "line 1" to "line ``count``"."""
     return "".join(f"line {number}\n" for number in range(1, count + 1))
 
 
 class Recorded:
+    """A new repository with ``files`` committed. `edit`, `write` and `run` record their changes under a writer."""
+
     def __init__(self, box, files, *init_options):
         self.box = box
         self.root = box.cwd = box.cwd / "repo"
@@ -58,7 +61,10 @@ class Recorded:
         self.record(writer)
 
     def record(self, writer, paths=None):
-        """``writer``: a name, or several for overlapping commands."""
+        """Record the pending changes, in ``paths`` or in all files, as those of ``writer``.
+
+        ``writer`` is a name, or a tuple of names for commands that ran at the same time.
+        """
         names = (writer,) if isinstance(writer, str) else writer
         by = PERSON if writer == YOU else Writer(names, "sure" if len(names) == 1 else "probably")
         self.with_recorder(lambda recorder: recorder.record(paths, lambda _: Cause(by, exact=paths is not None)))
@@ -76,7 +82,7 @@ class Recorded:
         return self.with_recorder(act)
 
     def picture(self):
-        """Each file's content or link target, and whether it is executable."""
+        """Return a snapshot of the working tree: each link's target, and each file's content and executable flag."""
         found = {}
         for folder, directories, names in os.walk(self.root):
             directories[:] = [name for name in directories if name != ".git"]
@@ -86,6 +92,7 @@ class Recorded:
         return found
 
     def with_recorder(self, act):
+        """Call ``act`` with the repository's `Recorder`, in the box's environment, and return its result."""
         results = []
 
         def main(_):

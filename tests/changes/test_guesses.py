@@ -1,4 +1,4 @@
-"""What is only probably an agent's is never undone without a word."""
+"""Changes that are only probably an agent's are never undone silently."""
 
 import os
 import pty
@@ -21,7 +21,7 @@ def agent(box):
 
 
 @pytest.mark.parametrize("command", ["npm install left-pad", "python3 -m pip install -e .", "uv sync", "yarn"])
-def test_an_installer_writes_only_manifests_and_lock_files(box, agent, command):
+def test_only_manifests_and_lock_files_are_attributed_to_an_installer(box, agent, command):
     with agent.calling("Bash", command=command):
         for path in ("web/package.json", "uv.lock", "notes.md"):
             box.write(path)
@@ -31,6 +31,7 @@ def test_an_installer_writes_only_manifests_and_lock_files(box, agent, command):
 
 @pytest.fixture
 def generated(box):
+    """A repository in which sure.txt is certainly ana's, and generated.txt only probably."""
     repo = Recorded(box, {"a": "1\n"})
     repo.write("ana", "sure.txt", "text\n")
     box.write("generated.txt")
@@ -39,7 +40,7 @@ def generated(box):
     return repo
 
 
-def test_a_generators_files_are_undone_and_listed_apart(generated):
+def test_guessed_files_are_undone_and_listed_separately(generated):
     sure, guessed = generated.synapse("undo", "ana").split("while its commands ran")
     assert "sure.txt" in sure and "generated.txt" not in sure and "generated.txt: deleted" in guessed
     assert generated.status() == []
@@ -54,7 +55,8 @@ def test_a_generators_files_are_undone_and_listed_apart(generated):
         (["mv notes renamed"], ["notes", "renamed"]),
     ],
 )
-def test_a_reset_or_deleted_file_holds_no_save_of_yours(box, commands, guessed):
+def test_reset_or_deleted_files_are_not_flagged_as_guessed(box, commands, guessed):
+    """A file that was only reset or deleted cannot contain a save by the user. One with new content can."""
     repo = Recorded(box, {"a": "1\n"})
     repo.write("bob", "a", "1\nwork of bob\n")
     repo.write("bob", "notes", "notes of bob\n")
@@ -68,7 +70,7 @@ def test_a_reset_or_deleted_file_holds_no_save_of_yours(box, commands, guessed):
 
 
 @pytest.mark.parametrize(("answer", "status"), [(b"k\n", ["?? generated.txt"]), (b"y\n", [])])
-def test_a_terminal_is_asked_about_them_first(box, generated, answer, status):
+def test_undo_in_a_terminal_asks_before_undoing_guessed_files(box, generated, answer, status):
     outer, inner = pty.openpty()
     words = [PROGRAMS / "synapse-git", "undo", "ana"]
     with subprocess.Popen(words, stdin=inner, stdout=inner, stderr=inner, cwd=box.cwd, env=box.env) as undo:
@@ -83,7 +85,8 @@ def test_a_terminal_is_asked_about_them_first(box, generated, answer, status):
 
 
 @pytest.mark.parametrize("last", [False, True])
-def test_what_rests_on_a_call_that_may_not_have_run_is_left(box, last):
+def test_changes_from_an_unconfirmed_call_are_kept_unless_forced(box, last):
+    """The file changed during a tool call that may not have run yet, so it may not be the agent's."""
     repo = Recorded(box, {"a": "1\n"})
     repo.begin_turn("ana")
     repo.write("ana", "a", "2\n")
@@ -97,7 +100,7 @@ def test_what_rests_on_a_call_that_may_not_have_run_is_left(box, last):
 
 
 @pytest.mark.parametrize("choice", [[], ["--last"]])
-def test_what_you_have_adopted_is_no_part_of_the_agents_undo(box, choice):
+def test_undoing_an_agent_keeps_changes_that_the_user_adopted(box, choice):
     repo = Recorded(box, {"shortened": "1\n2\n3\n"})
     repo.begin_turn("ana")
     repo.run("ana", r"echo text >notes; printf '\0' >picture; sed -i 2d shortened; echo text >generated")

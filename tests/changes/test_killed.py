@@ -15,7 +15,7 @@ from synapse_git.repo.git_objects import GitObjects
 from tests.changes.recorded import Recorded, numbered
 from tests.support.waiting import until
 
-# It dies when it has swapped the second file with its draft.
+# This script kills itself just after it has swapped the second file with its new version.
 UNDO_AND_DIE = """
 import contextlib, os, sys
 from synapse_git.base import watchdog
@@ -44,7 +44,7 @@ def leftovers(repo):
 
 @pytest.mark.parametrize("watchdog", ["watched", "alone"])
 def test_a_killed_undo_is_cleaned_up_and_can_be_finished_or_reversed(box, watchdog):
-    """Alone, as after a power cut, it is the next undo that cleans up."""
+    """Without the watchdog, as after a power cut, the next undo cleans up."""
     repo = Recorded(box, dict.fromkeys("abc", "1\n"))
     repo.run("ana", "for f in a b c; do echo ana >>$f; done; git add .")
     assert box.run(sys.executable, "-c", UNDO_AND_DIE, watchdog).code == -signal.SIGKILL
@@ -58,7 +58,7 @@ def test_a_killed_undo_is_cleaned_up_and_can_be_finished_or_reversed(box, watchd
     assert [*map(repo.read, "abc")] == ["1\nana\n"] * 3
 
 
-def test_a_commit_that_outlives_the_command_reaches_the_index(box):
+def test_index_is_updated_if_git_commits_after_the_command_is_killed(box):
     repo = Recorded(box, {"a": numbered(), "b": "1\n"})
     repo.edit("you", "a", "line 9\n", "staged\n")
     repo.git("add", "a")
@@ -77,7 +77,7 @@ def test_a_commit_that_outlives_the_command_reaches_the_index(box):
     assert (repo.status(), repo.git("show", ":a")) == (["M  a"], repo.read("a"))
 
 
-def test_a_lock_that_is_held_or_not_ours_stays(box):
+def test_held_or_foreign_index_locks_are_not_removed(box):
     repo = Recorded(box, {"a": "1\n"})
     lock = repo.root / ".git/index.lock"
     with closing(GitObjects(f"{repo.root}/.git")) as objects:

@@ -1,4 +1,4 @@
-"""Renames in letter case, on a disk that ignores it."""
+"""Undo, commit and recover of renames that change only letter case, on a case-insensitive file system."""
 
 import pytest
 
@@ -35,18 +35,18 @@ def texts(repo):
 
 @RENAMES
 @pytest.mark.parametrize("last", [True, False], ids=["turn", "writer"])
-def test_undo_gives_the_old_name_back_and_its_reversal_keeps_the_file(repo, command, new, last):
+def test_undo_restores_the_old_case_and_recover_keeps_the_file(repo, command, new, last):
     repo.run("ana", command)
     outcome = repo.undo("ana", last=last)
     assert (outcome.left, texts(repo), repo.status()) == ([], {OLD: MINE}, [f" M {OLD}"])
     assert {done.path: done.result for done in outcome.done} == {OLD: "modified", new: "deleted"}
     repo.synapse("recover", "--undo", outcome.id, ".")
-    # `recover` removes no directory, so that keeps its case.
+    # `recover` does not remove directories, so the directory keeps its old case.
     assert texts(repo) == {new.replace("Src", "src"): MINE}
 
 
 @RENAMES
-def test_a_commit_has_only_the_new_name_and_leaves_your_line(repo, command, new):
+def test_commit_takes_the_rename_and_leaves_the_users_line(repo, command, new):
     repo.run("ana", command)
     repo.synapse("commit", "--of", "ana", "-m", "rename")
     assert repo.git("show", "--format=", "--name-status").split() == ["R100", OLD, new]
@@ -62,21 +62,21 @@ def test_a_committed_rename_can_be_undone(repo):
 
 
 @pytest.mark.parametrize("path", [".", "src/Button"])
-def test_your_line_is_recovered_after_a_reset_of_the_rename(repo, path):
+def test_the_users_line_is_recovered_after_the_rename_is_reset(repo, path):
     repo.run("ana", "git mv src/button src/Button")
     repo.run("ana", "git reset -q --hard")
     repo.synapse("recover", path)
     assert repo.read(OLD) == MINE
 
 
-def test_an_edit_below_a_directory_that_git_spells_differently_is_only_an_edit(repo):
+def test_an_edit_through_a_differently_cased_path_is_not_a_rename(repo):
     repo.run("you", "mv src s; mv s Src")
     repo.edit("ana", "Src/BUTTON", "line 2\n", "changed\n")
     assert [done.path for done in repo.undo("ana", last=True).done] == [OLD]
     assert texts(repo) == {"Src/button": MINE}
 
 
-def test_two_files_stay_apart_if_only_the_setting_ignores_case(box):
+def test_core_ignorecase_does_not_merge_files_on_a_case_sensitive_disk(box):
     repo = Recorded(box, {OLD: numbered()})
     if (repo.root / "SRC").exists():
         pytest.skip("needs a disk that tells letter case apart")

@@ -1,7 +1,8 @@
-"""Random edits close to each other, then `undo` and `commit`. A model that needs no line owners checks the order.
+"""`undo` and `commit` keep the order of lines after random edits close to each other.
 
-Every line is unique. It has a slot, which an edit or a rewrite of the line takes over. Two slots that were ever in the
-file together must stay in that order.
+The model that checks the order does not use the product's line owners. Every line is unique and has a *slot*. A line
+that edits or rewrites another takes over its slot. Two slots that were ever in the file together must stay in that
+order.
 """
 
 import random
@@ -14,7 +15,7 @@ from tests.faults.scale import times, variants
 
 WRITERS = ("ana", "bob", "you")
 SEEDS = range(times(1, 40))
-# The line end, whether the last line has one, and the attributes.
+# For each kind of file: its line ending, whether the last line has one, and its Git attributes.
 KINDS = {
     "lf": ("\n", True, ""),
     "no-final-newline": ("\n", False, ""),
@@ -25,7 +26,11 @@ KINDS = {
 
 
 class Model:
-    """``gentle``: the writers only add lines, and edit their own and committed ones. Then nothing may be refused."""
+    """One file under random edits. It remembers who added and removed each line, and the order of the slots.
+
+    If ``gentle`` is true, writers only add lines, or edit their own and committed lines. Then no undo or commit may be
+    refused, unless the file has a filter.
+    """
 
     def __init__(self, path, seed, *, gentle):
         self.path, self.gentle = path, gentle
@@ -58,7 +63,7 @@ class Model:
             assert (above, below) in self.orders or (below, above) not in self.orders, lines
 
     def with_only(self, writers):
-        """The lines of HEAD and of the file that a version with these writers' changes has."""
+        """Return the set of lines that the file would have with only these writers' changes applied to HEAD."""
         kept = {line for line in self.base if self.removers.get(line) not in writers}
         return kept | {line for line in self.lines if self.adders[line] in writers}
 
@@ -74,6 +79,8 @@ class Model:
 
 
 class Checkout:
+    """A repository with a gentle and a rough `Model` as files, after ten rounds of random changes."""
+
     def __init__(self, box, kind, seed):
         self.end, self.has_final_newline, attributes = KINDS[kind]
         self.is_filtered = kind == "filter"

@@ -1,4 +1,4 @@
-"""A directory has been moved, and a link to it has taken its place."""
+"""Undo and commit after a directory was moved and replaced by a symbolic link to its new place."""
 
 import pytest
 
@@ -19,7 +19,7 @@ def test_undo_brings_the_directory_back(repo, last):
     assert repo.picture() == {"docs/a": (b"text\n", False)} and repo.status() == []
 
 
-def test_it_is_committed(repo):
+def test_commit_includes_the_link_and_the_moved_directory(repo):
     repo.synapse("commit", "-m", "x", "--of", "ana")
     assert repo.git("ls-tree", "-r", "--name-only", "HEAD").split() == ["docs", "manual/a"]
     assert repo.status() == []

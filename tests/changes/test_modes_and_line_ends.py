@@ -1,9 +1,9 @@
-"""An undo takes back what the writer did to a file's form, also where another's lines stay."""
+"""An undo reverts a writer's changes to file modes and line endings, even in files with others' changes."""
 
 from tests.changes.recorded import Recorded, numbered
 
 
-def test_your_line_gets_its_line_end_back(box):
+def test_undo_restores_the_line_ending_of_the_users_line(box):
     repo = Recorded(box, {"a": numbered().replace("\n", "\r\n")})
     repo.edit("you", "a", "line 2", "yours")
     yours = repo.read("a")
@@ -12,7 +12,7 @@ def test_your_line_gets_its_line_end_back(box):
     assert repo.read("a") == yours
 
 
-def test_the_last_turns_mode_goes_and_yours_stays(box):
+def test_undo_reverts_the_turns_chmod_and_keeps_the_users(box):
     repo = Recorded(box, {"a": numbered(), "b": numbered()})
     repo.begin_turn("ana")
     repo.run("ana", "chmod +x a && echo ana >>b")

@@ -1,4 +1,4 @@
-"""`undo` and `recover` lose no save, no staged line, no line end and no permission, also with damaged copies."""
+"""`undo` and `recover` lose no save, staged line, line ending or permission, even if stored copies are damaged."""
 
 import os
 import random
@@ -30,6 +30,7 @@ def recover_at(repo, kept):
 
 
 def damage(box, content, stored):
+    """Corrupt the history's copy of ``content``. The function ``stored`` maps the stored bytes to the damaged ones."""
     blob = blob_id(content)
     (file,) = Path(box.env["XDG_DATA_HOME"]).glob(f"synapse-git/history/*/objects/{blob[:2]}/{blob[2:]}")
     file.write_bytes(stored(file.read_bytes()))
@@ -42,7 +43,7 @@ DAMAGES = {
 }
 
 
-def test_a_damaged_copy_is_made_again_before_the_file_changes(box):
+def test_undo_repairs_damaged_copies_before_changing_files(box):
     repo = Recorded(box, {".gitattributes": "a text\n", "a": "1\r\n2\r\n3\r\n"})
     repo.edit("ana", "a", "1", "ana")
     repo.edit("you", "a", "3", "you")
@@ -59,7 +60,7 @@ def test_a_damaged_copy_is_made_again_before_the_file_changes(box):
     assert repo.picture() == before
 
 
-def test_a_file_stays_if_its_copy_cannot_be_read_back(box, monkeypatch):
+def test_undo_keeps_a_file_whose_copy_cannot_be_read_back(box, monkeypatch):
     repo = Recorded(box, {"a": "1\n"})
     repo.run("ana", "echo only here >new; git add new")
     monkeypatch.setattr(Blobs, "sync", lambda blobs, blob: os.truncate(blobs._path(blob), 0))
@@ -77,7 +78,7 @@ def test_recover_writes_no_damaged_copy(box):
 
 
 @pytest.mark.parametrize("command", ["undo", "recover"])
-def test_a_save_at_the_last_moment_stands(box, monkeypatch, command):
+def test_a_save_just_before_the_file_is_replaced_survives(box, monkeypatch, command):
     def save_first(*names):
         monkeypatch.undo()
         with open(repo.root / "a", "a") as file:
@@ -98,7 +99,7 @@ def test_a_save_at_the_last_moment_stands(box, monkeypatch, command):
     assert sorted(os.listdir(repo.root)) == [".git", "a"]
 
 
-def test_what_only_the_index_has_stays_staged(box):
+def test_undo_keeps_changes_that_exist_only_in_the_index(box):
     files = {name: numbered() for name in ("line", "deleted", "untracked", "mode", "turn")}
     repo = Recorded(box, files | {"binary": "\0base"})
     repo.run("you", "for f in line deleted turn; do sed s/9/staged/ $f >x; mv x $f; done")
@@ -114,7 +115,7 @@ def test_what_only_the_index_has_stays_staged(box):
     assert repo.git("ls-files", "--stage") == staged
 
 
-def test_a_staged_version_that_has_to_go_is_kept(box):
+def test_a_staged_version_removed_by_undo_can_be_recovered(box):
     repo = Recorded(box, {"a": "1\n"})
     repo.write("ana", "new", "first\n")
     repo.run("you", "git update-index --add --cacheinfo 100644,$(echo staged | git hash-object -w --stdin),new")
@@ -143,7 +144,8 @@ def test_line_ends_come_back_byte_for_byte(box, setting):
         for number, change in enumerate(CHANGES + REWRITES * (len(ends) == 1)):
             file = repo.root / f"{kind}-{number}"
             file.write_bytes("".join(f"line {line}{choices.choice(ends)}" for line in range(1, 7)).encode())
-            os.utime(file, (1e9, 1e9))  # Git trusts no size that it has cached in the second of the last write
+            # Backdate the file, because Git does not trust a size that it cached in the same second as the last write.
+            os.utime(file, (1e9, 1e9))
             commands.append(f"f={shlex.quote(file.name)}; {change}")
     repo.run("you", "git add . && git commit -qm files")
     before = repo.picture()
@@ -158,7 +160,7 @@ def test_line_ends_come_back_byte_for_byte(box, setting):
     assert repo.picture() == changed
 
 
-def test_mixed_line_ends_around_anothers_change_stay(box):
+def test_undo_keeps_mixed_line_endings_around_another_writers_change(box):
     repo = Recorded(box, {".gitattributes": "* text=auto\n", "a": "1\r\n2\n3\r\n4\n", "b": "1\r\n2\r\n3\r\n"})
     repo.edit("ana", "a", "1", "ana")
     repo.edit("you", "a", "4", "you")
@@ -183,7 +185,7 @@ def test_permissions_and_links_come_back(box):
     assert (repo.picture(), mode(repo, "private"), mode(repo, "script")) == (changed, 0o600, 0o750)
 
 
-def test_last_restores_the_ignored_files_that_the_turn_destroyed(box):
+def test_undo_last_restores_ignored_files_that_the_turn_destroyed(box):
     repo = Recorded(box, {".gitignore": ".env*\n*.log\n*.db\nnotes\n", "a": "1\n"})
     repo.run("you", r"echo KEY=1 >.env; chmod 600 .env; echo B=1 >.env.b; echo n >notes; echo 1 >x.log")
     repo.run("you", r"printf '\0rows' >dev.db")
@@ -207,7 +209,7 @@ def test_last_restores_the_ignored_files_that_the_turn_destroyed(box):
     assert repo.read(".env.b") == "B=2\n"
 
 
-def test_last_names_a_destroyed_ignored_file_without_a_copy(box):
+def test_undo_last_reports_an_ignored_file_whose_copy_is_damaged(box):
     repo = Recorded(box, {".gitignore": ".env\n"})
     repo.write("you", ".env", "KEY=1\n")
     repo.begin_turn("ana")

@@ -1,4 +1,7 @@
-"""Random edits by three writers. Every line is unique and names its writer, so the expectations need no line owners."""
+"""`commit`, `undo` and `recover` after random edits by three writers.
+
+Every line is unique and names its writer, so the expected results do not depend on the product's line owners.
+"""
 
 import random
 
@@ -12,7 +15,10 @@ SEEDS = range(times(1, 10))
 
 
 class Day:
-    """``texts``: each file's lines. ``removed``: who took out each line. ``whole``: files with one writer."""
+    """A repository after random edits.
+
+    ``texts`` has each text file's current lines. ``removed`` maps each removed line to the writer who removed it.
+    """
 
     def __init__(self, box, seed):
         self.random = random.Random(seed)
@@ -47,7 +53,7 @@ class Day:
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_committing_all_writers_ends_in_the_working_tree(box, seed):
+def test_committing_every_writer_makes_head_match_the_working_tree(box, seed):
     day = Day(box, seed)
     repo, files, done = day.repo, day.repo.picture(), set()
     for writer in day.order() * 2:
@@ -69,7 +75,7 @@ def test_committing_all_writers_ends_in_the_working_tree(box, seed):
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_undo_is_reversed_by_recover_and_undoing_all_ends_in_head(box, seed):
+def test_recover_reverses_undo_and_undoing_everybody_restores_head(box, seed):
     day = Day(box, seed)
     repo, files, owners = day.repo, day.repo.picture(), day.repo.synapse("diff")
     writer = day.order()[0]

@@ -1,4 +1,4 @@
-"""A committed line that one writer has reformatted, and another removes."""
+"""Undoing a formatter after another writer has removed one of the committed lines that it reformatted."""
 
 import pytest
 
@@ -16,7 +16,7 @@ def test_the_line_stays_removed_when_the_formatter_is_undone(box, replacement, c
     assert repo.read("f.py") == f"low = min(1,2)\n{replacement}"
 
 
-def test_a_file_with_nothing_left_of_the_formatting_does_not_stop_the_undo(box):
+def test_undo_succeeds_if_a_files_only_reformatted_line_was_removed(box):
     repo = Recorded(box, {"f.py": "top = 0\nlow = min(1,2)\n", "g.py": "high = max(3,4)\n"})
     repo.begin_turn("ana")
     repo.run("ana", "perl -pi -e 's/,/, /' f.py g.py")

@@ -1,4 +1,7 @@
-"""A rename or a formatter that reaches another writer's lines: whose they are, and what `commit` and `undo` do."""
+"""A *touch-up* is a rename or reformatting of a line, which leaves an uncommitted line with its original owner.
+
+These tests check who owns such lines, and what `diff`, `commit` and `undo` do with them.
+"""
 
 import random
 import re
@@ -34,14 +37,15 @@ RENAMED = {(b"price", b"cost"), (b"total_of", b"sum_of"), (b"and", b"or")}
         ("verify = True", "verify = False", False),
     ],
 )
-def test_a_touch_up_changes_only_layout_outside_of_strings_or_renamed_names(old, new, expected):
+def test_only_layout_changes_and_known_renames_are_touch_ups(old, new, expected):
+    """A change of layout inside a string is not a touch-up."""
     assert line_touch_ups.is_touch_up(old.encode(), new.encode(), RENAMED.__contains__) == expected
     lines = written(written([], "ana", f"{old}\n"), "ben", f"{new}\n", is_rename=RENAMED.__contains__)
     assert (line_owners.owners(lines) == {Writer(("ana",))}) == expected
 
 
 def written(lines, agent, text, *, exact=False, is_rename=lambda _: True):
-    """Through the stored form, as the history does it."""
+    """Return ``lines`` after ``agent`` has written ``text``, passed through the history's stored form."""
     writer, texts = Writer((agent,)), line_matching.split(text.encode())
     result = line_owners.write(lines, writer, texts, exact=exact, judge_swap=lambda swap, _: is_rename(swap))
     owned = Owned(line_owners.assign_fresh(result.lines, frozenset({writer})))
@@ -74,7 +78,7 @@ def test_touched_up_lines_keep_their_owner_and_undo_restores_their_text(before, 
     assert text_of(undone(lines, "ana").lines) == "top\nend\n"
 
 
-def test_a_touch_up_under_another_stays_until_that_is_undone(box):
+def test_a_touch_up_cannot_be_undone_before_a_later_one(box):
     repo = Recorded(box, {"a": "top\n"})
     for agent, text in (("ana", "x=old(old)\n"), ("ben", "x=new(new)\n"), ("cy", "x = new(new)\n")):
         repo.write(agent, "a", f"top\n{text}")
@@ -84,7 +88,8 @@ def test_a_touch_up_under_another_stays_until_that_is_undone(box):
 
 
 @pytest.mark.parametrize("renames_first", [False, True])
-def test_a_rename_is_one_change_also_where_it_crosses_an_edit_of_a_committed_line(box, renames_first):
+def test_a_rename_stays_whole_across_another_writers_edit(box, renames_first):
+    """ben's rename and ana's edit change the same committed line, in either order."""
     head = {"prices.py": "def net(x):\n    return x\n", "main.py": "import prices\n\nprint(prices.net(1))\n"}
     repo = Recorded(box, head)
     steps = [
@@ -104,7 +109,8 @@ def test_a_rename_is_one_change_also_where_it_crosses_an_edit_of_a_committed_lin
     assert repo.status() == []
 
 
-def test_a_name_is_renamed_if_its_writer_has_replaced_it_in_an_earlier_edit_too(box):
+def test_a_replacement_repeated_across_edits_counts_as_a_rename(box):
+    """ben replaces "old" in two separate edits, which is a rename. His single change of "min" is not."""
     repo = Recorded(box, {"a.py": "def old(): pass\n", "b.py": "top\n"})
     repo.write("ana", "b.py", "top\nx = old()\ny = min(x)\n")
     for path, old, new in (("a.py", "old", "new"), ("b.py", "old", "new"), ("b.py", "min", "max")):
@@ -112,7 +118,7 @@ def test_a_name_is_renamed_if_its_writer_has_replaced_it_in_an_earlier_edit_too(
     assert "+x = new()" in repo.synapse("diff", "ana") and "+y = max(x)" in repo.synapse("diff", "ben")
 
 
-def test_an_outdated_copy_that_reverses_a_fix_is_no_rename(box):
+def test_an_outdated_copy_that_reverts_a_fix_is_not_a_rename(box):
     repo = Recorded(box, {"a.py": "top\n"})
     outdated = "top\nx = max(a, b)\ny = max(c, d)\n"
     repo.write("ana", "a.py", outdated)
@@ -126,8 +132,8 @@ def refactored(text):
 
 
 @pytest.mark.parametrize("seed", range(25))
-def test_each_writer_commits_alone_after_a_refactoring_across_the_others_lines(seed):
-    """The oracle is a list of rows: HEAD's text, the text now, and who has written it."""
+def test_each_writer_commits_separately_after_a_refactoring_of_all_lines(seed):
+    """The expected result comes from ``rows``. Each row has a line's text in HEAD, its current text, and its writer."""
     choose = random.Random(seed)
 
     def statement(name):
@@ -154,14 +160,14 @@ def test_each_writer_commits_alone_after_a_refactoring_across_the_others_lines(s
     for name in ["ben", *choose.sample(["ana", "cy"], 2)]:
         head = separation.to_commit(lines, written_by(name)).texts
         done.append(name)
-        # The rename is whole in ben's commit. Where a row was edited, the keyword may come with either commit.
+        # ben's commit has the whole rename. In an edited row, the change of keyword may come with either commit.
         expected = [now if (owner or "ben") in done else refactored(old) for old, now, owner in rows]
         assert b"".join(head).decode().replace("var", "const") == "".join(expected).replace("var", "const")
         lines = new_head.rebase(lines, head)
     assert b"".join(head).decode() == text_of(lines)
 
 
-def test_commit_says_whose_rename_it_lacks_and_undo_takes_it_out(box):
+def test_undo_reverts_a_rename_and_commit_reports_leaving_it_out(box):
     repo = Recorded(box, {"a.py": "def old(): pass\n", "b.py": "top\n"})
     repo.write("ana", "b.py", "top\nx = old()\n")
     repo.run("ben", "perl -pi -e s/old/new/ a.py b.py")
@@ -182,7 +188,7 @@ def test_diff_says_that_it_leaves_out_touch_ups(box):
     assert "+x = new()" in anas.out and anas.err == ""
 
 
-def test_a_writer_of_only_semicolons_hears_whose_they_count_as(box):
+def test_commands_explain_that_added_semicolons_belong_to_the_lines_owner(box):
     repo = Recorded(box, {"m.js": "one();\n"})
     repo.write("ana", "m.js", "one();\ntwo()\n")
     repo.write("ben", "m.js", "one();\ntwo();\n")
@@ -201,7 +207,7 @@ def test_undo_leaves_the_touch_ups_of_a_committed_rename(box):
     assert (repo.status(), repo.read("b.py")) == ([" M b.py"], "top\nx = new()\n")
 
 
-def test_semicolons_leave_equal_closing_brackets_with_their_owners(box):
+def test_adding_semicolons_keeps_the_owners_of_identical_closing_brackets(box):
     committed, added = "describe(() => {\n  it(() => {\n    one()\n  })\n", "  it(() => {\n    two()\n  })\n"
     repo = Recorded(box, {"m.js": committed + "})\n"})
     repo.write("ana", "m.js", committed + added + "})\n")
@@ -210,7 +216,7 @@ def test_semicolons_leave_equal_closing_brackets_with_their_owners(box):
     assert repo.git("show", "HEAD:m.js") == committed + added.replace(")\n", ");\n") + "})\n"
 
 
-def test_a_line_that_is_sorted_and_gets_another_declaration_keeps_its_owner(box):
+def test_a_line_keeps_its_owner_when_sorted_and_made_const(box):
     lines = [f"var {name} = require('{name}')\n" for name in ("path", "send", "etag", "fresh")]
     repo = Recorded(box, {"m.js": "".join(lines[:-1])})
     repo.write("ana", "m.js", "".join(lines))
@@ -219,7 +225,7 @@ def test_a_line_that_is_sorted_and_gets_another_declaration_keeps_its_owner(box)
     assert repo.read("m.js") == "".join(sorted(lines[:-1])).replace("var", "const")
 
 
-def test_diff_shows_a_replaced_refactored_line_as_commit_takes_it(box):
+def test_diff_gives_a_refactored_line_to_the_writer_who_edited_it(box):
     repo = Recorded(box, {"m.js": "var a = 1\nvar parsed = parse(type)\n"})
     repo.write("ana", "m.js", repo.read("m.js").replace("var", "const"))
     repo.edit("ben", "m.js", "(type)", "(type.trim())")
@@ -228,7 +234,8 @@ def test_diff_shows_a_replaced_refactored_line_as_commit_takes_it(box):
     assert repo.synapse("diff").count("+1 -1") == 2
 
 
-def test_equal_declarations_keep_their_owners_and_the_persons_keyword_is_the_persons(box):
+def test_keyword_changes_keep_the_owner_unless_the_user_makes_them(box):
+    """The committed function and ana's function have identical declarations, which must not be confused."""
     old, new = (f"function {name}() {{\n  var result = []\n  return result\n}}\n" for name in ("old", "added"))
     repo = Recorded(box, {"m.js": old})
     repo.write("ana", "m.js", old + new)

@@ -19,7 +19,7 @@ _ENTER = 'mount --bind "$1" "$1" && mount -o remount,ro,bind "$1" && mount -t tm
 
 @pytest.fixture
 def one(box, repo):
-    """claude-1, which has edited a file in which you have a half-done line."""
+    """The agent claude-1, which has edited long.txt. The user has an unfinished line in the same file."""
     box.write("long.txt", numbered())
     box.done("sh", "-c", "git add . && git commit -qm long")
     box.done("synapse-git", "agents", "install", "claude")
@@ -29,7 +29,8 @@ def one(box, repo):
     return agent
 
 
-def test_the_reversal_of_a_turns_undo_is_told_although_earlier_lines_stayed(box, one):
+def test_agent_is_notified_when_a_turns_undo_is_reversed(box, one):
+    """The agent's lines from an earlier turn stay in the file, and must not be mistaken for the reversal."""
     one.event("UserPromptSubmit", prompt="More")
     one.edit("long.txt", "line 5", "later")
     told = box.done("synapse-git", "undo", "claude-1", "--last")
@@ -41,7 +42,8 @@ def test_the_reversal_of_a_turns_undo_is_told_although_earlier_lines_stayed(box,
     assert "your changes in long.txt are back" in one.run("true").told
 
 
-def test_an_undo_is_told_ends_claims_is_no_loss_and_can_be_reversed(box, repo, one):
+def test_undo_notifies_the_agent_releases_claims_and_is_reversible(box, repo, one):
+    """Another agent may not undo or commit these changes, and the undo is not recorded as a loss."""
     two = SimulatedAgent(box, repo, "s2")
     two.edit("src/b.py", "b", "two")
     before = box.done("git", "diff")
@@ -70,7 +72,8 @@ def test_an_undo_is_told_ends_claims_is_no_loss_and_can_be_reversed(box, repo, o
     assert "are back" not in one.run("true").told
 
 
-def test_a_fix_from_the_private_copy_that_overlaps_your_line_goes_in_without_it(box, repo, one):
+def test_a_hooks_fix_is_committed_without_the_users_overlapping_line(box, repo, one):
+    """The pre-commit hook runs in a private copy, and also reformats the line that the user has changed."""
     box.env["TMPDIR"] = str(box.home)
     script(repo / ".git/hooks/pre-commit", "git show :long.txt | sed 's/$/;/' >long.txt; git add long.txt")
     box.done("synapse-git", "install")
@@ -90,9 +93,10 @@ def test_a_fix_from_the_private_copy_that_overlaps_your_line_goes_in_without_it(
     assert "held by bob" in one.run("synapse-git commit -m two", check=False).result.err
 
 
-def test_an_agent_commits_its_lines_past_a_hook_that_stashes_but_not_past_a_claim(box, repo, one):
+def test_commit_works_with_a_stashing_hook_but_respects_claims(box, repo, one):
     box.env["TMPDIR"] = str(box.home)
-    box.done("git", "config", "core.hooksPath", repo)  # no private copy can have that
+    # A private copy cannot use this hooks path, so the hook runs in the checkout.
+    box.done("git", "config", "core.hooksPath", repo)
     box.write(".git/info/exclude", "pre-commit\n")
     script(repo / "pre-commit", "git diff >.git/aside; git checkout -- .; sleep 0.5; git apply .git/aside")
     box.done("synapse-git", "install")
@@ -145,18 +149,19 @@ def test_work_in_a_submodule_is_pointed_out(box, repo, one):
     assert box.done("git", "-C", "lib", "status", "--porcelain") == ""
 
 
-def test_a_claim_ends_with_its_holder_s_lines_although_others_remain_in_the_file(box, repo, one):
+def test_commit_releases_the_claim_although_others_lines_remain(box, repo, one):
+    """The second agent's edit would raise if the first agent still held the file."""
     assert one.run("synapse-git commit -m one").ok
     one.run("true")
     SimulatedAgent(box, repo, "s2").edit("long.txt", "line 7", "by two")
 
 
-def test_the_person_who_commits_an_agent_s_work_gets_no_warning_about_it(box, repo, one):
+def test_user_gets_no_warning_when_committing_an_agents_work(box, repo, one):
     ended = box.synapse("commit", "-m", "x", "--of", "claude-1")
     assert ended.code == 0 and "still working" not in ended.text
 
 
-def test_a_refused_commit_of_own_lines_suggests_one_without_the_claimed_file(box, repo, one):
+def test_a_refused_commit_suggests_leaving_out_the_claimed_file(box, repo, one):
     box.done("git", "config", "synapse.guard.share", "false", cwd=repo)
     two = SimulatedAgent(box, repo, "s2")
     two.edit("src/b.py", "b", "two")
@@ -168,7 +173,7 @@ def test_a_refused_commit_of_own_lines_suggests_one_without_the_claimed_file(box
     assert box.done("git", "show", "--format=", "--name-only").split() == ["src/b.py"]
 
 
-def test_an_agent_commits_its_rename_of_a_file_with_a_line_of_yours(box, repo, one):
+def test_an_agent_commits_a_file_rename_without_the_users_line(box, repo, one):
     one.run("git mv long.txt moved.txt")
     ended = one.run("synapse-git commit -m one", check=False).result
     assert ended.code == 0, ended.text
@@ -177,14 +182,15 @@ def test_an_agent_commits_its_rename_of_a_file_with_a_line_of_yours(box, repo, o
 
 
 @pytest.mark.parametrize("line", variants(["undo claude-1", "commit -m work", "split cart"], short=["undo claude-1"]))
-def test_a_new_hard_link_to_a_changed_file_stops_nothing(box, repo, one, line):
+def test_a_new_hard_link_to_a_changed_file_blocks_no_command(box, repo, one, line):
     box.done("synapse-git", "diff")
     (box.home / "link").hardlink_to(repo / "long.txt")
     one.run(f"synapse-git {line}")
     assert "+by one" not in box.done("git", "diff", "HEAD")
 
 
-def test_the_committed_lines_of_a_renamed_file_are_free_and_the_movers_own_are_not(box, repo, one):
+def test_a_file_rename_protects_only_the_movers_own_lines(box, repo, one):
+    """Another agent may still change the committed lines of the renamed file."""
     one.run("git mv long.txt moved.txt")
     two = SimulatedAgent(box, repo, "s2")
     removal = "text = open('moved.txt').read(); open('moved.txt', 'w').write(text.replace('line 7' + chr(10), ''))"
@@ -199,16 +205,17 @@ def test_the_committed_lines_of_a_renamed_file_are_free_and_the_movers_own_are_n
     assert (repo / "moved.txt").read_text() == numbered().replace("line 2\n", "by hand\n").replace("line 9", "by one")
 
 
-def test_your_save_while_the_hook_runs_in_the_copy_stays_yours(box, repo, one):
+def test_a_users_save_during_the_commit_hook_stays_the_users(box, repo, one):
     box.env["TMPDIR"] = str(box.home)
-    # A change counts as the commit's if it comes just before Git starts.
+    # The hook sleeps, because a change just before Git starts would be attributed to the commit.
     script(repo / ".git/hooks/pre-commit", f"echo saved >>'{repo}/long.txt'; sleep 1")
     box.done("synapse-git", "install")
     one.run("synapse-git commit -m one")
     assert "+saved" in box.done("synapse-git", "diff", "you")
 
 
-def test_the_repeat_in_the_copy_leaves_out_what_the_stopped_hook_has_made_of_a_draft(box, repo, one):
+def test_retried_commit_omits_hook_output_from_another_agents_draft(box, repo, one):
+    """The hook generates files from every draft and stages them all, so the commit is retried in a private copy."""
     box.env["TMPDIR"] = str(box.home)
     script(repo / ".git/hooks/pre-commit", 'for file in *.in; do cp "$file" "$file.out"; done; git add -A')
     box.done("synapse-git", "install")

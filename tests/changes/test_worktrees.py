@@ -10,7 +10,7 @@ from tests.simulated_agent.agent import SimulatedAgent
 
 @pytest.fixture
 def cart(box, repo):
-    """claude-1 in a worktree inside the checkout. It has written and committed in one call, and then edited."""
+    """claude-1 in a worktree inside the checkout. It wrote and committed a file in one call, then edited another."""
     box.done("synapse-git", "agents", "install", "claude", "--user")
     box.done("git", "worktree", "add", "-q", "-b", "cart", "trees/cart")
     box.done("sh", "-c", "echo main >main.txt && git add main.txt && git commit -qm main")
@@ -22,7 +22,7 @@ def cart(box, repo):
     return agent
 
 
-def test_diff_undo_and_commit_act_where_the_lines_are(box, repo, cart):
+def test_diff_undo_and_commit_act_in_the_agents_worktree(box, repo, cart):
     there, src = repo / "trees/cart/src/a.py", repo / "src"
     box.write("src/a.py", "by hand\n")
     for path in ("a.py", there):
@@ -37,8 +37,8 @@ def test_diff_undo_and_commit_act_where_the_lines_are(box, repo, cart):
     assert (src / "a.py").read_text() == "by hand\n" and box.done("git", "show", "HEAD:src/a.py") == "a = 1\n"
 
 
-def test_a_turn_is_undone_after_recover_although_the_reflog_cannot_date_head(box, repo, cart):
-    """It counts whole seconds, so the same goes for a worktree that was made a moment ago."""
+def test_undo_works_after_recover_without_a_usable_reflog_date(box, repo, cart):
+    """The reflog counts whole seconds, so it also cannot date HEAD in a worktree that was created a moment ago."""
     there = repo / "trees/cart"
     box.done("git", "reflog", "expire", "--expire=all", "HEAD", cwd=there)
     box.done("git", "reset", "-q", env={"GIT_COMMITTER_DATE": "2099-01-01T00:00:00"}, cwd=there)
@@ -49,7 +49,7 @@ def test_a_turn_is_undone_after_recover_although_the_reflog_cannot_date_head(box
 
 
 @long_only
-def test_several_other_worktrees_are_named_and_none_is_changed(box, repo, cart):
+def test_undo_lists_the_candidates_if_several_worktrees_have_changes(box, repo, cart):
     box.done("git", "worktree", "add", "-q", "trees/second")
     SimulatedAgent(box, repo / "trees/second", "s1").edit("src/b.py", "b", "second")
     for options in ((), ("--last",)):
@@ -59,7 +59,7 @@ def test_several_other_worktrees_are_named_and_none_is_changed(box, repo, cart):
     assert "+uses the cart" in both and "+second" in both
 
 
-def test_a_branch_and_its_turns_show_whole_also_once_the_worktree_is_gone(box, repo, cart):
+def test_diff_shows_branches_and_turns_even_after_worktree_removal(box, repo, cart):
     box.write("trees/cart/yours.txt", "by hand\n")
 
     def files(*arguments):

@@ -1,4 +1,4 @@
-"""A real owner, a real member and many simulated ones, and what is measured among them."""
+"""The phases of the benchmark, which run among a real owner, a real member and many simulated members."""
 
 import asyncio
 import time
@@ -18,7 +18,10 @@ PATIENCE_S = 300
 
 
 class Team:
-    """``owner``, ``real``, ``newcomer``: hosts. ``record`` takes the name of a figure, and its value."""
+    """Runs the phases and reports each figure through ``record(name, value)``.
+
+    ``owner``, ``real`` and ``newcomer`` are hosts with real hubs. ``members`` are simulated.
+    """
 
     def __init__(self, owner, real, newcomer, members, record):
         self._owner, self._real, self._newcomer = owner, real, newcomer
@@ -56,7 +59,8 @@ class Team:
 
     async def idle(self):
         for member in self._members:
-            await member.report()  # after a long silence, a heartbeat would be news
+            # Send one heartbeat before measuring, because the first one after a long silence counts as a change.
+            await member.report()
         await self._settle()
         await self._steady("nobody works", Member.report)
 
@@ -118,17 +122,19 @@ class Team:
         await self._settle()
 
     async def _settle(self):
-        """Wait until all have reported, and the owner has passed that on."""
+        """Wait until all members have reported, and the owner has forwarded the reports to everybody."""
         await _until_settled(self._members)
         await asyncio.sleep(0.5 + 0.011 * len(self._members))  # a little longer than the owner batches outlines
         received = None
         while received != self._received():
             received = self._received()
-            await self._members[0].post("/v2/ping", {})  # a silent owner may be a busy one
+            # An owner that sends nothing may just be busy, so wait until it answers a ping.
+            await self._members[0].post("/v2/ping", {})
             await asyncio.sleep(0.3)
 
     @asynccontextmanager
     async def _longest_wait(self, when):
+        """Ping the owner repeatedly during the block, and record the slowest answer."""
         waits_s, has_ended = [], asyncio.Event()
 
         async def probe():
@@ -146,7 +152,7 @@ class Team:
 
     @contextmanager
     def _usage(self):
-        """Yield an object that has, after the block, how far each counter has advanced."""
+        """Yield an object whose attributes, after the block, say how much each counter has grown."""
         used, before = SimpleNamespace(), self._counters()
         yield used
         for name, value in self._counters().items():

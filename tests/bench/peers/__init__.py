@@ -1,1 +1,1 @@
-"""Durable claims and guarded commits, beside other programs."""
+"""Compare the speed of durable claims and guarded commits with that of other programs."""

@@ -66,7 +66,10 @@ def processor_s(system):
 
 
 async def pairs(system, route, clients, seconds):
-    """Returns the pairs a second, and the server's processor time for each in ms. A database's is not counted."""
+    """Return the claim-and-release pairs per second, and the server's processor time for each pair in ms.
+
+    The processor time of a separate database is not counted.
+    """
 
     async def work(ask, until):
         count = 0
@@ -107,7 +110,8 @@ async def measure(systems, live, seconds, table):
             table.add(name, f"{live:,} live: a commit, processor ms", spent_ms)
     for route, clients in itertools.product(Hub.routes, (1, CLIENTS)):
         results = {name: [] for name, system in systems.items() if route in system.routes}
-        for name in [*results] * ROUNDS:  # in turns, so that a busy moment hits all alike
+        # Alternate between the systems, so that a burst of load affects all of them alike.
+        for name in [*results] * ROUNDS:
             results[name].append(await pairs(systems[name], route, clients, seconds))
         for name, rounds in results.items():
             rate, spent_ms = map(statistics.median, zip(*rounds, strict=True))

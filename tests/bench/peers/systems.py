@@ -1,7 +1,8 @@
-"""The programs that are compared. Each syncs a claim to the disk before it answers.
+"""Adapters for the programs that are compared. Each program syncs a claim to disk before it answers.
 
-A system has a ``box`` and the ``pid`` of its server. `client` yields a function of a verb and a task's number.
-`hold` raises the number of live claims. If ``guards``, commits in the box's repository are checked against them.
+A system has a ``box`` and the ``pid`` of its server. `client` yields a function ``ask(verb, task_number)`` that claims
+or releases. `hold` raises the number of live claims. If ``guards`` is true, commits in the box's repository are checked
+against those claims.
 """
 
 import asyncio
@@ -90,7 +91,8 @@ class Hub(System):
             await connection.post(f"/v2/{verb}", body, headers)
 
         with closing(connection):
-            await connection.post("/v2/ping", {})  # the hub closes a connection that begins with silence
+            # The hub closes a new connection that sends nothing, so send a ping at once.
+            await connection.post("/v2/ping", {})
             yield ask
 
 
@@ -131,10 +133,10 @@ class Etcd(System):
 
 
 class Channel(System):
-    """synapse-channel, with a journal and without its quotas. It also tells each client of every claim."""
+    """synapse-channel, with a journal and with its quotas turned off. It also notifies each client of every claim."""
 
     async def hold(self, live):
-        """Start it on a journal that has the claims. To ask for thousands would take many minutes."""
+        """Restart the server on a journal that already has the claims. Requesting thousands would take many minutes."""
         from synapse_channel.core import journal, persistence, state_models
 
         self._servers.close()

@@ -2,6 +2,7 @@
 
 
 def committed(repo):
+    """Return the content in HEAD of each tracked file, by path."""
     return {path: repo.git("show", f"HEAD:{path}") for path in repo.git("ls-files").split()}
 
 
@@ -10,6 +11,7 @@ def commit(repo, writer):
 
 
 def check_commits(repo, pure, both, mover="bob"):
+    """Commit the changes of ``mover`` and then ana's. HEAD must have the files ``pure`` and then the files ``both``."""
     ended = commit(repo, mover)
     assert (ended.code, committed(repo)) == (0, pure), ended.err
     assert "adopt" not in ended.text

@@ -1,4 +1,4 @@
-"""ben fixes new code of ana by only adding text. Her version without the fix cannot be committed."""
+"""ben fixes ana's new code only by adding text to it. Her version must not be committed without his fix."""
 
 import pytest
 
@@ -69,7 +69,7 @@ FIXES = [
     ("json", '  "cookie": {"path": "/"«, "secure": true»},\n'),
     ("toml", 'hidden = ["token"«, "password"»]\n'),
 ]
-# The same, but ben's part is work of his own.
+# The same notation, but here ben's part is independent work and not a fix.
 NEIGHBOURS = [
     ("py", "    load(url)\n«    log(user)\n»    save(rows)\n"),
     ("py", "    load(url)\n«    log(\n        user,\n    )\n»    save(rows)\n"),
@@ -92,30 +92,30 @@ def edited(box, kind, text, committed=None):
 
 
 @pytest.mark.parametrize(("kind", "text"), FIXES)
-def test_new_code_is_not_committed_without_the_text_that_another_agent_has_added_to_it(box, kind, text):
+def test_new_code_depends_on_text_another_agent_added_to_it(box, kind, text):
     assert plan(edited(box, kind, text), "ana").others == {BEN}
 
 
 @pytest.mark.parametrize(("kind", "text"), NEIGHBOURS)
-def test_a_statement_or_import_between_new_lines_is_no_fix(box, kind, text):
+def test_a_statement_or_import_between_new_lines_is_not_a_fix(box, kind, text):
     assert not plan(edited(box, kind, text), "ana").ties
 
 
 @pytest.mark.parametrize("text", ["    b,\n«    c,\n»    d,\n", "    b=g(1),« c=2,»\n"])
-def test_two_agents_add_to_a_committed_list(box, text):
+def test_additions_to_a_committed_list_are_independent(box, text):
     assert not plan(edited(box, "py", text, "f(\n    a,\n@    z,\n)\n"), "ana").ties
 
 
-def test_two_agents_describe_their_parameters_in_one_docstring(box):
+def test_additions_to_a_committed_docstring_are_independent(box):
     text = "    :param a: how often\n    (never by default).\n«    :param b: how long\n»"
     assert not plan(edited(box, "py", text, 'def f():\n    """Run.\n\n@    """\n'), "ana").ties
 
 
-def test_two_agents_add_to_a_committed_chain(box):
+def test_additions_to_a_committed_call_chain_are_independent(box):
     assert not plan(edited(box, "rs", "    .b()\n«    .c()\n»    .d()\n", "routes()\n@    .run();\n"), "ana").ties
 
 
-def test_a_turn_goes_in_without_the_item_that_the_agents_next_turn_added(box):
+def test_a_turn_is_committed_without_the_next_turns_added_item(box):
     repo = Recorded(box, {"m.py": "x = 1\n"})
     for items in ("    a,\n", "    a,\n    b,\n"):
         repo.begin_turn("ana")
@@ -124,7 +124,7 @@ def test_a_turn_goes_in_without_the_item_that_the_agents_next_turn_added(box):
     assert "b," not in repo.git("show", "HEAD:m.py")
 
 
-def test_a_fix_of_a_turn_is_not_to_be_committed_first(box):
+def test_committing_a_fixed_turn_advises_leaving_out_the_turn_option(box):
     repo = Recorded(box, {"m.py": "x = 1\n"})
     repo.begin_turn("ana")
     repo.write("ana", "m.py", "x = 1\nf(a)\n")
@@ -140,7 +140,7 @@ def test_the_advice_for_a_fix_leaves_a_third_agent_out(box):
     assert "--of ben" in refused.err and "--of cy" not in refused.err
 
 
-def test_a_fixed_call_goes_in_together_with_its_fix(box):
+def test_a_fixed_call_is_committed_only_together_with_its_fix(box):
     repo = edited(box, "py", "    rows.filter(\n        state='draft',\n«        owner=user,\n»    ).delete()\n")
     refused = box.synapse("commit", "-m", "x", "--of", "ana", cwd=repo.root)
     assert refused.code == 1 and "may be a fix" in refused.err

@@ -16,7 +16,7 @@ BY_ANA = numbered().replace("line 6\n", "by ana\n")
 
 @pytest.fixture
 def shared(box):
-    """You and ana have changed neighbouring lines of one file, on top of the root commit."""
+    """A repository with only a root commit, in which the user and ana have changed adjacent lines of one file."""
     made = Recorded(box, {"a": numbered(), "b": "b\n"})
     made.git("commit", "-q", "--amend", "-m", "first", "-m", "# body", "--author", "Ann <ann@example.com>")
     made.edit("you", "a", "line 5\n", "by hand\n")
@@ -34,7 +34,7 @@ def on_a_terminal(box, env, *words):
         os.close(terminal)
 
 
-def test_one_writers_lines_join_the_root_commit_and_the_rest_stays_staged(box, shared):
+def test_amend_adds_one_writers_lines_and_keeps_the_rest_staged(box, shared):
     shared.run("you", "echo more >>b; git add a b")
     shared.git("config", "core.editor", "false")
     old, files = shared.git("rev-parse", "HEAD").strip(), shared.picture()
@@ -55,7 +55,8 @@ def test_a_merge_is_reworded_without_changes_and_keeps_its_parents(box, shared):
     shared.git("add", "a")
     same_second = box.env | {"GIT_COMMITTER_DATE": "1700000000 +0000"}
 
-    for _ in range(2):  # the second one results in the same commit
+    # The second amend produces exactly the same commit as the first.
+    for _ in range(2):
         said = box.done("synapse-git", "commit", "--amend", "-qm", "reworded", "--", "b", env=same_second)
         assert said == "No changes by you were added to the commit.\n"
 
@@ -64,7 +65,7 @@ def test_a_merge_is_reworded_without_changes_and_keeps_its_parents(box, shared):
     assert shared.git("show", "HEAD:a") == BY_ANA and shared.status() == ["M  a"]
 
 
-def test_on_a_terminal_only_a_person_gets_the_editor(box, shared):
+def test_amend_in_a_terminal_opens_the_editor_only_for_the_user(box, shared):
     shared.git("config", "core.editor", script(box.home / "editor", 'echo edited >"$1"'))
     on_a_terminal(box, box.env | {"CLAUDE_CODE_SESSION_ID": "s1"}, "commit", "--amend")
     assert shared.git("log", "--format=%s") == "first\n"
@@ -72,7 +73,7 @@ def test_on_a_terminal_only_a_person_gets_the_editor(box, shared):
     assert shared.git("log", "--format=%s") == "edited\n"
 
 
-def test_advice_repeats_the_amend(box, shared):
+def test_the_command_suggested_by_a_refusal_keeps_the_amend_options(box, shared):
     shared.edit("you", "a", "by ana\n", "rewritten\n")
     refused = box.synapse("commit", "--amend", "--no-edit")
     command = refused.err[refused.err.rindex("synapse-git commit") :]
@@ -81,7 +82,7 @@ def test_advice_repeats_the_amend(box, shared):
     assert shared.git("log", "--format=%s") == "first\n" and shared.status() == []
 
 
-def test_an_unborn_branch_gets_the_command_for_its_first_commit(box):
+def test_amend_on_an_unborn_branch_suggests_a_first_commit(box):
     unborn = Recorded(box, {})
     unborn.write("you", "a", "1\n")
     refused = box.synapse("commit", "--amend", "-m", "first")
@@ -90,7 +91,7 @@ def test_an_unborn_branch_gets_the_command_for_its_first_commit(box):
     assert unborn.git("log", "--format=%s") == "first\n"
 
 
-def test_a_commit_that_is_made_during_the_wait_is_not_amended(box, shared):
+def test_a_commit_made_while_waiting_for_the_lock_is_not_amended(box, shared):
     lock = shared.root / ".git/index.lock"
     lock.touch()
     words = [PROGRAMS / "synapse-git", "commit", "--amend", "--no-edit"]
@@ -103,7 +104,8 @@ def test_a_commit_that_is_made_during_the_wait_is_not_amended(box, shared):
     assert child.returncode and shared.git("rev-parse", "HEAD").strip() == newer
 
 
-def test_an_agent_amends_only_its_own_commit_and_that_can_be_undone(box, repo):
+def test_an_agent_may_amend_only_its_own_commit(box, repo):
+    """The turn with the amend can be undone afterwards."""
     box.write("long.txt", numbered())
     box.done("sh", "-c", "git add . && git commit -qm long")
     box.done("synapse-git", "agents", "install", "claude")
@@ -129,7 +131,7 @@ def test_an_agent_amends_only_its_own_commit_and_that_can_be_undone(box, repo):
     assert (repo / "long.txt").read_text() == by_hand and (repo / "new.txt").exists()
 
 
-def test_another_worktree_is_amended_only_by_name(box, shared):
+def test_amending_in_another_worktree_requires_naming_it(box, shared):
     other = shared.root.parent / "other"
     shared.git("worktree", "add", "-q", other)
     old = shared.git("rev-parse", "HEAD")

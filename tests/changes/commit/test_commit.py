@@ -1,4 +1,4 @@
-"""`synapse-git commit`, as far as no hub is needed."""
+"""Tests of `synapse-git commit` that need no hub."""
 
 import os
 import signal
@@ -15,7 +15,7 @@ MINE = numbered().replace("line 6\n", "by ana\n")
 
 @pytest.fixture
 def repo(box):
-    """You and ana have changed neighbouring lines of one file."""
+    """A repository in which the user and ana have changed adjacent lines of one file."""
     box.env["TMPDIR"] = str(box.home)
     made = Recorded(box, {"a": numbered(), "b": "b\n", "gone": "x\n"})
     made.edit("you", "a", "line 5\n", "by hand\n")
@@ -28,7 +28,7 @@ def state(repo):
     return repo.git("rev-parse", "HEAD"), repo.git("ls-files", "--stage"), repo.picture(), leftovers
 
 
-def test_what_others_have_staged_stays_staged_and_theirs(repo):
+def test_others_staged_changes_stay_staged_and_keep_their_owner(repo):
     repo.run("you", "echo more >>b; git add a b")
     repo.edit("you", "a", "line 1\n", "unstaged\n")
     repo.edit("ana", "a", "line 12\n", "")
@@ -51,7 +51,7 @@ def test_what_others_have_staged_stays_staged_and_theirs(repo):
 
 
 @pytest.mark.parametrize("object_format", ["sha1", "sha256"])
-def test_the_first_commit_by_path_and_by_default_the_callers(box, object_format):
+def test_first_commit_takes_only_the_callers_changes_in_the_given_paths(box, object_format):
     repo = Recorded(box, {}, f"--object-format={object_format}")
     repo.run("you", "echo 1 >a; echo 2 >b")
     repo.run("ana", "echo 3 >c")
@@ -78,12 +78,13 @@ def test_the_editor_hooks_signing_and_filters_work(repo):
     assert repo.git("show", "HEAD:whole.rot") == "nan\n"
 
 
-def test_a_hook_in_the_checkout_may_put_the_others_lines_aside_and_reformat(repo):
+def test_a_hook_in_the_checkout_may_stash_others_lines_and_reformat(repo):
     repo.edit("you", "a", "by hand\n", "line 5\n")
     repo.edit("you", "a", "line 12\n", "by hand\n")
     repo.git("add", "a")
     hook = "git diff -U1 >.git/aside; git checkout -- .; git show :a | sed 's/by ana/BY ANA/' >a; git add a"
-    repo.git("config", "core.hooksPath", repo.root)  # no private copy can have that
+    # A private copy cannot use this hooks path, so the hook runs in the checkout.
+    repo.git("config", "core.hooksPath", repo.root)
     repo.box.write(".git/info/exclude", "pre-commit\n")
     script(repo.root / "pre-commit", f"git diff --quiet && exit 1; {hook}; git apply .git/aside")
     repo.synapse("commit", "-m", "x", "--of", "ana")
@@ -95,9 +96,10 @@ def test_a_hook_in_the_checkout_may_put_the_others_lines_aside_and_reformat(repo
     ("hook", "said"),
     [("exit 1", "git commit failed"), ("git add a", "staged all of a,"), ("git add b", "staged all of b,")],
 )
-def test_a_hook_that_fails_or_stages_the_others_lines_leaves_everything_as_it_was(repo, hook, said):
+def test_nothing_changes_if_a_hook_fails_or_stages_others_lines(repo, hook, said):
     repo.write("you", "b", "half done\n")
-    repo.git("config", "core.hooksPath", repo.root)  # no private copy can have that
+    # A private copy cannot use this hooks path, so the hook runs in the checkout.
+    repo.git("config", "core.hooksPath", repo.root)
     script(repo.root / "pre-commit", hook)
     before = state(repo)
     ended = repo.box.synapse("commit", "-m", "x", "--of", "ana")
@@ -106,12 +108,13 @@ def test_a_hook_that_fails_or_stages_the_others_lines_leaves_everything_as_it_wa
 
 
 @pytest.mark.parametrize(("hook", "number"), [("pre-commit", signal.SIGINT), ("post-commit", signal.SIGTERM)])
-def test_an_interruption_leaves_no_lock_and_an_index_that_fits_head(repo, hook, number):
+def test_an_interrupted_commit_leaves_no_lock_and_a_consistent_index(repo, hook, number):
     script(repo.root / ".git/hooks" / hook, "echo waiting >&2; exec sleep 30")
     before = state(repo)
     words = [PROGRAMS / "synapse-git", "commit", "-m", "x", "--of", "ana"]
     with subprocess.Popen(words, cwd=repo.root, env=repo.box.env, stderr=subprocess.PIPE, process_group=0) as child:
-        assert b"waiting\n" in child.stderr  # it reads up to that line
+        # `in` reads from the pipe until that line arrives.
+        assert b"waiting\n" in child.stderr
         os.killpg(child.pid, number)
     assert repo.status() == [" M a"] and state(repo)[2:] == before[2:]
     if hook == "pre-commit":
@@ -120,7 +123,7 @@ def test_an_interruption_leaves_no_lock_and_an_index_that_fits_head(repo, hook, 
         assert repo.git("show", "HEAD:a") == MINE
 
 
-def test_lines_that_build_on_uncommitted_ones_go_in_after_or_with_those(repo):
+def test_dependent_lines_are_committed_only_with_the_lines_they_need(repo):
     repo.edit("bob", "a", "by ana", "by ana, and better")
     ended = repo.box.synapse("commit", "-m", "x", "--of", "bob")
     assert ended.code == 1 and ended.err.endswith("synapse-git commit --of ana --of bob -m x -- a\n")
@@ -128,7 +131,7 @@ def test_lines_that_build_on_uncommitted_ones_go_in_after_or_with_those(repo):
     assert repo.git("show", "HEAD:a") == MINE.replace("by ana", "by ana, and better")
 
 
-def test_paths_may_be_excluded_and_given_from_the_top(repo):
+def test_exclude_and_top_pathspecs_work(repo):
     repo.run("ana", "mkdir d; echo 1 >d/kept; echo 2 >d/x.lock; echo 3 >b")
     words = ("commit", "-qm", "x", "--of", "ana", "-C", "d", "--")
     assert repo.box.synapse(*words, ":(icase)KEPT").code == 2
@@ -148,7 +151,7 @@ def test_paths_may_be_excluded_and_given_from_the_top(repo):
         ("git revert other~ other; git commit -qam resolved", "revert"),
     ],
 )
-def test_it_refuses_until_a_git_command_that_commits_is_finished(box, stopped, command):
+def test_commit_is_refused_during_an_unfinished_git_operation(box, stopped, command):
     repo = Recorded(box, {"a": "base\n"})
     commits = "for text in 1 2; do echo $text >a; git commit -qam $text; done"
     repo.run("you", f"git switch -qc other; {commits}; git switch -q -; echo 3 >a; git commit -qam 3; {stopped}; true")
@@ -157,7 +160,8 @@ def test_it_refuses_until_a_git_command_that_commits_is_finished(box, stopped, c
     assert ended.code == 4 and f"git {command} --continue" in ended.err
 
 
-def test_neither_git_nor_a_hook_prunes_what_only_the_real_index_has(repo):
+def test_gc_during_the_commit_does_not_prune_staged_blobs(repo):
+    """Git's automatic gc does not run, and a hook's gc keeps a blob that only the real index refers to."""
     repo.run("you", "git repack -qd; git commit -q --allow-empty -m two; git repack -qd; echo staged >b; git add b")
     for setting in ("gc.autoPackLimit=1", "gc.autoDetach=false", "gc.pruneExpire=now"):
         repo.git("config", *setting.split("="))
@@ -166,16 +170,16 @@ def test_neither_git_nor_a_hook_prunes_what_only_the_real_index_has(repo):
     assert len(repo.read(".git/packs").split()) == 2 and repo.git("show", ":b") == "staged\n"
 
 
-def test_a_mode_that_only_the_index_has_is_committed(repo):
+def test_a_mode_set_only_in_the_index_is_committed(repo):
     repo.git("config", "core.fileMode", "false")
     repo.run("ana", "echo true >new.sh; git add --chmod=+x new.sh")
     repo.synapse("commit", "-m", "x", "--of", "ana")
     assert repo.git("ls-tree", "HEAD", "new.sh").startswith("100755")
 
 
-def test_a_read_only_git_dir_is_answered_with_the_setting_for_codex(repo, monkeypatch):
+def test_a_read_only_git_dir_error_suggests_the_codex_setting(repo, monkeypatch):
     git_dir, access = os.path.realpath(repo.root / ".git"), os.access
-    # Root may write whatever the permissions say.
+    # Patch `os.access`, because root can write regardless of permissions.
     monkeypatch.setattr(os, "access", lambda path, mode: (path, mode) != (git_dir, os.W_OK) and access(path, mode))
     ended = repo.box.synapse("commit", "-m", "x")
     assert ended.code == 4 and f'writable_roots = ["{git_dir}"]' in ended.err

@@ -1,6 +1,7 @@
-"""Every commit that is accepted runs, and behaves as its writers' changes alone should.
+"""Random programs are edited by several writers. Each accepted commit must run, and behave as its writers intended.
 
-To see a case, or to play more: `python -m tests.changes.commit.running -v SEED`.
+The expected behaviour is that of only the committed writers' changes. To see a case, or to try more, run `python -m
+tests.changes.commit.running -v SEED`.
 """
 
 import shutil
@@ -25,7 +26,7 @@ def played(box, seed, *, by_command=True, kind=Case):
 
 
 @pytest.mark.parametrize("seed", sorted({*range(times(4, 300)), MOVED_THEN_REORDERED}))
-def test_no_order_gives_a_wrong_commit(box, seed):
+def test_no_commit_order_produces_a_wrong_commit(box, seed):
     case = played(box, seed)
     assert not case.faults, "\n".join(case.log)
 
@@ -46,13 +47,13 @@ def test_no_order_gives_a_wrong_commit(box, seed):
         pytest.param(866, id="one reformatted line is edited, and another deleted"),
     ],
 )
-def test_some_order_commits_everything(box, seed):
+def test_some_order_lets_each_writer_commit_separately(box, seed):
     case = played(box, seed, by_command=LONG)
     has_own_commits = any(max(map(len, order)) == 1 for order in case.orders)
     assert has_own_commits and not case.faults, "\n".join(case.log + case.refusals)
 
 
 @pytest.mark.parametrize("seed", range(times(10, 300)))
-def test_all_features_in_one_function_go_in_without_a_wrong_commit(box, seed):
+def test_features_added_to_one_function_can_all_be_committed_correctly(box, seed):
     case = played(box, seed, by_command=LONG, kind=FeatureCase)
     assert not case.faults and not case.dead_ends, "\n".join(case.log + case.refusals + case.dead_ends)

@@ -1,4 +1,4 @@
-"""A commit names the lines that it leaves out between an agent's own."""
+"""A commit reports other writers' lines that it leaves out from the middle of an agent's own lines."""
 
 import pytest
 
@@ -16,7 +16,7 @@ def shared(box):
     return made
 
 
-def test_the_line_is_quoted_and_the_printed_command_adds_it(box):
+def test_enclosed_line_is_quoted_with_a_command_that_adds_it(box):
     box.cwd = box.init()
     box.done("synapse-git", "install")
     box.done("synapse-git", "agents", "install", "claude")
@@ -36,13 +36,13 @@ def test_the_line_is_quoted_and_the_printed_command_adds_it(box):
     assert box.done("git", "log", "--format=%s").count("notes") == 1
 
 
-def test_json_lists_the_line(box, shared):
+def test_json_lists_the_enclosed_line(box, shared):
     shared.edit("ben", "my notes", "first by ana\n", "first by ana\nin the middle\n")
     answer = box.synapse("commit", "-m", "notes", "--of", "ana", "--json").json()
     assert answer["enclosed"] == [{"path": "my notes", "line": 4, "writers": ["ben"]}]
 
 
-def test_lines_of_a_certain_writer_take_one_line_for_all_files(box, shared):
+def test_lines_with_a_known_writer_get_one_message_for_all_files(box, shared):
     shared.run("ana", "cp 'my notes' other")
     for path in ("my notes", "other"):
         shared.edit("ben", path, "first by ana\n", "first by ana\nin the middle\n")

@@ -1,4 +1,8 @@
-"""ben changes a line of ana. An edit's check, the record of losses and a commit agree on whether that extends it."""
+"""ben changes a line that ana has edited. His change is either an *extension* or a *correction* of hers.
+
+An extension adds to her edit and keeps all its words. The check before an edit, the record of losses and `commit` must
+agree on which of the two it is.
+"""
 
 import pytest
 
@@ -11,7 +15,7 @@ from tests.changes.separability.shared_files import plan
 
 ANA, BEN, CY = (Writer((name,)) for name in ("ana", "ben", "cy"))
 
-# HEAD's text, ana's and ben's.
+# Each row has HEAD's text, then ana's version, then ben's.
 EXTENSIONS = [
     ("f(a);", "f(a, b);", "/*\n * Why.\n */\nf(a, b, c);"),
     ("f(a)", "f(a, b)", "f(a, b, a_much_longer_argument=g(1) + 2)"),
@@ -89,6 +93,7 @@ def in_file(text):
 
 
 def written(head, *versions):
+    """Apply ``versions`` to ``head`` as ana, ben and cy in turn. Return the lines, and what the last write undid."""
     lines = line_owners.from_head(in_file(head).splitlines(True))
     for writer, text in zip((ANA, BEN, CY), versions, strict=False):
         lines, undone = line_owners.write(lines, writer, in_file(text).splitlines(True))
@@ -97,12 +102,13 @@ def written(head, *versions):
 
 
 def harmed(lines, writer, text):
+    """Return the other writers whose lines would be harmed if ``writer`` changed the file to ``text``."""
     touched = edit_preview.touched(lines, writer, in_file(text), lambda *_: False)
     return {owner for line in touched for owner in line.owners} - {writer}
 
 
 @pytest.mark.parametrize(("head", "first", "second"), EXTENSIONS)
-def test_an_extension_is_allowed_loses_nothing_and_keeps_the_earlier_text(head, first, second):
+def test_an_extension_is_allowed_and_keeps_the_earlier_version_committable(head, first, second):
     assert not harmed(written(head, first)[0], BEN, second)
     lines, undone = written(head, first, second)
     assert not undone
@@ -111,7 +117,7 @@ def test_an_extension_is_allowed_loses_nothing_and_keeps_the_earlier_text(head, 
 
 
 @pytest.mark.parametrize(("head", "first", "second"), CORRECTIONS)
-def test_a_correction_is_refused_and_its_earlier_text_cannot_be_committed(head, first, second):
+def test_a_correction_is_refused_and_makes_the_earlier_version_uncommittable(head, first, second):
     assert harmed(written(head, first)[0], BEN, second) == {ANA}
     assert not extensions.committable(written(head, first, second)[0])
 
@@ -124,7 +130,8 @@ def test_each_writers_words_stay_protected_in_the_extended_line():
     assert harmed(lines, ANA, "f(a, b=3, c=2)") == harmed(lines, BEN, "f(a, b=1, c=3)") == set()
 
 
-def test_a_corrected_secret_stays_out_of_the_line_that_had_extended_it():
+def test_versions_with_a_secret_are_uncommittable_once_it_is_corrected():
+    """ana writes the secret, ben extends her line, and cy replaces the secret."""
     lines, _ = written("f(a)", 'f(a, key="hunter2")', 'f(a, key="hunter2", c=2)', "f(a, key=KEY, c=2)")
     assert not extensions.committable(lines)
 
@@ -142,7 +149,8 @@ HISTORIES = {
 
 @pytest.mark.parametrize("name", HISTORIES)
 @pytest.mark.parametrize("commits", [False, True])
-def test_the_first_writer_keeps_its_text_and_the_rest_is_the_later_writers(box, name, commits):
+def test_undoing_an_extension_restores_the_first_writers_text(box, name, commits):
+    """This also holds after the first writer has committed, when the remaining change belongs to the second."""
     head, first, second = HISTORIES[name]
     repo = Recorded(box, {"m.py": head})
     repo.write("ana", "m.py", first)
@@ -166,7 +174,7 @@ def test_the_first_writer_keeps_its_text_and_the_rest_is_the_later_writers(box, 
         pytest.param(["if c:\n    f(\n        a, a\n    )\n"], id="indented and wrapped"),
     ],
 )
-def test_an_undo_takes_the_later_writers_touch_ups_along(box, steps):
+def test_undoing_the_later_writer_also_reverts_their_touch_ups(box, steps):
     repo = Recorded(box, {"m.py": "f(a)\n"})
     repo.write("ana", "m.py", "f(a, a)\n")
     for text in steps:
@@ -176,19 +184,19 @@ def test_an_undo_takes_the_later_writers_touch_ups_along(box, steps):
     assert repo.read("m.py") == "f(a, a)\n\n\nlast = 1\n"
 
 
-def test_a_writer_extends_anothers_line_within_its_own_call():
+def test_a_writer_may_extend_a_line_that_another_has_extended():
     lines, _ = written("f(a)", "f(\n    a, b\n)", "f(\n    a, b, c\n)")
     assert not harmed(lines, ANA, "f(\n    a, b, c, d\n)")
 
 
-def test_a_line_is_not_committed_without_the_call_that_another_has_put_around_it(box):
+def test_a_line_depends_on_the_call_another_writer_wrapped_around_it(box):
     repo = Recorded(box, {"m.py": "a = 1\n"})
     repo.write("ana", "m.py", "a = 1\nshow(a)\n")
     repo.write("ben", "m.py", "a = 1\nescape(\n    show(a)\n)\n")
     assert plan(repo, "ana").others == {BEN}
 
 
-def test_the_first_writer_is_not_undone_from_under_an_extension(box):
+def test_an_extended_edit_cannot_be_undone_before_its_extension(box):
     repo = Recorded(box, {"m.py": "f(a)\n"})
     repo.write("ana", "m.py", "f(a, b)\n")
     repo.write("ben", "m.py", "f(a, b, c)\n")
@@ -197,7 +205,7 @@ def test_the_first_writer_is_not_undone_from_under_an_extension(box):
     assert repo.read("m.py") == "f(a, b, c)\n"
 
 
-def test_lines_that_a_neighbour_moves_its_own_past_are_committed_once(box):
+def test_lines_are_committed_once_after_a_neighbouring_block_moves(box):
     first, second = "Pass several files\nif the editor can\n", "priority: how urgent\nlow or high\nor left out\n"
     repo = Recorded(box, {"m.txt": "top\nbottom\n"})
     repo.write("ana", "m.txt", f"top\n{first}bottom\n")
@@ -210,7 +218,7 @@ def test_lines_that_a_neighbour_moves_its_own_past_are_committed_once(box):
         assert repo.git("show", "HEAD:m.txt").strip() == f"top\n{text}bottom"
 
 
-def test_a_rewrap_that_stays_out_of_the_commit_is_not_named(box):
+def test_commit_does_not_mention_formatting_that_it_leaves_out(box):
     repo = Recorded(box, {"m.py": "f(a)\n"})
     repo.write("ana", "m.py", "f(a, b)\n")
     repo.write("ben", "m.py", "f(\n    a,\n    b,\n    c,\n)\n")

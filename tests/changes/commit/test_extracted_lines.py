@@ -10,7 +10,7 @@ CALL = "    scale(order);\n"
 SEND = f"function send(total) {{\n    weigh(total);\n{LINE}    load(total);\n    return total;\n}}\n"
 HELPER = f"\nfunction scale(total) {{\n{LINE}}}\n"
 CUT = SEND.replace(LINE, CALL)
-# Bob's writes, each with its files.
+# The ways in which Bob extracts the line. Each is a list of writes, and each write maps paths to their new text.
 EXTRACTIONS = {
     "one write": [{"m.js": CUT + HELPER}],
     "cut first": [{"m.js": CUT}, {"m.js": CUT + HELPER}],
@@ -56,7 +56,7 @@ def test_either_turn_can_be_undone(box, writer, left):
     assert repo.read("m.js") == left
 
 
-def test_an_equal_line_in_a_function_that_is_not_called_there_stays_its_writers(box):
+def test_an_identical_line_in_an_uncalled_function_is_not_an_extraction(box):
     repo = edited(box)
     repo.write("bob", "h.js", HELPER.replace("scale", "other"))
     repo.write("bob", "m.js", CUT)
@@ -64,14 +64,14 @@ def test_an_equal_line_in_a_function_that_is_not_called_there_stays_its_writers(
 
 
 @pytest.mark.parametrize("helper", [HELPER.replace("total =", "return"), HELPER.replace("total", "n")])
-def test_a_line_that_is_reworded_on_the_way_ties_both(box, helper):
+def test_a_line_reworded_during_extraction_blocks_both_separate_commits(box, helper):
     repo = edited(box)
     write(repo, {"m.js": CUT + helper})
     for writer in ("ana", "bob"):
         assert "m.js:3: a changed line seems to have been extracted into scale" in commit(repo, writer).err
 
 
-def test_a_line_that_goes_into_a_committed_function_ties_both(box):
+def test_extraction_into_a_committed_function_blocks_both_separate_commits(box):
     helper = HELPER.replace("}", "    check();\n}")
     repo = edited(box, SEND + helper.replace(LINE, ""))
     write(repo, {"m.js": CUT + helper})
@@ -97,7 +97,7 @@ def test_a_helper_is_not_committed_empty(box):
     assert "the new function scale would be empty" in commit(repo, "bob").err
 
 
-def test_a_function_that_was_written_empty_is_committed_so(box):
+def test_a_function_written_empty_can_be_committed_empty(box):
     repo = Recorded(box, {"m.js": SEND})
     stub = {"m.js": SEND + HELPER.replace(LINE, "")}
     write(repo, stub)
@@ -105,7 +105,7 @@ def test_a_function_that_was_written_empty_is_committed_so(box):
     assert (commit(repo, "bob").code, committed(repo)) == (0, stub)
 
 
-def test_a_new_line_that_comes_back_in_a_helper_waits_for_the_helper(box):
+def test_an_extracted_new_line_cannot_be_committed_before_the_helper(box):
     code = "def send(t):\n    weigh(t)\n    load(t)\n    return t\n"
     repo = Recorded(box, {"m.py": code})
     repo.edit("ana", "m.py", "    load", "    t = t + 2\n    load")

@@ -1,4 +1,4 @@
-"""What an agent changes only in the index goes into its own commit."""
+"""An agent's commit includes the changes that this agent made only in the index, such as `git rm --cached`."""
 
 import pytest
 
@@ -23,7 +23,7 @@ def committed(box):
     return box.done("git", "show", "--format=", "--name-status", "--no-renames").splitlines()
 
 
-def test_each_agent_commits_only_what_it_has_staged(box, repo, one):
+def test_each_agent_commits_only_its_own_staged_changes(box, repo, one):
     two = SimulatedAgent(box, repo, "s2")
     box.done("git", "rm", "--cached", "yours.ini")
     one.run("echo secret >>local.ini; git rm -r --cached local.ini cache; git update-index --chmod=+x run.sh")
@@ -38,7 +38,8 @@ def test_each_agent_commits_only_what_it_has_staged(box, repo, one):
     assert "secret" in (repo / "local.ini").read_text()
 
 
-def test_a_file_that_is_not_ignored_leaves_git_only_by_name_and_stays_out(box, one):
+def test_untracking_an_unignored_file_is_committed_only_if_named(box, one):
+    """The next commit does not add the file again. `git rm -r --cached .` names no file, and commits nothing."""
     one.run(f"git rm --cached run.sh && {COMMIT}")
     assert committed(box) == ["D\trun.sh"]
     one.run(f"echo new >new.txt && {COMMIT}")
@@ -48,7 +49,7 @@ def test_a_file_that_is_not_ignored_leaves_git_only_by_name_and_stays_out(box, o
     assert committed(box) == ["A\tnew.txt"]
 
 
-def test_what_the_person_stages_later_under_the_same_name_stays_out(box, one):
+def test_a_path_that_the_user_stages_again_is_not_committed(box, one):
     one.run("git rm --cached cache/a")
     one.run(COMMIT)
     box.done("git", "add", "-f", "cache/a")

@@ -23,7 +23,7 @@ def commit(box, turn, *options):
 
 @pytest.mark.parametrize("pasted", [BLOCK, BLOCK + "Enjoy it.\n"], ids=["unchanged", "extended"])
 @pytest.mark.parametrize("steps", ["cut paste", "paste cut", "cut prompt paste"])
-def test_a_block_that_was_cut_and_pasted_goes_in_where_the_turn_put_it(box, steps, pasted):
+def test_a_moved_block_is_committed_at_its_original_position(box, steps, pasted):
     repo = after_first_turn(box)
     first = repo.read("notes.md")
     for step in steps.split():
@@ -41,7 +41,7 @@ def test_a_block_that_was_cut_and_pasted_goes_in_where_the_turn_put_it(box, step
     assert repo.status() == []
 
 
-def test_a_line_that_was_cut_and_not_pasted_stays_out(box):
+def test_a_line_that_was_cut_and_not_pasted_is_not_committed(box):
     repo = after_first_turn(box, BLOCK + SECRET)
     first = repo.read("notes.md")
     repo.edit("ana", "notes.md", BLOCK + SECRET, "")
@@ -50,7 +50,7 @@ def test_a_line_that_was_cut_and_not_pasted_stays_out(box):
     assert repo.git("show", "HEAD:notes.md") == first.replace(SECRET, "")
 
 
-def test_a_block_that_another_agent_has_moved_is_not_left_out(box):
+def test_a_block_moved_by_another_agent_is_still_committed(box):
     repo = after_first_turn(box)
     repo.edit("ben", "notes.md", BLOCK, "")
     repo.edit("ben", "notes.md", "line 4\n", "line 4\n" + BLOCK)
@@ -59,7 +59,7 @@ def test_a_block_that_another_agent_has_moved_is_not_left_out(box):
 
 
 @pytest.mark.parametrize("your_line", ["", "Written by hand.\n"], ids=["clean_in_between", "shared"])
-def test_a_move_that_cannot_be_followed_is_refused_with_the_turn_to_add(box, your_line):
+def test_an_untraceable_move_is_refused_with_advice_to_add_its_turn(box, your_line):
     repo = Recorded(box, {"notes.md": numbered(40)})
     repo.edit("you", "notes.md", "line 18\n", "line 18\n" + your_line)
     repo.begin_turn("ana")

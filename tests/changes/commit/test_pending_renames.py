@@ -1,4 +1,4 @@
-"""ben renames something, also in ana's uncommitted lines. Neither commit may have half of that."""
+"""ben's uncommitted rename also changes ana's uncommitted lines. Neither commit may contain half of the rename."""
 
 import pytest
 
@@ -35,18 +35,19 @@ def renamed(files):
     return {path: text.replace("apply", "rule") for path, text in files.items()}
 
 
-def test_the_writer_commits_what_it_wrote_and_the_rename_stays_the_renamers(repo):
+def test_the_writer_commits_the_old_name_and_the_renamer_the_new(repo):
     assert commit(repo, "ana") == HEAD | ANAS
     assert commit(repo, "ben") == renamed(HEAD | ANAS)
 
 
-def test_the_rename_is_left_out_below_a_later_formatting_and_can_still_be_undone(repo):
+def test_a_reformatted_rename_stays_out_of_the_commit_and_undoable(repo):
     repo.edit("ben", "main.py", "TWO=", "TWO = ")
     assert commit(repo, "ana") == HEAD | ANAS
     assert (repo.undo("ben").left, repo.status()) == ([], [])
 
 
-def test_a_committed_rename_goes_along_although_its_writer_has_more_to_commit(repo):
+def test_a_committed_rename_is_applied_to_the_other_writers_commit(repo):
+    """This holds although the renamer still has other uncommitted changes."""
     repo.write("ben", "notes.txt", "apply is called rule now\n")
     commit(repo, "ben", "rules.py")
     assert [part.blob.content for part in plan(repo, "ana").parts][-1] == renamed(ANAS)["new.py"].encode()
@@ -54,14 +55,14 @@ def test_a_committed_rename_goes_along_although_its_writer_has_more_to_commit(re
     assert commit(repo, "ana") == renamed(HEAD | ANAS)
 
 
-def test_a_line_that_was_built_on_the_new_name_waits(repo):
+def test_a_line_using_the_new_name_depends_on_the_rename(repo):
     repo.edit("ana", "rules.py", "return rule\n", "return rule\n\n\nrule(4)\n")
     assert [(tie.path, tie.reason) for tie in plan(repo, "ana").ties] == [("rules.py", "name")]
     assert commit(repo, "ben") == renamed(HEAD)
     assert plan(repo, "ana").ties == []
 
 
-def test_a_rename_within_the_writers_own_code_goes_in_whole(box):
+def test_a_rename_only_within_the_writers_code_is_committed_with_it(box):
     repo = Recorded(box, {"a.py": "x = 1\n"})
     repo.write("ana", "a.py", "x = 1\ndef old(): ...\nold()\n")
     repo.run("ben", "perl -pi -e s/old/new/ a.py")
@@ -70,7 +71,7 @@ def test_a_rename_within_the_writers_own_code_goes_in_whole(box):
     assert repo.status() == []
 
 
-def test_a_new_name_is_noticed_in_a_key_and_without_a_parser(box):
+def test_new_name_is_detected_in_dict_keys_and_unparsed_languages(box):
     repo = Recorded(box, {"a.rb": "def price; end\nprice\n\n", "a.py": "row = {'price': 1}\n\n"})
     repo.run("ben", "perl -pi -e s/price/cost/ a.*")
     repo.run("ana", """echo 'puts cost' >>a.rb; echo 'row["cost"]' >>a.py; echo 'cost = 1  # "cost"' >free.py""")
@@ -84,7 +85,7 @@ def test_a_new_name_is_noticed_in_a_key_and_without_a_parser(box):
         "x = 2\ny = 3\nold = 1\nprint(\n    old,\n    4,\n)\n",
     ],
 )
-def test_the_rename_of_a_joined_or_moved_line_stays_the_renamers(box, anas):
+def test_renaming_a_joined_or_moved_line_belongs_to_the_renamer(box, anas):
     repo = Recorded(box, {"a.py": "old = 1\nx = 2\ny = 3\nprint(\n    old,\n    4,\n)\n"})
     repo.write("ana", "a.py", anas)
     repo.run("ben", "perl -pi -e s/old/new/ a.py")
@@ -92,7 +93,7 @@ def test_the_rename_of_a_joined_or_moved_line_stays_the_renamers(box, anas):
     assert commit(repo, "ben") == {"a.py": anas.replace("old", "new")}
 
 
-def test_the_deletion_of_a_renamed_line_is_not_the_renamers(box):
+def test_deleting_a_renamed_line_is_separate_from_the_rename(box):
     repo = Recorded(box, {"a.py": "old = 1\nx = 2\nprint(old)\n"})
     repo.run("ben", "perl -pi -e s/old/new/ a.py")
     repo.edit("ana", "a.py", "print(new)\n", "")
@@ -101,8 +102,9 @@ def test_the_deletion_of_a_renamed_line_is_not_the_renamers(box):
     assert commit(repo, "ana") == {"a.py": "new = 1\nx = 2\n"}
 
 
-def test_a_new_name_waits_as_a_keyword_an_override_a_fixture_or_a_property(box):
-    # By file: HEAD and ana's line. `N` stands for a number that differs for each file.
+def test_indirect_uses_of_the_new_name_depend_on_the_rename(box):
+    """The new name is used as a keyword argument, an overriding method, a fixture or a property."""
+    # Each file has its text in HEAD and ana's added line. `N` is replaced by a number that differs for each file.
     cases = {
         "init.py": ("class A:\n    def __init__(self, oldN): ...\ndef g(newN): ...", "A(newN=2)"),
         "field.py": ("class B(Model):\n    oldN: int\ndef g(newN): ...", "B(newN=2)"),
@@ -120,7 +122,7 @@ def test_a_new_name_waits_as_a_keyword_an_override_a_fixture_or_a_property(box):
     assert {tie.path for tie in plan(repo, "ana").ties} == {*cases, "user.js"}
 
 
-def test_a_name_that_is_renamed_twice_is_committed_as_it_was_written(box):
+def test_a_name_renamed_twice_is_committed_as_originally_written(box):
     code = "def price(x):\n    return x\n\n\ndef one():\n    return price(1)\n"
     repo = Recorded(box, {"m.py": code})
     code += "\n\ndef two():\n    return price(2)\n"
