@@ -82,17 +82,13 @@ class Replay:
         counts = self.counts["same base" if main == base else "different bases"]
         counts["merges"] += 1
         sides = (first, main, second, base) if counts["merges"] % 2 else (second, base, first, main)
-        found, unknown = (paths - with_main for paths in self.predicted(*sides))
+        told, unknown = (paths - with_main for paths in self.predicted(*sides))
         counts.update(
-            both=len(both),
-            real=len(real),
-            found=len(real & found),
-            false=len(found - real),
-            unknown=len(unknown),
+            both=len(both), real=len(real), found=len(real & told), false=len(told - real), unknown=len(unknown)
         )
-        if real != found:
+        if real != told:
             print(
-                f"{first:.10} {second:.10} on {main:.10}: missed {sorted(real - found)}, false {sorted(found - real)}",
+                f"{first:.10} {second:.10} on {main:.10}: missed {sorted(real - told)}, false {sorted(told - real)}",
                 file=sys.stderr,
             )
 
