@@ -1,6 +1,6 @@
-"""Checking a call starts no program that a repository or the command line names.
+"""Checking a call never starts a program that a repository or the command line names.
 
-Each such program here only touches a marker file. The lines are checked, and never run.
+Each such program in these tests only touches a marker file. The command lines are checked, but never run.
 """
 
 from __future__ import annotations
@@ -78,7 +78,7 @@ LINES = [
 ]
 
 
-def test_no_program_of_a_repository_or_a_line_runs(box, tmp_path):
+def test_a_check_runs_no_program_from_a_repository_or_command(box, tmp_path):
     root = box.cwd = box.init("armed")
     markers = tmp_path / "markers"
     markers.mkdir()
@@ -101,7 +101,7 @@ def test_no_program_of_a_repository_or_a_line_runs(box, tmp_path):
     for line in [*LINES, *(f"cd {place}; {line}" for place in places for line in IN_EACH_REPOSITORY)]:
         assert "could not be checked" not in agent.dry_run(line).reason, line
         assert not os.listdir(markers), line
-    # What only a fetch could tell stays unchecked.
+    # This call needs objects that only a fetch could provide, so it stays unchecked.
     agent.begin_command("cd partial; git checkout HEAD:f; git stash")
     assert not os.listdir(markers)
 
@@ -109,7 +109,8 @@ def test_no_program_of_a_repository_or_a_line_runs(box, tmp_path):
     assert {"lib-filter.x=y.clean", "top-core.fsmonitor"} <= {*os.listdir(markers)}
 
 
-def test_filters_run_in_a_guarded_checkout_and_its_worktrees_but_are_never_skipped_silently(box):
+def test_git_filters_run_only_in_guarded_checkouts_and_their_worktrees(box):
+    """Elsewhere, a command that needs a filter fails, instead of skipping the filter silently."""
     root = box.cwd = box.init("filtered")
     box.done("synapse-git", "install")
     configure = "git config filter.up.smudge 'tr a-z A-Z'; echo '* filter=up' >.git/info/attributes"
@@ -138,7 +139,7 @@ rm f; git checkout f; touch -t 202001010000 f; git update-index --refresh
 """
 
 
-def test_a_filtered_file_of_a_submodule_is_not_undone_and_is_committed_through_its_filter(box):
+def test_a_filtered_submodule_file_can_be_committed_but_not_undone(box):
     root = box.cwd = box.init("outer")
     box.done("synapse-git", "install")
     box.done("synapse-git", "agents", "install", "claude", "--user")

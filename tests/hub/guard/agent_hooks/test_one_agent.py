@@ -1,4 +1,4 @@
-"""One agent in the person's only clone: what is asked, what is not, and what is said afterwards."""
+"""One agent works in the user's only clone: which calls need approval, and what is reported afterwards."""
 
 import pytest
 
@@ -15,7 +15,7 @@ def sh(box, script):
 
 @pytest.fixture
 def agent(box):
-    """On the pushed branch `feat`, behind an origin/main that has changed line 3."""
+    """An agent on the pushed branch `feat`, which is behind an origin/main that has changed line 3."""
     box.cwd = box.init()
     box.write("text", "".join(f"line {number}\n" for number in range(1, 41)))
     sh(box, "git add .; git commit -qm text; git init -q --bare ../origin.git; git remote add origin ../origin.git")
@@ -54,7 +54,7 @@ def test_an_autostash_of_another_agents_work_is_still_denied(box, agent):
     assert agent.dry_run("git rebase --autostash origin/main").decision == "deny"
 
 
-def test_a_yes_to_a_switch_lasts_for_the_turn_while_the_edits_are_unchanged(box, agent):
+def test_an_approved_switch_covers_the_turn_while_edits_are_unchanged(box, agent):
     sh(box, "echo mine >>src/a.py")
     assert agent.run("git switch main", yes=True).confirmed
     for command in ("git switch feat", "git stash", "git switch main", "git stash pop", "git switch feat"):
@@ -72,14 +72,14 @@ def test_a_yes_to_a_switch_lasts_for_the_turn_while_the_edits_are_unchanged(box,
     assert SimulatedAgent.started(box, box.cwd).dry_run("git switch main").decision != "allow"
 
 
-def test_a_yes_does_not_excuse_a_loss_by_the_very_next_call(box, agent):
+def test_an_approval_does_not_hide_a_loss_by_the_next_call(box, agent):
     sh(box, "echo mine >>src/a.py")
     agent.run("git stash", yes=True)
     sh(box, "echo 'more = of(mine)' >>src/a.py")
     assert "synapse-git recover" in agent.run("perl -e 'system qw(git checkout -q -- .)'").text
 
 
-def test_an_open_question_does_not_excuse_a_loss_by_another_agent(box, agent):
+def test_an_open_question_does_not_hide_a_loss_by_another_agent(box, agent):
     other = SimulatedAgent.started(box, box.cwd)
     sh(box, "echo 'more = of(mine)' >>src/a.py")
     assert agent.dry_run("git reset --hard").decision == "ask"
@@ -88,7 +88,8 @@ def test_an_open_question_does_not_excuse_a_loss_by_another_agent(box, agent):
 
 
 @pytest.mark.parametrize("command", ["git restore --source=stash -- .", "git stash show -p | git apply"])
-def test_your_stashed_deletion_stays_yours_when_git_applies_it_without_the_index(box, agent, command):
+def test_the_users_stashed_deletion_is_not_credited_to_the_agent(box, agent, command):
+    """The agent applies the stash without touching the index."""
     sh(box, "rm src/a.py")
     agent.run("true")
     sh(box, "git stash -q")
@@ -96,17 +97,17 @@ def test_your_stashed_deletion_stays_yours_when_git_applies_it_without_the_index
     assert "Nothing to undo" in box.synapse("undo", "claude-1").text
 
 
-def test_a_question_that_was_not_answered_covers_nothing(box, agent):
+def test_an_unanswered_question_approves_nothing(box, agent):
     sh(box, "echo mine >>src/a.py")
     assert [agent.dry_run(command).decision for command in ("git switch main", "git stash")] == ["ask", "ask"]
 
 
-def test_a_forced_push_names_the_commit_and_its_author(agent):
+def test_the_force_push_question_names_the_commit_and_its_author(agent):
     asked = agent.dry_run("git push --force origin HEAD~1:feat").reason
     assert asked == 'synapse-git: git push would remove 1 commit from origin/feat: "My feature" (Tester)'
 
 
-def test_only_what_the_question_named_is_no_loss(box, agent):
+def test_a_removal_beyond_the_approved_one_is_reported_as_a_loss(box, agent):
     sh(box, "echo scratch >notes.txt; echo mine >>src/a.py; echo 'git checkout -q src' >../clean.sh")
     agent.run("rm notes.txt && sh ../clean.sh", yes=True)
     agent.event("Stop")
@@ -138,7 +139,8 @@ def test_the_branch_of_the_only_clone_is_pushed_without_a_question(box, agent):
     assert "long-lived" in agent.dry_run("synapse-git land --pr --into main").question
 
 
-def test_a_conflict_is_told_to_who_wrote_the_file_or_commits(box, agent):
+def test_a_predicted_conflict_is_reported_when_the_agent_commits(box, agent):
+    """The agent did not write the conflicting file, so its earlier edit gets no warning."""
     sh(box, "put 3 mine")
     box.done("git", "-c", "core.hooksPath=/dev/null", "commit", "-qam", "mine")  # the session's process is this one
     until(lambda: "conflict" in box.synapse("status").out)
@@ -147,7 +149,7 @@ def test_a_conflict_is_told_to_who_wrote_the_file_or_commits(box, agent):
     assert "will conflict with branch" in told and "ommit" not in told
 
 
-def test_an_ended_session_is_not_blamed_and_does_not_hold_up_undo(box, agent):
+def test_an_ended_session_is_not_blamed_and_does_not_block_undo(box, agent):
     agent.event("Stop")
     agent.event("UserPromptSubmit", prompt="write")
     agent.write("new.py", "a = 1\n")
@@ -164,7 +166,7 @@ def test_an_ended_session_is_not_blamed_and_does_not_hold_up_undo(box, agent):
     assert f"{agent.name} took away" not in box.synapse("status").out
 
 
-def test_the_claim_of_an_ended_session_is_named_with_its_release(box, agent):
+def test_a_refusal_explains_how_to_release_an_ended_sessions_claim(box, agent):
     agent.run("synapse-git claim src/b.py -t later")
     agent.end_session()
     later = SimulatedAgent.started(box, box.cwd)
@@ -176,7 +178,7 @@ def test_the_claim_of_an_ended_session_is_named_with_its_release(box, agent):
 
 
 @pytest.mark.parametrize("removal", ["git rm -q src/a.py", "mv src/a.py src/moved.py"])
-def test_another_agents_deletion_is_not_written_over(box, agent, removal):
+def test_a_file_that_another_agent_deleted_cannot_be_recreated(box, agent, removal):
     agent.run(removal)
     other = SimulatedAgent.started(box, box.cwd)
     for command in ("git show HEAD:src/a.py >src/a.py", "echo x >>src/a.py", "cp src/b.py src/a.py"):
@@ -185,7 +187,7 @@ def test_another_agents_deletion_is_not_written_over(box, agent, removal):
     agent.write("src/a.py")
 
 
-def test_a_yes_to_a_switch_does_not_cover_what_may_lose_the_edits(box, agent):
+def test_an_approved_switch_does_not_cover_commands_that_risk_the_edits(box, agent):
     sh(box, "echo mine >>src/a.py")
     agent.run("git switch main", yes=True)
     assert "only in the stash" in agent.dry_run("git stash && git stash drop").question
@@ -198,7 +200,7 @@ def test_a_yes_to_a_switch_does_not_cover_what_may_lose_the_edits(box, agent):
     assert agent.dry_run("git stash").question
 
 
-def test_the_autostash_of_a_rebase_that_was_given_up_is_not_dropped_unasked(box, agent):
+def test_dropping_the_autostash_of_an_abandoned_rebase_asks(box, agent):
     sh(box, "put 3 mine; git -c core.hooksPath=/dev/null commit -qam mine; echo mine >>src/a.py")
     assert agent.run("git rebase --autostash origin/main", check=False).decision == "allow"
     agent.run("git rebase --quit")

@@ -1,9 +1,9 @@
-"""Removing a repository needs the person's yes, also one that has no guard."""
+"""Removing a repository needs the user's approval, even if that repository is not guarded."""
 
 from tests.simulated_agent.agent import SimulatedAgent
 
 
-def test_a_removal_that_takes_a_repository_or_the_home_asks(box, repo):
+def test_removing_a_repository_or_the_home_directory_asks(box, repo):
     outside = repo.parent / "outside"
     for path in ("code/shop", "app/node_modules/library"):
         box.done("git", "init", "-q", outside / path)

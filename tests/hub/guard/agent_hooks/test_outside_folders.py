@@ -1,11 +1,11 @@
-"""Removing the user's folders outside the project needs their yes."""
+"""Removing the user's folders outside the project needs the user's approval."""
 
 import sys
 
 from tests.simulated_agent.agent import SimulatedAgent
 
 
-def test_only_a_folder_with_older_files_of_the_users_asks(box, repo):
+def test_removal_asks_only_for_folders_with_the_users_older_files(box, repo):
     exempt = (".cache/tool", "tmp/run", ".npm/_npx", "app/node_modules/lib", "app/build", "off/src", "clients/a/src")
     exempt += (".local/share/pnpm/store/v3",)
     for folder in ("inbox", "locked", "noted", "shared", "papers", "papers/drafts", "plain/src", *exempt):

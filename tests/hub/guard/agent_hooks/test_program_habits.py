@@ -1,4 +1,4 @@
-"""What single agent programs do in their terminals: questions, typed commands, and their subagents' worktrees."""
+"""Quirks of individual agent programs: their questions, user-typed commands, and subagents' worktrees."""
 
 import json
 import os
@@ -18,7 +18,7 @@ DISCARD = {"command": "git checkout -- src/a.py"}
 
 @pytest.fixture
 def started(box, repo, sender):
-    """Starts an agent with installed hooks and a process of its own."""
+    """A factory that starts an agent with installed hooks in a separate process."""
     screen, terminal = os.openpty()
 
     def start(name, *, has_terminal=True, **marks):
@@ -57,13 +57,14 @@ def writers(box, root):
         ("qwen", "default", False, "deny"),
     ],
 )
-def test_a_program_asks_only_where_a_person_answers(box, repo, started, name, mode, has_terminal, expected):
+def test_a_program_asks_only_if_a_user_can_answer(box, repo, started, name, mode, has_terminal, expected):
     sh(box, repo, "echo mine >>src/a.py")
     agent = started(name, has_terminal=has_terminal, permission_mode=mode)
     assert decision(agent.before(SHELLS[name], DISCARD))[0] == expected
 
 
-def test_grok_asks_no_question_that_it_would_cut_and_reports_a_no(box, repo, started):
+def test_grok_gets_a_denial_for_long_questions_and_declines_are_logged(box, repo, started):
+    """Grok would truncate a question of more than 256 characters."""
     name = "n" * 220
     sh(box, repo, f"echo mine >>src/a.py; echo mine >{name}")
     grok = started("grok", permission_mode="default")
@@ -74,7 +75,7 @@ def test_grok_asks_no_question_that_it_would_cut_and_reports_a_no(box, repo, sta
     assert "was declined" in box.done("synapse-git", "log", cwd=repo)
 
 
-def test_a_command_that_does_not_fit_groks_denial_comes_with_its_next_result(box, repo, sender):
+def test_advice_too_long_for_groks_denial_follows_the_next_call(box, repo, sender):
     grok = sender(MARKS["grok"], "grok")
     value = "v" * 250
     _, reason = decision(grok.before(SHELLS["grok"], {"command": f"git config synapse.guard.hubDown {value}"}))
@@ -91,7 +92,7 @@ def test_a_command_that_does_not_fit_groks_denial_comes_with_its_next_result(box
         ("qwen", "QWEN_CODE", "QWEN_CODE_SESSION_ID", "; __code=$?; pwd > ~/shell_pwd_1.tmp; exit $__code"),
     ],
 )
-def test_a_typed_commit_is_the_persons(box, repo, started, name, of_tools, of_all, wrapper):
+def test_a_commit_typed_in_an_agents_terminal_is_the_users(box, repo, started, name, of_tools, of_all, wrapper):
     agent = started(name)
     sh(box, repo, "echo mine >>src/a.py")
     env = dict.fromkeys(of_all.split(), agent.session)
@@ -100,7 +101,7 @@ def test_a_typed_commit_is_the_persons(box, repo, started, name, of_tools, of_al
     assert "1 file changed" in agent.routes[0].run(["sh", "-c", f"git commit -am typed{wrapper}"], env).out
 
 
-def test_a_long_message_does_not_hide_from_grok_how_to_commit_only_its_own(box, repo, sender):
+def test_grok_gets_commit_advice_despite_a_long_commit_message(box, repo, sender):
     grok = sender(MARKS["grok"], "grok")
     grok.write(repo / "src/b.py")
     sh(box, repo, "echo mine >>src/a.py")
@@ -110,7 +111,7 @@ def test_a_long_message_does_not_hide_from_grok_how_to_commit_only_its_own(box, 
     assert "Commit only your own" in grok.send("PostToolUse", **grok.call)[0]
 
 
-def test_groks_reminder_is_no_turn_and_its_new_chat_ends_the_earlier_one(box, repo, started):
+def test_groks_reminder_starts_no_turn_and_a_new_chat_ends_the_old(box, repo, started):
     grok = started("grok")
     grok.send("UserPromptSubmit", prompt="Add a cart")
     grok.before("write", {"file_path": f"{repo}/cart.py", "content": "cart\n"})
@@ -124,7 +125,7 @@ def test_groks_reminder_is_no_turn_and_its_new_chat_ends_the_earlier_one(box, re
     assert grok.before(SHELLS["grok"], {"command": "rm cart.py"})[0].strip() == "{}"
 
 
-def test_an_edit_by_anchors_is_judged_by_its_lines(box, repo, sender):
+def test_a_hashline_edit_is_checked_by_the_lines_it_changes(box, repo, sender):
     sh(box, repo, "seq -f 'line%g = 1' 30 >long.py; git add long.py; git commit -qm long")
     assert SimulatedAgent(box, repo).edit("long.py", "line20 = 1", "theirs = 2").ok
     grok = sender(MARKS["grok"], "grok")
@@ -172,7 +173,8 @@ def test_qwens_subagents_are_found_in_their_worktrees(box, repo, sender, count):
     assert qwen.before(SHELLS["qwen"], DISCARD, agent_id=f"helper-c{count - 1}") == ["{}"]
 
 
-def test_a_look_into_a_worktree_does_not_place_a_subagent_whose_start_was_not_seen(box, repo, sender):
+def test_a_read_only_cd_does_not_assign_a_subagent_to_a_worktree(box, repo, sender):
+    """The hub did not see this subagent start, so it does not know where the subagent works."""
     worktree = repo / ".qwen/worktrees/agent-0"
     sh(box, repo, f"echo .qwen >>.git/info/exclude; echo mine >>src/a.py; git worktree add -q --detach {worktree}")
     qwen = sender(MARKS["qwen"], "qwen")
@@ -186,7 +188,8 @@ def test_a_look_into_a_worktree_does_not_place_a_subagent_whose_start_was_not_se
     assert "would discard" in answer(DISCARD["command"])
 
 
-def test_a_subagent_hears_once_that_it_is_in_another_worktree_without_a_cd(box, repo, sender):
+def test_a_subagent_is_warned_once_of_an_unexpected_worktree_change(box, repo, sender):
+    """The subagent's directory has changed although it ran no `cd`."""
     other = repo.parent / "drifted"
     sh(box, repo, f"git worktree add -q --detach {other}")
     claude = sender({}, "claude")

@@ -1,4 +1,4 @@
-"""An install in a worktree that points the main checkout's virtualenv at the worktree's code is reported."""
+"""Report an editable install that points the main checkout's virtualenv at a worktree's code."""
 
 import pytest
 
@@ -8,7 +8,7 @@ REPORT = "imports the project from the worktree"
 
 
 def install(box, root, sources):
-    """What `pip install -e` leaves in the virtualenv of ``root``."""
+    """Write what `pip install -e` of ``sources`` leaves in the virtualenv of ``root``."""
     box.write(".venv/pyvenv.cfg", "", cwd=root)
     box.write(".venv/.gitignore", "*\n", cwd=root)
     box.write(".venv/lib/python3.11/site-packages/pip-25.dist-info/METADATA", "", cwd=root)
@@ -22,7 +22,7 @@ def worktree(box, repo):
     return root
 
 
-def test_the_person_hears_of_it_once_at_the_turns_end(box, repo, worktree):
+def test_the_user_is_warned_once_at_the_end_of_the_turn(box, repo, worktree):
     agent = agent_in(box, worktree)
     install(box, repo, repo)
     install(box, worktree, worktree)
@@ -43,7 +43,7 @@ def test_one_command_repairs_all_projects(box, repo, worktree):
     assert f"--no-deps -e {repo} -e {repo}/lib" in agent.event("Stop").shown
 
 
-def test_it_is_reported_although_a_subagents_worktree_goes_without_a_hook(box, repo, worktree):
+def test_the_warning_comes_even_after_a_subagents_worktree_is_removed(box, repo, worktree):
     agent = agent_in(box, repo)
     agent.run("true", agent_id="sub", cwd=str(worktree))
     install(box, repo, worktree)
@@ -53,7 +53,7 @@ def test_it_is_reported_although_a_subagents_worktree_goes_without_a_hook(box, r
 
 
 @pytest.mark.parametrize("tool", ["Bash", "ExitWorktree"])
-def test_an_agents_removal_is_refused_once(box, repo, worktree, tool):
+def test_an_agents_removal_of_the_worktree_is_refused_once(box, repo, worktree, tool):
     agent = agent_in(box, worktree)
     install(box, repo, worktree)
     given = {"command": f"git worktree remove {worktree}"} if tool == "Bash" else {"action": "remove"}
@@ -62,7 +62,7 @@ def test_an_agents_removal_is_refused_once(box, repo, worktree, tool):
 
 
 @pytest.mark.parametrize("is_repaired", [False, True])
-def test_after_a_refused_removal_the_person_hears_only_of_what_is_still_wrong(box, repo, worktree, is_repaired):
+def test_after_a_refused_removal_the_user_is_warned_unless_repaired(box, repo, worktree, is_repaired):
     agent, removal = agent_in(box, repo), f"git worktree remove {worktree}"
     install(box, repo, worktree)
     assert agent.begin_command(removal).refusal
@@ -74,7 +74,7 @@ def test_after_a_refused_removal_the_person_hears_only_of_what_is_still_wrong(bo
 
 
 @pytest.mark.parametrize("command", [("tidy",), ("land", "--remove", "done")])
-def test_our_commands_keep_the_worktree_until_it_is_repaired(box, repo, command):
+def test_tidy_and_land_keep_the_worktree_until_the_virtualenv_is_repaired(box, repo, command):
     worktree = add_worktree(box, repo, "done")
     box.write("src/a.py", "changed\n", cwd=worktree)
     box.done("git", "commit", "-qam", "change", cwd=worktree)

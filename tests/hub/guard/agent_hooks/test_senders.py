@@ -1,4 +1,7 @@
-"""An agent is known by what it sends, in whichever agent's hook, and each of its calls is judged once."""
+"""An agent program is identified by its payload, whichever program's hook delivers it.
+
+A call that several hooks report is checked only once.
+"""
 
 import json
 
@@ -28,7 +31,7 @@ def test_a_call_that_two_hooks_report_is_judged_once(box, repo, sender, name):
     assert f"{name}-" in shown and "claude-" not in shown and "copilot-" not in shown
 
 
-def test_an_imported_hook_is_read_by_the_senders_name_for_the_event(box, repo, sender):
+def test_an_imported_hook_uses_the_senders_event_name(box, repo, sender):
     sh(box, repo, "echo mine >>src/a.py")
     agent = sender(MARKS["gemini"], "claude")
     (answer,) = agent.before("run_shell_command", {"command": "git checkout -- ."}, hook_event_name="BeforeTool")
@@ -43,7 +46,7 @@ def test_grok_is_greeted_once_with_the_result_of_its_first_tool(box, repo, sende
     assert grok.write(repo / "two.py") == ["{}", "{}"]
 
 
-def test_a_subagent_of_grok_works_for_the_session_in_its_process(box, repo, sender):
+def test_a_grok_subagent_belongs_to_the_session_in_its_process(box, repo, sender):
     grok = sender(MARKS["grok"], "grok")
     grok.send("SessionStart")
     grok.write(repo / "one.py")
@@ -57,14 +60,14 @@ def test_a_subagent_of_grok_works_for_the_session_in_its_process(box, repo, send
     assert owners(box, repo) == {name}
 
 
-def test_the_file_of_a_write_that_grok_has_cut_off_is_checked(box, repo, sender):
+def test_a_write_with_truncated_input_from_grok_is_still_checked(box, repo, sender):
     box.done("synapse-git", "claim", "src/b.py", agent="ana", cwd=repo)
     start = json.dumps({"file_path": f"{repo}/src/b.py", "content": "x" * 100})[:-20]
     (answer,) = sender(MARKS["grok"], "grok").before("write", f"{start} [truncated]", toolInputTruncated=True)
     assert "held by ana" in answer
 
 
-def test_the_empty_prompt_after_each_of_qwens_tools_is_passed_over(box, repo, sender):
+def test_the_empty_prompt_after_qwens_tool_calls_is_ignored(box, repo, sender):
     qwen = sender(MARKS["qwen"], "qwen")
     qwen.send("SessionStart")
     qwen.send("UserPromptSubmit", prompt="Add a cart, with the text of a file", submitted_prompt="Add a cart")
@@ -76,7 +79,7 @@ def test_the_empty_prompt_after_each_of_qwens_tools_is_passed_over(box, repo, se
     assert "idle" in shown and "Add a cart" in shown and "with the text" not in shown
 
 
-def test_an_agents_own_tool_removes_no_worktree_with_anothers_work(box, repo, sender):
+def test_a_worktree_removal_tool_is_stopped_by_anothers_work(box, repo, sender):
     worktree = repo / ".qwen/worktrees/w"
     sh(box, repo, f"git worktree add -q --detach {worktree}")
     other = SimulatedAgent(box, worktree)
@@ -90,7 +93,7 @@ def test_an_agents_own_tool_removes_no_worktree_with_anothers_work(box, repo, se
 
 
 @pytest.mark.parametrize("marks", [{}, {"timestamp": "now"}])
-def test_the_calls_of_an_unknown_sender_are_not_called_checked(box, repo, sender, marks):
+def test_calls_of_an_unknown_sender_are_reported_as_unchecked(box, repo, sender, marks):
     stranger = sender(marks, "claude")
     for harmless in ("read_file", "TodoWrite", "get_terminal_output", "Glob"):
         assert stranger.before(harmless, {"path": "src/a.py"}) == ["{}"]

@@ -1,4 +1,4 @@
-"""All worktrees share the stash, so calls that could get each other's entries do not run at once."""
+"""All worktrees share one stash, so calls that could pop each other's entries must not run at once."""
 
 from concurrent.futures import ThreadPoolExecutor
 from threading import Timer
@@ -62,7 +62,7 @@ def test_a_pop_waits_for_a_stash_that_follows_the_others_pop(agents):
         assert BUSY in two.run(AROUND.format("true"), check=False).refusal
 
 
-def test_a_stash_waits_for_a_pop_from_below_the_top_that_follows_tests(agents):
+def test_a_stash_waits_for_a_pending_pop_by_index(agents):
     one, two = agents
     one.run("git stash -q")
     two.run("git stash -q")
@@ -72,7 +72,7 @@ def test_a_stash_waits_for_a_pop_from_below_the_top_that_follows_tests(agents):
     assert changed(one) == ["src/a.py"]
 
 
-def test_a_pop_from_below_is_not_mistaken_for_the_one_that_is_still_to_come(agents):
+def test_anothers_pop_by_index_is_not_mistaken_for_the_pending_pop(agents):
     one, two = agents
     two.run("git stash -q")
     one.run("git stash -q")
@@ -97,14 +97,14 @@ def test_subagents_of_one_session_wait_for_each_other(agents):
 
 
 @pytest.mark.parametrize("line", ["git stash -q && git stash pop -q && {}", "git stash -q && {}"])
-def test_a_call_that_is_through_with_the_stash_keeps_nobody_waiting(agents, line):
+def test_a_call_that_has_finished_with_the_stash_keeps_nobody_waiting(agents, line):
     one, two = agents
     with running(one, line):
         two.run(AROUND.format("true"))
     assert changed(two) == ["src/b.py"]
 
 
-def test_an_entry_that_is_taken_by_its_id_keeps_nobody_waiting(box, agents):
+def test_applying_an_entry_by_its_id_keeps_nobody_waiting(box, agents):
     one, two = agents
     one.run("git stash -q")
     entry = box.done("git", "rev-parse", "stash").strip()
@@ -147,7 +147,7 @@ def test_a_refused_call_keeps_nobody_waiting(agents):
 
 
 @pytest.mark.parametrize("path", ["src/b.py", "src/a.py"])
-def test_a_pop_that_takes_the_persons_entry_is_reported_to_both(box, repo, agents, path):
+def test_a_pop_of_the_users_entry_is_reported_to_agent_and_user(box, repo, agents, path):
     one, _ = agents
     box.write(path, "by the person\n", cwd=repo)
     until(lambda: path in box.synapse("diff", "you", cwd=repo).out)

@@ -40,7 +40,7 @@ def test_a_skill_may_read_but_not_commit_a_working_agents_lines(box, agent):
     assert box.done("git", "diff", "--name-only").split() == ["src/b.py"]
 
 
-def test_a_skill_discards_the_persons_edit_only_after_allow(box, agent):
+def test_a_skill_discards_the_users_edit_only_after_allow(box, agent):
     box.write("src/a.py", "by hand\n")
     decision = announce(agent, "git checkout -- .")
     assert decision["permissionDecision"] == "deny"
@@ -49,7 +49,7 @@ def test_a_skill_discards_the_persons_edit_only_after_allow(box, agent):
     assert announce(agent, "git checkout -- .") == {}
 
 
-def test_commands_that_run_side_by_side_are_the_agents(box, agent):
+def test_concurrent_skill_commands_are_attributed_to_the_agent(box, agent):
     agent.event("UserPromptSubmit", prompt="take notes")
     assert announce(agent, "echo note >notes.txt") == announce(agent, "git status") == {}
     agent.shell("echo note >notes.txt")

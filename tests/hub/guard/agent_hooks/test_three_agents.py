@@ -1,4 +1,4 @@
-"""Three agents at once in one checkout, through their tools, their shells and Git: nobody's work is lost."""
+"""Three agents work at once in one checkout, with edit tools, shells and Git, and no work is lost."""
 
 from __future__ import annotations
 
@@ -14,13 +14,16 @@ from tests.simulated_agent.routes import InstalledHooks
 from tests.support.box import Box
 
 FILES = [f"src/{name}.txt" for name in "abcd"]
-# Of each agent: a thousand of all three in the long form, by several seeds.
+# Steps per agent. In the long form, the three agents take about a thousand steps for each seed.
 STEPS = scale.times(30, 334)
 SEEDS = range(0, scale.times(3, 15), 3)
 
 
 class Worker(threading.Thread):
-    """Edits what it may, commits now and then, and checks that what it wrote is there until it was committed."""
+    """An agent that edits random files when allowed, and commits now and then.
+
+    After each step it checks that its uncommitted edits are still there, and records any that are not in ``lost``.
+    """
 
     def __init__(self, box: Box, session: SimulatedAgent, seed: int, last: dict[str, str]) -> None:
         super().__init__()
@@ -38,7 +41,7 @@ class Worker(threading.Thread):
                 self._commit()
             else:
                 self._edit(self._choose.choice(FILES), f"{self._session.session} {step}\n")
-            self._look()
+            self._check_own_edits()
         self._commit()
 
     def _edit(self, path: str, text: str) -> None:
@@ -77,15 +80,15 @@ class Worker(threading.Thread):
             # Beside another's commit the index is locked, or HEAD has moved.
             assert "index.lock" in ended.err or "HEAD" in ended.err, ended.text
 
-    def _look(self) -> None:
+    def _check_own_edits(self) -> None:
         for path, text in self._mine.items():
             if (found := (self._session.cwd / path).read_text()) != text:
                 self.lost.append(f"{path}: {text!r} became {found!r}")
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_no_edit_of_anybody_is_lost(box: Box, repo: Path, seed: int) -> None:
-    """Every overlap is refused, every allowed edit stays until its author has committed it."""
+def test_no_agents_edit_is_lost(box: Box, repo: Path, seed: int) -> None:
+    """Overlapping edits are refused, and each allowed edit stays until its author commits it."""
     box.done("git", "config", "synapse.guard.share", "false", cwd=repo)
     for path in FILES:
         box.write(path, "base\n", cwd=repo)
@@ -101,7 +104,7 @@ def test_no_edit_of_anybody_is_lost(box: Box, repo: Path, seed: int) -> None:
     for worker in workers:
         worker.join()
     assert [loss for worker in workers for loss in worker.lost] == []
-    # Three agents and four files: one may find everything held whenever it comes.
+    # With three agents and four files, one agent may find every file held each time. So only the totals are checked.
     assert sum(worker.edits for worker in workers) > 0
     assert sum(worker.refused for worker in workers) > 0
     committed = {line for worker in workers for line in worker.last.values()}
@@ -110,7 +113,7 @@ def test_no_edit_of_anybody_is_lost(box: Box, repo: Path, seed: int) -> None:
         assert text == "base\n" or text in committed or any(text in worker._mine.values() for worker in workers)
 
 
-def test_a_commit_that_is_noticed_late_leaves_the_claim_of_the_next_edit(box: Box, repo: Path) -> None:
+def test_a_commit_noticed_late_does_not_release_the_next_edits_claim(box: Box, repo: Path) -> None:
     box.done("git", "config", "synapse.guard.share", "false", cwd=repo)
     ana, ben = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
     ana.write("src/a.py", "first\n")
@@ -122,7 +125,7 @@ def test_a_commit_that_is_noticed_late_leaves_the_claim_of_the_next_edit(box: Bo
     assert ana.name in ben.begin_edit(repo / "src/a.py").refusal
 
 
-def test_a_waiting_command_does_not_get_an_edit_that_shares_a_word_with_it(box: Box, repo: Path) -> None:
+def test_a_pending_command_is_not_credited_with_a_similar_edit(box: Box, repo: Path) -> None:
     box.write("src/a.py", "limit = 12\n", cwd=repo)
     box.done("git", "commit", "-qam", "limit", cwd=repo)
     waiting, editing = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
@@ -134,7 +137,8 @@ def test_a_waiting_command_does_not_get_an_edit_that_shares_a_word_with_it(box: 
 
 
 @pytest.mark.parametrize("states", [["limit = 30\n"], ["", "limit = 30\n"]])
-def test_a_waiting_command_does_not_get_an_edit_that_you_changed_in_its_dialog(box: Box, repo: Path, states) -> None:
+def test_a_pending_command_is_not_credited_with_a_user_amended_edit(box: Box, repo: Path, states) -> None:
+    """The user changes the other agent's edit in its permission dialog. It stays that agent's edit."""
     file = box.write("src/a.py", "limit = 12\n", cwd=repo)
     box.done("git", "commit", "-qam", "limit", cwd=repo)
     waiting, editing = SimulatedAgent(box, repo), SimulatedAgent(box, repo)

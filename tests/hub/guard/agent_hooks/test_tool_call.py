@@ -1,4 +1,4 @@
-"""A tool call from its begin to its end: calls that overlap, that patch and run commands, or that meet a commit."""
+"""A tool call from start to end: overlapping calls, patches inside commands, and calls during a commit."""
 
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
@@ -32,7 +32,7 @@ def begin_patch(session, path):
 
 
 def begin_bash(session, command, **payload):
-    """Unlike a recorded payload, each has an id of its own."""
+    """Begin a shell call. Unlike a recorded payload, each such call has its own id."""
     return session.begin("Bash", {"command": command}, **payload)
 
 
@@ -43,7 +43,7 @@ def patches(box, session, path):
 
 
 @pytest.mark.parametrize("first_to_end", ["discard", "other"])
-def test_a_claim_ends_with_its_discarded_work_while_another_call_overlaps(box, codex, first_to_end):
+def test_a_discard_releases_its_claim_despite_an_overlapping_call(box, codex, first_to_end):
     session = codex("one")
     patches(box, session, "src/a.py")
     discard, other = begin_bash(session, "git checkout -- src/a.py"), begin_bash(session, "ls")
@@ -56,7 +56,7 @@ def test_a_claim_ends_with_its_discarded_work_while_another_call_overlaps(box, c
     assert claimed(box) == []
 
 
-def test_a_discard_leaves_the_claim_of_an_edit_that_is_under_way(box, codex):
+def test_a_discard_keeps_the_claim_of_an_edit_in_progress(box, codex):
     session = codex("one")
     patches(box, session, "src/a.py")
     discard, edit = begin_bash(session, "git checkout -- src/a.py"), begin_patch(session, "src/b.py")
@@ -78,7 +78,7 @@ def test_calls_without_ids_are_told_apart_by_their_input(box, codex):
     assert "by hand" not in changed_by(box, "codex-1")
 
 
-def test_a_call_of_an_earlier_hub_ends_in_the_next(box, codex):
+def test_a_call_survives_a_hub_restart(box, codex):
     session = codex("one")
     assert begin_bash(session, "echo by one >>src/a.py").refusal == ""
     box.stop_hub()

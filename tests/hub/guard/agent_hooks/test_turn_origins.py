@@ -1,4 +1,4 @@
-"""Turns that no person begins: a schedule's ticks, the rounds of a goal, and a workflow that runs on."""
+"""Turns that the user does not start: scheduled prompts (ticks), goal rounds, and running workflows."""
 
 import json
 
@@ -13,7 +13,7 @@ SCHEDULES = [{"id": "c1", "schedule": "*/5 * * * *", "recurring": True, "prompt"
 
 @pytest.fixture
 def agent(box, repo):
-    """Claude Code after one turn of the person's, with a schedule."""
+    """Claude Code with a schedule, after one turn that the user started."""
     agent = SimulatedAgent.started(box, env={"CLAUDE_CODE_SESSION_ATTENDED": "1"})
     agent.event("UserPromptSubmit", prompt="add the rebate")
     agent.write("src/a.py", "rebate\n")
@@ -53,12 +53,12 @@ def test_ticks_that_keep_failing_are_reported_once(box, agent):
     assert sorted(prompts_of_turns(box)) == ["add the rebate", TICK]
 
 
-def test_the_text_of_a_schedule_is_a_request_if_the_person_is_known_to_have_typed_it(box, agent):
+def test_a_schedules_text_typed_by_the_user_is_a_request(box, agent):
     agent.event("UserPromptSubmit", prompt=TICK, source="user")
     assert agent_tasks.of(box.env, agent.name).shown == TICK
 
 
-def test_only_a_persons_prompt_ends_a_question(box, agent):
+def test_only_the_users_prompt_ends_a_question(box, agent):
     box.write("src/b.py", "by hand\n")
     agent.event("UserPromptSubmit", prompt="start afresh")
     assert agent.begin("Bash", {"command": "git reset --hard"}).reason
@@ -68,7 +68,7 @@ def test_only_a_persons_prompt_ends_a_question(box, agent):
     assert not pending_calls.waiting(box.env)
 
 
-def test_a_session_works_until_its_workflow_has_ended(box, agent):
+def test_a_session_counts_as_working_until_its_workflow_ends(box, agent):
     running = [{"id": "w1", "type": "workflow", "status": "running"}]
     agent.event("UserPromptSubmit", prompt="migrate all")
     agent.event("Stop", background_tasks=running, session_crons=SCHEDULES)

@@ -1,4 +1,4 @@
-"""`undo`, `redo` and `turns` in an agent's terminal: as the whole prompt, and after ``!``."""
+"""`undo`, `redo` and `turns` typed in an agent's terminal, either as the whole prompt or after ``!``."""
 
 import json
 import os
@@ -45,7 +45,7 @@ def turn(agent, number, path="src/a.py"):
 
 
 def typed(agent, prompt):
-    """What the person is shown in place of the model's answer; None if the model gets the prompt."""
+    """Type ``prompt``. Return what the user sees instead of an answer, or None if the model gets it."""
     payload = {"session_id": agent.session, "cwd": str(agent.cwd), "prompt": prompt}
     (ended,) = agent.fire("UserPromptSubmit", json.dumps(payload).encode())
     match json.loads(ended.out):
@@ -75,11 +75,11 @@ def stalled_hub(box):
 
 
 @pytest.mark.parametrize("prompt", ["undo that", "/undo", "undo 3 lines", "undo --force", "undo\n3", "undo3", ""])
-def test_only_the_word_and_numbers_are_a_command(prompt):
+def test_only_a_keyword_with_optional_numbers_is_a_command(prompt):
     assert prompt_keys.command_of(prompt) == []
 
 
-def test_the_words_act_for_the_person_and_begin_no_turn(box, agent):
+def test_keywords_run_as_the_user_and_start_no_turn(box, agent):
     turn(agent, 10)
     turn(agent, 20)
     shown = typed(agent, " Undo\n")
@@ -92,7 +92,7 @@ def test_the_words_act_for_the_person_and_begin_no_turn(box, agent):
     assert "The user has undone your changes of turns 1 and 2" in told and "Do not act on them" in told
 
 
-def test_a_bare_word_that_may_mean_something_else_goes_to_the_model(box, agent):
+def test_an_ambiguous_bare_keyword_goes_to_the_model(box, agent):
     turn(agent, 10)
     turn(agent, 20)
     agent.play_turn("open a ticket", ["true"])
@@ -103,7 +103,7 @@ def test_a_bare_word_that_may_mean_something_else_goes_to_the_model(box, agent):
     assert value(box) == 10
 
 
-def test_bare_undo_does_not_bring_back_what_the_model_has_undone_by_hand(box, agent):
+def test_bare_undo_does_not_revert_the_models_own_undo(box, agent):
     box.done("git", "config", "synapse.guard.showTask", "false")
     turn(agent, 5, "src/b.py")
     turn(agent, 10)
@@ -121,7 +121,7 @@ def test_bare_undo_does_not_bring_back_what_the_model_has_undone_by_hand(box, ag
     assert (value(box), value(box, "src/b.py")) == (1, 1)
 
 
-def test_a_working_agent_gets_the_word_until_it_is_interrupted(box, agent):
+def test_a_keyword_goes_to_a_working_agent_unless_it_was_interrupted(box, agent):
     transcript = box.write("transcript.jsonl", "", cwd=box.home)
     agent.in_every_payload = {"transcript_path": str(transcript)}
     turn(agent, 10)
@@ -134,7 +134,7 @@ def test_a_working_agent_gets_the_word_until_it_is_interrupted(box, agent):
     assert "Undid" in typed(agent, "undo") and value(box) == 10
 
 
-def test_a_word_that_codex_had_queued_changes_nothing(box, agent):
+def test_a_keyword_that_codex_had_queued_changes_nothing(box, agent):
     box.done("synapse-git", "agents", "install", "codex")
     screen, terminal = os.openpty()
     codex = SimulatedAgent.started(box, program="codex", route=partial(OwnProcess, terminal=os.ttyname(terminal)))
@@ -147,7 +147,7 @@ def test_a_word_that_codex_had_queued_changes_nothing(box, agent):
         os.close(terminal)
 
 
-def test_a_partly_committed_turn_stays_whole_and_the_printed_command_works(box, agent):
+def test_undo_of_a_partly_committed_turn_only_prints_working_advice(box, agent):
     agent.play_turn("two files", ["echo 'a = 10' >src/a.py", "echo 'b = 10' >src/b.py", "git commit -m a src/a.py"])
     shown = typed(agent, "undo")
     assert "Nothing was changed" in shown and (value(box), value(box, "src/b.py")) == (10, 10)
@@ -155,7 +155,7 @@ def test_a_partly_committed_turn_stays_whole_and_the_printed_command_works(box, 
     assert (value(box), value(box, "src/b.py")) == (1, 1)
 
 
-def test_what_may_be_your_save_is_not_taken_without_a_question(box, agent):
+def test_undo_does_not_remove_a_possible_user_save_unasked(box, agent):
     agent.event("UserPromptSubmit", prompt="build")
     with agent.calling("Bash", command="npm run build"):
         box.write("new.py", "saved = 1\n")
@@ -170,13 +170,13 @@ def test_what_may_be_your_save_is_not_taken_without_a_question(box, agent):
     assert value(box) == 1 and not (box.cwd / "new.py").exists()
 
 
-def test_after_a_command_it_says_that_only_files_went_back(box, agent):
+def test_undo_of_a_shell_command_says_only_files_were_restored(box, agent):
     agent.play_turn("migrate", ["echo 'a = 10' >src/a.py"])
     assert "Only files went back" in typed(agent, "undo") and value(box) == 1
 
 
 @pytest.mark.real_deadlines
-def test_a_stalled_hub_blocks_the_word_and_does_not_act_on_it_later(box, agent):
+def test_a_keyword_during_a_hub_stall_is_blocked_and_never_run(box, agent):
     turn(agent, 10)
     with stalled_hub(box):
         assert "Nothing was changed" in typed(agent, "undo")
@@ -210,7 +210,8 @@ def test_the_next_prompt_shows_the_refusal_of_a_slow_undo_once(box, agent, promp
     assert "--committed" not in answer()
 
 
-def test_the_first_editing_turn_teaches_the_word_where_it_is_on_and_attended(box, agent):
+def test_the_first_editing_turn_shows_the_undo_hint_once(box, agent):
+    """The hint appears only if the keywords are enabled and a user is present."""
     box.done("git", "config", "synapse.agents.keys", "false")
     assert not turn(agent, 10).shown
     assert typed(agent, "undo") is None
@@ -222,7 +223,7 @@ def test_the_first_editing_turn_teaches_the_word_where_it_is_on_and_attended(box
 
 
 @pytest.mark.parametrize("after_mark", [False, True])
-def test_what_is_typed_in_one_agent_leaves_the_other_alone(box, agent, after_mark):
+def test_a_keyword_affects_only_the_agent_it_is_typed_in(box, agent, after_mark):
     def enter(session, words):
         if after_mark:
             return session.shell(f"synapse-git {words}").text
@@ -240,7 +241,7 @@ def test_what_is_typed_in_one_agent_leaves_the_other_alone(box, agent, after_mar
 
 
 @pytest.mark.parametrize("has_heard", [False, True])
-def test_the_agent_hears_which_of_two_undos_still_stands(box, agent, has_heard):
+def test_the_agent_is_notified_which_of_two_undos_still_applies(box, agent, has_heard):
     turn(agent, 10)
     turn(agent, 20)
     box.done("synapse-git", "undo")
@@ -255,7 +256,7 @@ def test_the_agent_hears_which_of_two_undos_still_stands(box, agent, has_heard):
     assert "your changes in src/a.py are back" in agent.heard_by_next_call()
 
 
-def test_the_word_stops_at_a_turn_from_before_clear(box, agent):
+def test_bare_undo_stops_at_a_turn_from_before_clear(box, agent):
     turn(agent, 2)
     agent.start_session("cleared", source="clear")
     shown = typed(agent, "undo")

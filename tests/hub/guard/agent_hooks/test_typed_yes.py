@@ -1,4 +1,4 @@
-"""The prompt ``allow`` is a yes to what the turn's end has shown, and to nothing else."""
+"""Typing ``allow`` as a prompt approves what was shown at the end of the turn, and nothing else."""
 
 import os
 import pty
@@ -24,7 +24,7 @@ def chat(box, repo):
     os.close(theirs)
 
 
-def test_the_word_covers_what_was_shown_and_one_retry(box, repo, chat):
+def test_allow_covers_the_shown_call_and_one_retry(box, repo, chat):
     assert "type just `allow`" in chat.run(RESET)
     shown = chat.read_and_answer("Yes, allow")
     assert f"$ {RESET}" in shown and "the user's uncommitted edits in src/a.py" in shown
@@ -46,7 +46,7 @@ def test_the_call_to_repeat_is_shown_whole(chat):
     assert f"Repeat exactly the same call:\n{command}" in chat.agent.heard()
 
 
-def test_only_the_rest_of_a_half_run_line_is_shown(box, chat):
+def test_only_the_rest_of_a_partly_run_command_is_shown(box, chat):
     rest = "git commit -qm second"
     assert "do not repeat all of it" in chat.run(f"git commit -q --allow-empty -m first && git add -A && {rest}")
     assert "type just `allow`" in chat.run(rest)
@@ -68,14 +68,14 @@ def test_a_script_that_commits_twice_can_still_be_allowed(box, chat):
 
 
 @pytest.mark.real_deadlines
-def test_a_word_that_was_typed_ahead_allows_nothing_and_says_so(chat):
+def test_allow_typed_ahead_approves_nothing_and_says_so(chat):
     chat.run(RESET)
     chat.stop()
     assert "Nothing was allowed" in chat.prompt("allow").shown
     assert chat.run(RESET)
 
 
-def test_only_the_persons_next_prompt_answers_and_only_with_the_word(chat):
+def test_only_allow_as_the_very_next_prompt_approves(chat):
     chat.run(RESET)
     chat.read_and_answer("yes")
     assert RESET not in chat.stop()
@@ -84,7 +84,7 @@ def test_only_the_persons_next_prompt_answers_and_only_with_the_word(chat):
 
 
 @pytest.mark.parametrize("trigger", ["queue", "automation_heartbeat_scheduled"])
-def test_a_prompt_that_no_person_sent_neither_answers_a_question_nor_ends_it(box, chat, trigger):
+def test_an_automatic_prompt_neither_answers_nor_ends_a_question(box, chat, trigger):
     chat.run(RESET)
     chat.read_and_answer(trigger=trigger)
     assert [call.allowed for call in pending_calls.stored(box.env)] == [False]
@@ -100,14 +100,14 @@ def test_an_unknown_trigger_allows_nothing_and_doctor_names_it(box, chat):
 
 
 @pytest.mark.parametrize("path", ["src/a.py", "src/b.py"])
-def test_a_yes_does_not_cover_what_the_person_saves_after_the_question(box, chat, path):
+def test_an_approval_does_not_cover_the_users_later_saves(box, chat, path):
     chat.run(RESET)
     chat.read_and_answer()
     box.write(path, "saved later\n")
     assert path in chat.run(RESET)
 
 
-def test_the_word_answers_gits_hook_also_after_a_woken_turn(box, chat):
+def test_allow_answers_a_git_hooks_question_after_a_queued_turn(box, chat):
     command = f"sh {box.write('commit.sh', 'git commit -qam all', cwd=box.home)}"
     assert "type just `allow`" in chat.run(command)
     chat.stop()
@@ -116,7 +116,8 @@ def test_the_word_answers_gits_hook_also_after_a_woken_turn(box, chat):
     assert chat.run(command) == ""
 
 
-def test_the_first_refusal_holds_the_question_until_the_agent_asks_for_the_word(box, repo, claude, chat):
+def test_a_first_refusal_asks_only_if_the_agent_requests_allow(box, repo, claude, chat):
+    """The call would remove an idle agent's work. An unrelated "allow" in the answer does not count."""
     claude("writer").play_turn("take notes", ["echo notes >scratch.txt"])
     assert "type just `allow`" in chat.run("rm scratch.txt")
     assert "scratch.txt" not in chat.stop("The parser does not allow empty names now.")
@@ -128,7 +129,7 @@ def test_the_first_refusal_holds_the_question_until_the_agent_asks_for_the_word(
     assert chat.run("rm scratch.txt") == ""
 
 
-def test_a_yes_is_for_the_last_patch_and_not_for_an_accident_or_another_patch(claude, chat):
+def test_an_approval_covers_only_the_last_refused_patch(claude, chat):
     def refusal_of(patch):
         return chat.agent.begin("apply_patch", {"command": f"*** Begin Patch\n{patch}\n*** End Patch\n"}).refusal
 
@@ -140,7 +141,7 @@ def test_a_yes_is_for_the_last_patch_and_not_for_an_accident_or_another_patch(cl
     assert not refusal_of(tidying)
 
 
-def test_a_used_yes_does_not_cover_a_new_ignored_file(box, chat):
+def test_a_used_approval_does_not_cover_a_new_ignored_file(box, chat):
     box.write(".git/info/exclude", ".env\n")
     box.write(".env", "KEY=old\n")
     chat.run("rm .env")
@@ -150,7 +151,7 @@ def test_a_used_yes_does_not_cover_a_new_ignored_file(box, chat):
     assert "type just `allow`" in chat.run("rm .env")
 
 
-def test_a_yes_does_not_cover_a_later_stash(box, chat):
+def test_an_approval_does_not_cover_a_later_stash(box, chat):
     def stash(text):
         box.write("src/a.py", text)
         box.done("git", "stash")

@@ -1,4 +1,4 @@
-"""A prompt that gets no answer has no Stop hook, but leaves the agent idle."""
+"""No Stop hook follows a prompt that gets no answer, but the agent must still count as idle."""
 
 import json
 from datetime import UTC, datetime
@@ -17,7 +17,7 @@ def log(transcript, content):
         print(json.dumps(entry), file=file)
 
 
-def test_the_agent_is_idle_unless_a_turn_still_runs(box, repo):
+def test_an_unanswered_prompt_leaves_the_agent_idle_unless_mid_turn(box, repo):
     box.done("synapse-git", "hub", "start")
     transcript = box.home / "transcript.jsonl"
     agent = SimulatedAgent.started(box)

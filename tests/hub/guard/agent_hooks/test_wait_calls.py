@@ -1,4 +1,4 @@
-"""The printed wait needs no permission in Claude Code, and the hub runs it for Codex."""
+"""The wait command from a refusal: Claude Code runs it without a prompt, and the hub runs it for Codex."""
 
 import os
 import re
@@ -26,7 +26,7 @@ def printed_wait(agent):
 
 @pytest.fixture
 def codex(box):
-    """A Codex in a terminal, with a home that the hub was not started with. ana holds ``src``."""
+    """Codex in a terminal, with a CODEX_HOME that the hub was not started with. ana holds ``src``."""
     program = box.write("tools/codex", CODEX, cwd=box.home)
     program.chmod(0o755)
     box.env["PATH"] = box.env["PATH"].replace(":", f":{program.parent}:", 1)
@@ -44,7 +44,7 @@ def codex(box):
     os.close(terminal)
 
 
-def test_only_the_callers_own_wait_is_permitted_and_ten_times_for_a_prompt(box, repo):
+def test_only_the_callers_own_wait_is_permitted_ten_times_per_prompt(box, repo):
     box.done("synapse-git", "agents", "install", "claude")
     box.done("synapse-git", "claim", "src", agent="ana")
     box.done("git", "worktree", "add", f"{repo}-other")
@@ -62,7 +62,7 @@ def test_only_the_callers_own_wait_is_permitted_and_ten_times_for_a_prompt(box, 
     assert agent.dry_run(command).permitted
 
 
-def test_codex_is_woken_once_after_a_restart_and_goes_on_in_the_same_turn(box, codex):
+def test_codex_is_woken_once_after_a_hub_restart_and_continues_its_turn(box, codex):
     codex.write("early.txt")
     command = printed_wait(codex)
     for _ in range(2):
@@ -122,7 +122,7 @@ def test_codex_sleeps_while_a_partner_commits_for_both(box, codex):
     assert "has your work and message" in codex.heard_by_next_call()
 
 
-def test_a_file_is_not_kept_for_a_codex_that_cannot_be_woken(box, codex):
+def test_a_file_is_not_reserved_for_a_codex_that_cannot_be_woken(box, codex):
     (box.home / "queued").mkdir()
     codex.dry_run(printed_wait(codex))
     box.done("synapse-git", "release", agent="ana")
@@ -130,7 +130,8 @@ def test_a_file_is_not_kept_for_a_codex_that_cannot_be_woken(box, codex):
     box.done("synapse-git", "claim", FILE, agent="ben")
 
 
-def test_codex_hears_that_a_changed_wait_or_one_against_a_rule_will_not_wake_it(box, codex):
+def test_codex_is_warned_when_a_wait_will_not_wake_it(box, codex):
+    """That happens if it alters the wait command, or if one of its rules requires a prompt for it."""
     command = printed_wait(codex)
     assert codex.dry_run(f"nohup {command} &").ok and "will not wake you" in codex.heard()
     box.write("rules/default.rules", 'prefix_rule(pattern=["synapse-git"], decision="prompt")', cwd=box.home)

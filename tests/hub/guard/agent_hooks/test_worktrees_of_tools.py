@@ -1,4 +1,4 @@
-"""The guard holds in the worktrees that other tools make, reuse and fill."""
+"""The guard works in worktrees that other tools create, reuse and write to."""
 
 from tests.hub.guard.commanding import box, repo, sh, verdicts
 from tests.simulated_agent.agent import SimulatedAgent
@@ -25,7 +25,7 @@ def test_a_worktree_with_its_own_hooks_path_is_guarded(box, repo):
         assert "own hook" in refused.err and "SCOPE_CONFLICT" in refused.err
 
 
-def test_a_resumed_session_hears_of_a_switch_while_it_was_closed(box, repo):
+def test_a_resumed_session_is_notified_of_a_switch_it_missed(box, repo):
     agent = SimulatedAgent.started(box, repo)
     agent.run("git switch -qc login")
     agent.end_session()

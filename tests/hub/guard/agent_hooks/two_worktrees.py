@@ -15,7 +15,7 @@ def add_worktree(box, repo, name, *options):
 
 
 def agent_in(box, root):
-    """One with a process of its own, at work on a prompt."""
+    """Start an agent in ``root`` with its own process, and begin a turn."""
     if not (box.home / ".claude/settings.json").exists():
         box.done("synapse-git", "agents", "install", "claude", "--user")
     agent = SimulatedAgent.started(box, root, route=OwnProcess)
@@ -25,7 +25,10 @@ def agent_in(box, root):
 
 @contextmanager
 def running(agent, line, script="tests.sh"):
-    """The block runs while the call is at the ``{}`` in ``line``."""
+    """Have ``agent`` run ``line``, and pause it at the ``{}`` while the block runs.
+
+    The ``{}`` is replaced by a script named ``script`` that waits. Yields a function that ends the pause early.
+    """
     runs, ends = (agent.box.home / f"{agent.session}-{mark}" for mark in ("runs", "ends"))
     body = f"touch {runs}; until [ -e {ends} ]; do sleep 0.05; done"
     path = agent.box.write(f"{agent.session}/{script}", body, cwd=agent.box.home)

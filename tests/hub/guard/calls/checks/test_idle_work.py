@@ -1,4 +1,7 @@
-"""An idle agent's work: the first call is refused, its repeat asks, and the yes has limits."""
+"""Calls that would affect an idle agent's work.
+
+The first attempt is refused, and repeating it asks the user. These tests also cover the limits of the user's approval.
+"""
 
 import re
 
@@ -37,7 +40,7 @@ def reviewer(box, writer):
 
 
 def insist(agent, command, *, yes=True):
-    """The outcome of the repeat. The first try must be refused."""
+    """Run ``command`` twice, assert that the first try is refused, and return the second outcome."""
     assert agent.run(command, yes=True, check=False).decision is Decision.DENY
     return agent.run(command, yes=yes, check=False)
 
@@ -48,7 +51,7 @@ def remove_debug_line(agent):
 
 
 @pytest.mark.parametrize("share", ["true", "false"])
-def test_a_review_takes_one_yes_and_the_holder_is_told_to_keep_it(box, repo, writer, reviewer, share):
+def test_a_review_needs_one_approval_and_the_holder_is_notified(box, repo, writer, reviewer, share):
     if share == "false":
         box.done("git", "config", "synapse.guard.share", share)
     edited = remove_debug_line(reviewer)
@@ -66,7 +69,7 @@ def test_a_review_takes_one_yes_and_the_holder_is_told_to_keep_it(box, repo, wri
     assert (repo / "scratch.txt").read_text() == "a scratch file\n"
 
 
-def test_an_accident_reads_the_reason_once_and_needs_nobody(box, writer, reviewer):
+def test_an_unrepeated_call_gets_a_short_refusal_and_asks_nobody(box, writer, reviewer):
     reviewer.write("src/new.py")
     for command in (SWEEP, "git stash", RESET):
         refusal = reviewer.run(command, check=False).reason
@@ -88,7 +91,7 @@ def test_one_question_names_everybody_and_dropping_that_commit_asks_again(box, w
     assert reviewer.run(f"{RESET} HEAD~1", check=False).question
 
 
-def test_a_yes_covers_milder_calls_but_only_on_their_repeat(repo, reviewer):
+def test_an_approval_covers_milder_calls_only_when_they_are_repeated(repo, reviewer):
     remove_debug_line(reviewer)
     reviewer.edit("src/a.py", "    return amount // 10\n", "")
     assert reviewer.write("src/a.py", "pass\n", check=False).decision is Decision.DENY
@@ -97,7 +100,7 @@ def test_a_yes_covers_milder_calls_but_only_on_their_repeat(repo, reviewer):
 
 
 @pytest.mark.parametrize("ending", ["a no", "the turn ends", "the holder works", "a restart"])
-def test_a_yes_ends(box, writer, reviewer, ending):
+def test_an_approval_ends_with_a_decline_new_turn_or_restart(box, writer, reviewer, ending):
     remove_debug_line(reviewer)
     match ending:
         case "a no":
@@ -113,20 +116,20 @@ def test_a_yes_ends(box, writer, reviewer, ending):
     assert insist(reviewer, "rm scratch.txt", yes=False).question
 
 
-def test_a_yes_about_an_agent_lets_no_script_commit_the_persons_lines(box, reviewer):
+def test_an_approval_about_an_agent_does_not_cover_the_users_lines(box, reviewer):
     box.write("src/b.py", "by hand\n")
     script = box.write("commit.sh", "git commit -qm sneaked -- src/b.py", cwd=box.home)
     assert "src/b.py" in insist(reviewer, f"rm scratch.txt && sh {script}").result.err
     assert "src/b.py" in box.done("git", "status", "--porcelain")
 
 
-def test_a_yes_keeps_its_promise_about_the_rest_in_gits_hook(box, writer, reviewer):
+def test_the_git_hook_honours_an_approval_to_commit_the_rest(box, writer, reviewer):
     done = insist(reviewer, "git restore src/a.py && git add scratch.txt && git commit -qm kept")
     assert done.ok and f"commit the rest of {writer.name}'s work" in done.question
     assert box.done("git", "status", "--porcelain") == ""
 
 
-def test_a_later_script_needs_its_repeat_but_no_second_yes(box, reviewer):
+def test_a_later_script_must_be_repeated_but_needs_no_second_approval(box, reviewer):
     remove_debug_line(reviewer)
     command = f"sh {box.write('commit.sh', SWEEP, cwd=box.home)}"
     assert not reviewer.run(command, check=False).ok
@@ -146,7 +149,9 @@ def test_a_call_that_names_the_holder_asks_at_once(box, writer, reviewer, comman
     assert box.done("git", "status", "--porcelain").split() == ([] if is_persons_taken else ["M", "src/b.py"])
 
 
-def test_what_no_yes_opens(box, writer, reviewer):
+def test_some_calls_are_denied_without_any_way_to_approve(box, writer, reviewer):
+    """The caller is a subagent or unattended, or the holder is working or has an explicit claim."""
+
     def is_denied_twice(agent, command="rm scratch.txt", **payload):
         tries = [agent.run(command, yes=True, check=False, **payload) for _ in range(2)]
         return all(tried.decision is Decision.DENY and "repeat" not in tried.reason for tried in tries)
@@ -160,13 +165,13 @@ def test_what_no_yes_opens(box, writer, reviewer):
     assert is_denied_twice(reviewer, "git switch -c other")
 
 
-def test_what_a_programs_yes_discards_is_reported_as_a_loss(box, writer):
+def test_a_discard_approved_in_an_unattended_session_is_reported_as_a_loss(box, writer):
     box.write("src/b.py", "by hand\n")
     assert prompted(box, attended="0").run("git restore src/b.py", yes=True).question
     assert "recover" in box.done("synapse-git", "status")
 
 
-def test_a_file_moves_unasked_and_one_yes_commits_it(box, writer, reviewer):
+def test_moving_a_file_needs_no_approval_and_committing_it_needs_one(box, writer, reviewer):
     reviewer.run("git mv src/a.py src/cart.py")
     assert "moved src/a.py to src/cart.py" in writer.heard_by_next_call()
     assert "+def rebate" in box.done("synapse-git", "diff", writer.name)
@@ -185,7 +190,7 @@ def commit_twice(writer):
     writer.play_turn("commit", [f"echo {name} >{name} && git add {name} && git commit -qm {name}" for name in "xy"])
 
 
-def test_one_yes_squashes_its_commits_and_it_is_told(box, writer, reviewer):
+def test_one_approval_squashes_the_holders_commits_and_it_is_notified(box, writer, reviewer):
     commit_twice(writer)
     done = insist(reviewer, "git reset -q --soft HEAD~2 && git commit -qm both")
     assert done.ok and 'rewrite its commits "y", "x"' in done.question
@@ -193,7 +198,7 @@ def test_one_yes_squashes_its_commits_and_it_is_told(box, writer, reviewer):
     assert 'rewrite your commits "y", "x"' in writer.heard_by_next_call()
 
 
-def test_the_question_about_a_squash_names_the_uncommitted_work_that_it_may_take(box, writer, reviewer):
+def test_a_squash_question_names_the_uncommitted_work_it_may_include(box, writer, reviewer):
     commit_twice(writer)
     writer.play_turn("go on", ["echo unfinished >>y"])
     done = insist(reviewer, "git reset -q HEAD~2 && git add x && git commit -qm x && git add y && git commit -qm y")
@@ -201,7 +206,7 @@ def test_the_question_about_a_squash_names_the_uncommitted_work_that_it_may_take
     assert box.done("git", "show", "HEAD:y") == "y\nunfinished\n"
 
 
-def test_a_yes_to_dropping_one_branch_lets_no_script_drop_another(box, writer, reviewer):
+def test_approval_to_drop_one_branch_does_not_cover_another(box, writer, reviewer):
     box.done("synapse-git", "install", "--strict")
     draft = "git switch -qc {0} && echo {0} >{0} && git add {0} && git commit -qm {0} && git switch -q -"
     writer.play_turn("drafts", [draft.format("one"), draft.format("two")])
@@ -212,7 +217,7 @@ def test_a_yes_to_dropping_one_branch_lets_no_script_drop_another(box, writer, r
     assert box.done("git", "log", "-1", "--format=%s", "two") == "two\n"
 
 
-def test_its_commits_stay_its_own_through_an_unasked_rebase(box, writer, reviewer):
+def test_the_holder_keeps_its_commits_through_anothers_rebase(box, writer, reviewer):
     branch_with(box, "z")
     commit_twice(writer)
     assert "git rebase up --autostash" in reviewer.run("git rebase up", check=False).refusal
@@ -223,7 +228,7 @@ def test_its_commits_stay_its_own_through_an_unasked_rebase(box, writer, reviewe
     assert writer.name in insist(reviewer, "git commit --amend -m theirs", yes=False).question
 
 
-def test_a_rebase_that_would_flatten_its_merge_asks(box, writer, reviewer):
+def test_a_rebase_that_would_flatten_the_holders_merge_asks(box, writer, reviewer):
     branch_with(box, "z")
     commit_twice(writer)
     writer.play_turn("merge", ["git merge -q --no-edit up"])
@@ -238,7 +243,7 @@ def test_a_merge_that_keeps_its_autostash_asks(box, repo, reviewer, option):
     assert FEATURE in (repo / "src/a.py").read_text()
 
 
-def test_a_yes_about_its_lines_lets_no_rebase_cut_out_its_commit(box, writer, reviewer):
+def test_an_approval_about_lines_does_not_cover_dropping_a_commit(box, writer, reviewer):
     commit_twice(writer)
     assert remove_debug_line(reviewer).ok
     for rebase in ("git rebase --autostash -i HEAD~2", "git rebase --autostash --onto HEAD~2 HEAD~1"):
@@ -248,7 +253,7 @@ def test_a_yes_about_its_lines_lets_no_rebase_cut_out_its_commit(box, writer, re
     assert box.done("git", "log", "-2", "--format=%s").split() == ["y", "x"]
 
 
-def test_the_mover_of_its_file_is_not_blamed_and_commits_only_the_move(box, writer, reviewer):
+def test_moving_the_holders_file_is_not_blamed_and_commits_separately(box, writer, reviewer):
     moved = reviewer.run("git mv src/a.py src/moved.py")
     assert moved.ok and "Take it back" not in moved.told + reviewer.heard_by_next_call()
     assert reviewer.run("synapse-git commit -m move").decision is Decision.ALLOW
@@ -272,13 +277,13 @@ def test_a_commit_in_a_script_is_refused_once_and_its_repeat_asks(box, reviewer)
     assert box.done("git", "status", "--porcelain") == ""
 
 
-def test_a_plain_commit_does_not_take_a_file_because_one_line_was_rewritten(box, writer, reviewer):
+def test_rewriting_one_line_does_not_allow_committing_the_whole_file(box, writer, reviewer):
     reviewer.edit("src/a.py", "amount // 10", "amount // 20")
     refusal = reviewer.run("git commit -qm mine src/a.py", check=False).refusal
     assert f"--of {reviewer.name} --of {writer.name}" in refusal and "only your own" not in refusal
 
 
-def test_a_stash_is_judged_by_its_lines_whoever_made_it(box, writer, reviewer):
+def test_a_stash_is_protected_for_the_writer_of_its_lines(box, writer, reviewer):
     insist(reviewer, "git stash -qu")
     reviewer.exit()
     assert f"{writer.name} is idle" in insist(prompted(box), "git stash drop", yes=False).question
@@ -295,7 +300,7 @@ def test_the_question_about_a_worktree_names_its_session_and_ignored_files(box, 
 
 
 @pytest.mark.parametrize("command", ["adopt {writer} scratch.txt", "split side --of {writer}", "redo {undo}"])
-def test_our_own_commands_take_its_work_after_one_yes(box, repo, writer, reviewer, command):
+def test_adopt_split_and_redo_take_idle_work_after_one_approval(box, repo, writer, reviewer, command):
     undo = ""
     if "{undo}" in command:
         undo = re.search(r"synapse-git redo (\w+)", box.synapse("undo", writer.name).text)[1]
@@ -316,7 +321,7 @@ def test_a_successor_amends_and_pops_what_its_predecessor_made(writer, reviewer)
     reviewer.run("git stash pop")
 
 
-def test_the_persons_commit_can_be_amended_under_idle_work(box, reviewer):
+def test_the_users_commit_can_be_amended_despite_idle_work(box, reviewer):
     assert "rewrite" in insist(reviewer, "git commit -q --amend -m better").question
     assert box.done("git", "log", "-1", "--format=%s").strip() == "better"
 

@@ -1,4 +1,7 @@
-"""An automatic claim protects its holder's lines against other agents with hooks, and the file against the rest."""
+"""An automatic claim protects only its holder's lines against other agents that have hooks.
+
+Against everybody else, it protects the whole file.
+"""
 
 import pytest
 
@@ -43,7 +46,7 @@ def test_each_agent_commits_its_own_lines_and_the_claim_passes_on(box, pair):
     assert holders(box) == ["claude-2"]
 
 
-def test_a_refusal_names_all_agents_in_the_file_and_calls_no_idle_one_working(box, repo, pair):
+def test_a_refusal_names_all_writers_and_calls_no_idle_one_working(box, repo, pair):
     one, two = pair
     two.edit(FILE, "line(9)\n", "by two\n")
     one.event("Stop")
@@ -58,7 +61,8 @@ def test_a_refusal_names_all_agents_in_the_file_and_calls_no_idle_one_working(bo
     assert "SCOPE_CONFLICT" in refusal and "claude-1 is idle" in refusal and "is working" not in refusal
 
 
-def test_an_edit_may_cut_the_holders_line_once_it_is_copied_and_the_line_stays_the_holders(box, pair):
+def test_the_holders_line_may_be_cut_after_it_is_copied(box, pair):
+    """The copy in the new file still belongs to the holder."""
     one, two = pair
     block = "line(1)\nsend(body)\nline(3)\n"
     assert "SCOPE_CONFLICT" in two.edit(FILE, block, "import part\n", check=False).refusal
@@ -73,7 +77,7 @@ def test_an_edit_may_cut_the_holders_line_once_it_is_copied_and_the_line_stays_t
     assert "send(body)" not in box.done("synapse-git", "diff", "claude-2")
 
 
-def test_a_move_to_another_file_is_committed_first_and_anothers_edit_in_it_second(box, repo):
+def test_a_move_and_anothers_edit_of_the_moved_code_commit_separately(box, repo):
     head, function = "import os\n", "def send(body):\n    check(body)\n    post(body)\n"
     box.write(FILE, head + function)
     box.done("sh", "-c", "git add . && git commit -qm send")
@@ -91,7 +95,7 @@ def test_a_move_to_another_file_is_committed_first_and_anothers_edit_in_it_secon
     assert (box.done("git", "show", "HEAD:src/part.py"), box.done("git", "status", "--porcelain")) == (moved, "")
 
 
-def test_an_agent_is_not_told_to_wait_for_the_commit_of_an_idle_one(box, pair):
+def test_an_agent_is_not_advised_to_wait_for_an_idle_one(box, pair):
     one, two = pair
     one.write("src/new.py", "def new():\n    pass\n")
     two.edit("src/new.py", "    pass\n", "    log()\n    pass\n")
@@ -130,7 +134,7 @@ def test_a_release_frees_the_file_but_not_the_uncommitted_lines(box, pair, is_ex
         assert two.edit(FILE, free_line, "by two\n").ok
 
 
-def test_a_rename_is_told_once_and_a_rewrite_waits_until_the_holder_is_idle(box, pair):
+def test_a_rename_is_reported_once_and_rewrites_need_an_idle_holder(box, pair):
     one, two = pair
     assert "SCOPE_CONFLICT" in two.edit(FILE, "send(", "post(", check=False).refusal
     two.write("src/mail.py", "def send(body): ...\n")
@@ -155,7 +159,7 @@ def test_a_rename_is_told_once_and_a_rewrite_waits_until_the_holder_is_idle(box,
     assert box.done("git", "status", "--porcelain") == ""
 
 
-def test_an_open_command_holds_no_file_and_a_refactored_line_may_be_edited(box, pair):
+def test_a_running_command_does_not_block_edits_of_its_lines(box, pair):
     one, two = pair
     call = two.begin_command(f"perl -pi -e s/line/row/ {FILE} && make test")
     two.shell(f"perl -pi -e s/line/row/ {FILE}")
@@ -166,8 +170,11 @@ def test_an_open_command_holds_no_file_and_a_refactored_line_may_be_edited(box, 
     assert two.run("git commit -qam two").ok
 
 
-def test_a_fixer_writes_over_new_lines_and_recover_gives_each_back_to_its_owner(box, pair):
-    """The fixer read the file before the other two wrote. Their brackets and blank lines look alike."""
+def test_recover_restores_lines_that_a_fixer_overwrote_to_their_owners(box, pair):
+    """The fixer read the file before the other two agents wrote.
+
+    Their new brackets and blank lines look alike, and must still return to the right agent.
+    """
     one, two = pair
     fixer = SimulatedAgent(box, box.cwd, "s3")
     one.edit(FILE, "send(body)\n", "send(body)\nvar kept = 1\n")
@@ -187,7 +194,7 @@ def test_a_fixer_writes_over_new_lines_and_recover_gives_each_back_to_its_owner(
     assert "synapse-git recover" not in two.heard_by_next_call()
 
 
-def test_a_working_agents_line_may_be_extended_and_it_hears_of_a_later_correction(box, repo, pair):
+def test_a_working_agents_line_may_be_extended_and_corrections_are_reported(box, repo, pair):
     one, two = pair
     assert "a committed call" in two.edit(FILE, "(body)", "(body, retries=3)", check=False).refusal
     one.edit(FILE, "line(5)", "line(5, loud)")

@@ -1,4 +1,4 @@
-"""An agent commits an idle agent's changes with its own, once the person has said yes."""
+"""An agent commits an idle agent's changes together with its own, once the user has approved."""
 
 import re
 
@@ -13,7 +13,10 @@ FUNCTION = "\n\ndef tax(net):\n    rate = 2\n    return net * rate\n"
 
 @pytest.fixture
 def tied(box, repo):
-    """The second agent calls a function of the idle first one. Also returns the joint commit of its refusal."""
+    """Return two agents, and the joint commit command that a refusal offers to the second.
+
+    The second agent's code calls a function that the first, now idle, has not committed.
+    """
     box.done("synapse-git", "agents", "install", "claude")
     one, two = (SimulatedAgent.started(box, env={ATTENDED: "1"}) for _ in range(2))
     one.write("src/a.py", (repo / "src/a.py").read_text() + FUNCTION)
@@ -25,7 +28,7 @@ def tied(box, repo):
     return one, two, re.search("synapse-git commit --of .*", refusal)[0]
 
 
-def test_a_yes_covers_the_named_files_and_nothing_of_the_persons(box, tied):
+def test_an_approval_covers_the_named_files_but_no_user_edits(box, tied):
     one, two, joint = tied
     asked = two.run(joint, check=False)
     assert asked.decision is Decision.ASK
@@ -39,7 +42,7 @@ def test_a_yes_covers_the_named_files_and_nothing_of_the_persons(box, tied):
     assert "half.txt" in box.done("synapse-git", "diff", one.name)
 
 
-def test_a_yes_is_void_for_other_files_and_once_the_other_agent_works(box, tied):
+def test_an_approval_is_void_for_other_files_or_a_working_agent(box, tied):
     one, two, joint = tied
     call = two.begin("Bash", {"command": joint})
     assert "NOT_OWNER" in two.shell(f"{joint} half.txt").err
@@ -56,7 +59,7 @@ def test_an_explicit_claim_refuses_without_a_question(tied):
     assert refused.decision is Decision.DENY and "SCOPE_CONFLICT" in refused.reason
 
 
-def test_without_a_prompt_the_yes_comes_from_allow_also_for_exclusive_files(box, tied):
+def test_an_unattended_session_is_approved_by_allow_even_for_exclusive_files(box, tied):
     _, two, joint = tied
     box.done("git", "config", "synapse.guard.share", "false")
     two.env[ATTENDED] = "0"
@@ -66,7 +69,7 @@ def test_without_a_prompt_the_yes_comes_from_allow_also_for_exclusive_files(box,
     assert FUNCTION in box.done("git", "show", "HEAD:src/a.py") + "\n"
 
 
-def test_the_persons_correction_of_the_other_agents_line_stays_out(box, repo, tied):
+def test_the_users_correction_of_the_other_agents_line_is_not_committed(box, repo, tied):
     _, two, joint = tied
     box.write("src/a.py", (repo / "src/a.py").read_text().replace("rate = 2", "rate = 3"))
     assert "rewritten by the user" in two.run(joint, yes=True, check=False).result.err

@@ -29,7 +29,7 @@ needs_gnu_sed = pytest.mark.skipif(
         ("echo three >>log; sed -i 2d log", None),
     ],
 )
-def test_the_result_of_sed_is_foreseen_without_side_effects(tmp_path, line, result):
+def test_the_result_of_sed_is_predicted_without_side_effects(tmp_path, line, result):
     folder = tmp_path.resolve()
     for name in ("log", "other"):
         (folder / name).write_text("one\ntwo\n")
@@ -58,7 +58,7 @@ def test_sed_may_add_a_line_but_not_change_another_agents(pair):
         assert "lines of claude-1 in CHANGELOG.md" in denied and "added:" not in denied
 
 
-def test_a_command_that_rewords_another_agents_line_is_told_to_both(box, pair):
+def test_rewording_another_agents_line_is_reported_to_both(box, pair):
     one, two = pair
     assert "uncommitted lines" not in two.run("echo '- Add a cart' >>CHANGELOG.md").told
     assert "uncommitted lines" not in two.run("perl -pi -e 's/a cart/carts/; s/^/  /' CHANGELOG.md").told
@@ -83,7 +83,7 @@ def test_an_agent_whose_script_rewrote_anothers_line_can_get_the_earlier_text(re
     assert (repo / "CHANGELOG.md.recovered-1").read_text() == earlier
 
 
-def test_a_backup_may_be_put_back_while_it_has_all_lines_of_the_others(box, repo, pair):
+def test_a_backup_may_be_restored_if_it_preserves_others_lines(box, repo, pair):
     one, two = pair
     two.edit("CHANGELOG.md", "- old\n", "- Add a cart\n- old\n")
     saved, backup = (repo / "CHANGELOG.md").read_text(), box.home / "backup"
@@ -134,7 +134,7 @@ def test_imports_that_a_tool_merges_keep_their_writers(box, repo, pair):
 
 
 @pytest.mark.parametrize("discard", ["synapse-git undo claude-1", "git checkout -q ."])
-def test_lines_that_a_script_types_again_after_they_were_rejected_are_its_agents(box, pair, discard):
+def test_discarded_lines_that_a_script_rewrites_belong_to_the_new_agent(box, pair, discard):
     one, two = pair
     script = "printf 'if not path:\\n    return 0\\n' >>src/a.py"
     one.run(script)

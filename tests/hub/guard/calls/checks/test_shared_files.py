@@ -1,4 +1,7 @@
-"""Files that everybody adds to: which they are, what an edit would do to them, and the guard around them."""
+"""Shared files, such as a changelog, to which several agents add lines.
+
+The tests cover which files are shared, which lines an edit would change, and how the guard protects those lines.
+"""
 
 from __future__ import annotations
 
@@ -130,7 +133,7 @@ def test_the_arguments_tell_which_lines_an_edit_would_change(arguments, touched,
         ("Don't load", False),
     ],
 )
-def test_a_quote_matches_whatever_its_typography(old, is_touched):
+def test_quoted_text_matches_despite_typographic_differences(old, is_touched):
     committed = "it\u2019s old\n".encode()
     theirs = "say(\u201cDon\u2019t save \u2014\u00a0\ufb01le locked\u201d)\n".encode()
     written = line_owners.write(line_owners.from_head([committed, b"last\n"]), ANA, [committed, theirs, b"last\n"])
@@ -172,7 +175,7 @@ def test_two_agents_add_to_a_changelog_and_keep_their_lines(box, pair):
     assert two.edit("CHANGELOG.md", "- one", "- mine").ok
 
 
-def test_a_write_waits_for_the_one_under_way_and_is_checked_against_its_result(box, pair):
+def test_a_write_waits_for_a_running_write_and_sees_its_result(box, pair):
     one, two = pair
     assert not one.begin("Write", {"file_path": str(box.cwd / "CHANGELOG.md"), "content": "- old\n- one\n"}).refusal
     outcomes = []

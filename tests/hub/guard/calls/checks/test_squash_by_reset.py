@@ -9,7 +9,10 @@ LINES = "".join(f"line {number}\n" for number in range(20))
 
 @pytest.fixture
 def agent(box, claude):
-    """It has two commits on the branch `task`. Since then main has got a file, and a line in one of those."""
+    """An agent with two commits on the branch `task`.
+
+    Since that branch began, main has gained a file, and has changed a line in one of the agent's files.
+    """
     box.write("long.txt", LINES)
     box.done("sh", "-c", "git add . && git commit -qm long && git branch task")
     box.write("long.txt", LINES.replace("line 3\n", "colleague\n"))
@@ -58,14 +61,14 @@ def test_an_agent_whose_git_runs_no_hooks_is_refused_before_the_call(box, repo, 
     assert "would take out" in gemini.begin_command("git reset --soft main && git commit -m all").refusal
 
 
-def test_a_person_is_warned(box, agent):
+def test_the_user_is_only_warned(box, agent):
     box.done("git", "reset", "--soft", "main")
     done = box.git("commit", "-qm", "all")
     assert done.code == 0
     assert done.text.count("warning: this commit takes out") == 1
 
 
-def test_ordinary_squashes_and_deliberate_removals_pass(agent):
+def test_ordinary_squashes_and_deliberate_removals_are_allowed(agent):
     agent.run("git reset --soft HEAD~2 && git commit -qm all")
     agent.edit("src/a.py", "by an agent", "amended")
     agent.run("git commit -qa --amend --no-edit")
@@ -75,7 +78,7 @@ def test_ordinary_squashes_and_deliberate_removals_pass(agent):
     agent.run("git commit -qam 'on purpose'")
 
 
-def test_a_squash_passes_once_the_files_have_mains_changes(agent):
+def test_a_squash_is_allowed_once_the_files_have_mains_changes(agent):
     agent.run("git reset --soft main")
     agent.edit("long.txt", "line 3\n", "colleague\n")
     agent.run("git commit -qm all long.txt src/a.py")

@@ -1,4 +1,4 @@
-"""An idle agent hears what an approved call has done, whatever its exit status."""
+"""An idle agent is notified of what an approved call really did, whatever the call's exit status."""
 
 from synapse_git.client.hook_protocol import ATTENDED
 from tests.simulated_agent import routes
@@ -13,6 +13,7 @@ def prompted(box):
 
 
 def heard_after(holder, agent, command):
+    """Have ``agent`` run ``command`` with approval while ``holder`` is idle. Return the holder's notices."""
     holder.event("Stop")
     assert agent.begin_command(command).decision is Decision.DENY, command
     assert agent.run(command, yes=True, check=False).question
@@ -20,7 +21,7 @@ def heard_after(holder, agent, command):
     return holder.heard_by_next_call()
 
 
-def test_the_notice_follows_what_has_happened(box, repo, claude):
+def test_the_notice_reports_what_happened_regardless_of_exit_status(box, repo, claude):
     holder, agent = prompted(box), prompted(box)
     box.done("sh", "-ec", "git init -q --bare ../origin.git; git remote add origin ../origin.git")
     holder.run("git switch -qc side && echo 'tax = 1' >>src/a.py && git commit -qam tax && git switch -q -")

@@ -1,4 +1,4 @@
-"""A shell command takes its turn at a file, but keeps nobody out."""
+"""A shell command that writes a file holds it briefly: other writers wait, but are not locked out."""
 
 from __future__ import annotations
 
