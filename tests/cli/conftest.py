@@ -1,4 +1,7 @@
-"""An account that many tests share, where starting a hub for each would take most of their time."""
+"""Fixtures for a simulated user account that the tests of a module share.
+
+Starting a hub for each test would take most of the tests' time.
+"""
 
 from __future__ import annotations
 
@@ -15,14 +18,17 @@ from tests.support.box import Box
 
 @pytest.fixture(scope="module")
 def crowd(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Box]:
-    """The account."""
+    """The shared account. Tests use it through `shared_box` or `place`."""
     with Box(tmp_path_factory.mktemp("crowd")) as made:
         yield made
 
 
 @pytest.fixture
 def shared_box(crowd: Box) -> Iterator[Box]:
-    """That account in a directory of its own. Afterwards it is gone, nothing is claimed, and all is read."""
+    """The shared account, in a new directory.
+
+    After the test, the directory is deleted, all claims are released, and the usual agents' messages are acknowledged.
+    """
     home, env = crowd.cwd, dict(crowd.env)
     crowd.cwd = made = Path(tempfile.mkdtemp(dir=home))
     yield crowd
@@ -38,7 +44,7 @@ def shared_box(crowd: Box) -> Iterator[Box]:
 
 @pytest.fixture
 def alone(tmp_path: Path) -> Iterator[Box]:
-    """An account of its own, for what the others would notice."""
+    """A separate account, for a test that would disturb the others in the shared one."""
     with Box(tmp_path) as made:
         yield made
 
@@ -51,6 +57,6 @@ def _prepared(crowd: Box) -> Path:
 
 @pytest.fixture
 def place(shared_box: Box, _prepared: Path) -> Box:
-    """That account in a repository of its own, without the hooks."""
+    """The shared account, in a new repository without the hooks."""
     shared_box.cwd = Path(shutil.copytree(_prepared, shared_box.cwd / "repo", symlinks=True))
     return shared_box

@@ -1,4 +1,4 @@
-"""`help` leads to the manual, and a suggestion corrects only a typo."""
+"""Test how `help` finds topics in the manual, and which unknown commands get a "Did you mean" suggestion."""
 
 import os
 import re
@@ -51,7 +51,7 @@ def test_help_prints_the_part_that_was_asked_for(typed, topic, shown, left_out):
 
 
 @pytest.mark.parametrize("topic", ["nonsense", "../CONTRIBUTING", "?", "concepts nonsense", "hub nonsense"])
-def test_an_unknown_topic_is_wrong_usage_with_a_way_on(typed, topic):
+def test_an_unknown_topic_exits_2_with_advice(typed, topic):
     status, text = typed(f"help {topic}")
     assert status == 2
     assert "synapse-git help " in text
@@ -76,7 +76,7 @@ def test_each_link_becomes_a_command_that_works():
         ("history too big", "how-to/recover disk-space"),
     ],
 )
-def test_a_search_in_the_readers_own_words_lists_the_answer_near_the_top(typed, question, topic):
+def test_a_search_in_everyday_words_lists_the_answer_near_the_top(typed, question, topic):
     assert topic in re.findall(r"`synapse-git help (.*)`", typed(f"help {question}")[1])[:3]
 
 
@@ -99,14 +99,16 @@ def test_the_tutorials_are_listed_first(typed):
     assert re.findall(r"(?m)^  (\S+)", typed("help topics")[1])[:2] == ["tutorial-claims", "tutorial"]
 
 
-def test_each_alias_leads_to_a_present_topic():
+def test_each_alias_leads_to_an_existing_topic():
     present = {section.topic for page in manual.pages() for section in manual.sections(page)}
     for aliases in (topic_aliases.PAGES, topic_aliases.TERMS, topic_aliases.COMMANDS, *topic_aliases.SECTIONS.values()):
         assert set(aliases.values()) - present == set()
     assert topic_aliases.COMMANDS.keys() <= catalog.ALL.keys()
 
 
-def test_each_page_section_and_term_of_the_first_installed_manual_is_still_found():
+def test_all_topics_of_the_0_13_0_manual_are_still_found():
+    """That was the first release to install the manual. Its pages, sections and glossary terms are all checked."""
+
     def released(pattern, *paths):
         command = ["git", "grep", "-E", pattern, "24f1979", "--", *paths]
         ended = subprocess.run(command, cwd=manual.directory(), capture_output=True, text=True, check=False)
@@ -164,12 +166,12 @@ def test_a_typo_or_a_known_guess_gets_a_suggestion(typed, word, meant):
 
 
 @pytest.mark.parametrize("line", ["blame", "repo", "end", "reinstall", "revert", "stash", "agents reinstall"])
-def test_another_word_gets_no_suggestion(typed, line):
+def test_a_word_that_is_no_typo_gets_no_suggestion(typed, line):
     status, text = typed(line)
     assert status == 2
     assert "Did you mean" not in text
 
 
-def test_the_glossary_is_that_for_users():
+def test_help_glossary_shows_the_users_glossary():
     assert topics.locate(["glossary"]).topic == "concepts glossary"
     assert topics.locate(["internals/glossary"]).topic == "internals/glossary"

@@ -47,14 +47,14 @@ def test_inbox_shows_sent_messages_until_they_are_acknowledged(place):
     assert bodies("--sent") == many
 
 
-def test_only_its_agent_withdraws_an_offer(place):
+def test_only_the_offering_agent_can_withdraw_an_offer(place):
     place.done("synapse-git", "resource", "offer", "test-db", agent="ana")
     assert place.synapse("resource", "withdraw", "test-db", "--json", agent="ben").json()["reason"] == "NOT_HELD"
     assert place.synapse("resource", "withdraw", "test-db", "--json", agent="ana").json()["name"] == "test-db"
     assert place.synapse("resource", "list", "--json").json()["resources"] == []
 
 
-def test_metrics_and_print_start_and_write_nothing(alone):
+def test_metrics_and_install_service_print_have_no_side_effects(alone):
     assert alone.synapse("hub", "metrics").code == 3
     printed = alone.synapse("hub", "install-service", "--print", "--json").json()
     assert "synapse_hub" in printed["text"] and not Path(printed["file"]).exists() and not alone.hub_pid()
@@ -98,7 +98,7 @@ def test_bash_completes_git_synapse(place):
     assert place.done("bash", "-c", script + '; echo "${COMPREPLY[@]}"') == "handoff\n"
 
 
-def test_help_does_not_list_them(place):
+def test_help_does_not_list_legacy_commands_and_options(place):
     for words in ([], ["checkpoint"], ["inbox"], ["hub"], ["hub", "install-service"], ["resource"]):
         told = place.done("synapse-git", *words, "--help")
         assert not re.search(r"^  (quarantine|withdraw|metrics|--file|--sent|--all|--print)\b", told, re.MULTILINE)

@@ -1,4 +1,4 @@
-"""status and the Git hooks: told as they stand now."""
+"""`status` reports the current state of the Git hooks and of the worktrees."""
 
 from __future__ import annotations
 
@@ -18,11 +18,12 @@ def box(shared_box: Box) -> Box:
 
 
 def _layers(box: Box) -> list[str]:
+    """Return the active protection layers of all worktrees. "guard" is listed if the Git hooks run."""
     return [layer for one in box.synapse("status", "--json").json()["worktrees"] for layer in one["layers"]]
 
 
-def test_a_displaced_guard_is_said_plainly(repo: Path, box: Box) -> None:
-    """Where core.hooksPath leads now, and the command that puts the guard back, which works."""
+def test_status_reports_hooks_displaced_by_core_hookspath(repo: Path, box: Box) -> None:
+    """It says where core.hooksPath points now, and prints a command that restores the hooks."""
     box.done("git", "config", "core.hooksPath", "/nonexistent")
     out = box.synapse("status").out
     assert "another tool has replaced" in out
@@ -39,7 +40,7 @@ def test_a_displaced_guard_is_said_plainly(repo: Path, box: Box) -> None:
 
 @pytest.mark.parametrize("hurt", ["close", "path", "uninstall"])
 def test_hooks_that_do_not_run_are_seen_at_once(repo: Path, box: Box, hurt: str) -> None:
-    """A hook that is not executable; another directory; none at all: each is seen at once."""
+    """The hook is no longer executable, core.hooksPath points elsewhere, or the hooks are uninstalled."""
     assert _layers(box) == ["guard"]
     hook = repo / ".git/hooks/prepare-commit-msg"
     match hurt:
@@ -52,11 +53,11 @@ def test_hooks_that_do_not_run_are_seen_at_once(repo: Path, box: Box, hurt: str)
     assert _layers(box) == []
 
 
-def test_a_worktree_that_is_gone_is_no_trouble(repo: Path, box: Box) -> None:
-    """Deleted since: listed as gone as long as somebody holds something there, and then no more."""
+def test_a_deleted_worktree_is_listed_only_while_it_has_claims(repo: Path, box: Box) -> None:
     _layers(box)
     box.done("synapse-git", "claim", "-t", "t", "src", "--agent", "ana", cwd=repo)
-    repo.rename(box.home / "deleted")  # in one step: the watcher writes there
+    # Remove the directory in one step, because the watcher writes into it.
+    repo.rename(box.home / "deleted")
     ended = box.synapse("status", cwd=box.home)
     assert ended.code == 0
     assert "(gone)" in ended.out and "synapse-git release -t TASK" in ended.out and "nothing: " not in ended.out
@@ -65,16 +66,15 @@ def test_a_worktree_that_is_gone_is_no_trouble(repo: Path, box: Box) -> None:
 
 
 @pytest.mark.parametrize("name", ["prepare-commit-msg", "pre-push"])
-def test_a_hook_that_was_overwritten_comes_back(repo: Path, box: Box, name: str) -> None:
-    """As by `git lfs update --force`. Seen from elsewhere, it is only told."""
+def test_status_restores_an_overwritten_hook(repo: Path, box: Box, name: str) -> None:
+    """`git lfs update --force` overwrites hooks like this. Outside the repository, `status` only reports it."""
     hook = box.write(f".git/hooks/{name}", "#!/bin/sh\n")
     assert "It is back now" not in box.synapse("status", cwd=box.home).err
     assert "It is back now" in box.synapse("status").err
     assert "# synapse-git hook" in hook.read_text() and _layers(box) == ["guard"]
 
 
-def test_claims_go_with_a_deleted_worktree(repo: Path, box: Box) -> None:
-    """At once, for whoever looks."""
+def test_claims_disappear_at_once_with_a_deleted_worktree(repo: Path, box: Box) -> None:
     box.done("git", "worktree", "add", "-q", "../side")
     box.done("synapse-git", "claim", "src", agent="ana", cwd=repo.parent / "side")
     shutil.rmtree(repo.parent / "side")

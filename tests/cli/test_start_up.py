@@ -1,4 +1,7 @@
-"""What a command loads and starts, which is most of its time. Nothing here is timed."""
+"""Test which modules a command imports and which processes it starts, since those take most of its time.
+
+No test here measures time.
+"""
 
 import sys
 
@@ -44,7 +47,7 @@ def test_completion_offers_what_click_finds_by_loading_the_commands(typed):
     assert [(item.value, item.help) for item in program.shell_complete(ctx, typed)] == expected
 
 
-def test_status_of_an_agents_branch_starts_few_gits_and_loads_no_recorder(box):
+def test_status_of_an_agents_branch_runs_few_git_commands_and_imports_little(box):
     box.done("git", "clone", "-q", box.init("origin"), "clone")
     box.cwd /= "clone"
     box.done("git", "switch", "-qc", "feature")

@@ -1,4 +1,4 @@
-"""Submodules: their commits are judged in the superproject's tree, so the guard goes into them with it."""
+"""Commits in a submodule are checked against the superproject's claims, so submodules get the hooks too."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ def box(shared_box: Box) -> Box:
 
 @pytest.fixture
 def nest(box: Box) -> Path:
-    """A repository with a submodule, which has one of its own; no guard."""
+    """A repository without the hooks. It has a submodule, which has a submodule of its own."""
     innermost, inner = box.init("innermost"), box.init("inner")
     box.cwd = box.init("outer")
     _add(box, innermost, "deep er", inner)
@@ -33,8 +33,8 @@ def _add(box: Box, source: Path, name: str, cwd: Path) -> None:
     box.done("git", "-c", "protocol.file.allow=always", "submodule", "--quiet", "add", source, name, cwd=cwd)
 
 
-def test_the_guard_goes_into_submodules_and_out_of_them(box: Box, nest: Path) -> None:
-    """What is held in the superproject is refused to a commit made inside, at every depth."""
+def test_install_and_uninstall_include_nested_submodules(box: Box, nest: Path) -> None:
+    """A file that is claimed in the superproject cannot be committed inside a submodule, at any depth."""
     before = _hooks(nest)
     told = allowed(box.synapse("install")).out
     assert "lib" in told and "lib/deep er" in told
@@ -53,8 +53,8 @@ def _hooks(root: Path) -> dict[str, tuple[str, str]]:
     }
 
 
-def test_a_submodule_that_came_later_is_named_and_mended(box: Box, nest: Path) -> None:
-    """`doctor` says that nobody judges its commits; `doctor --fix` and `install` end it."""
+def test_doctor_reports_and_fixes_a_submodule_added_later(box: Box, nest: Path) -> None:
+    """The new submodule has no hooks, so its commits are unchecked until `doctor --fix` installs them."""
     allowed(box.synapse("install"))
     claim(box, "ana", "late/src")
     _add(box, nest.parent / "innermost", "late", nest)

@@ -1,4 +1,7 @@
-"""What people type is understood or rejected, and what is printed can be pasted and has Git's spelling."""
+"""Test the handling of awkward names in the command line's input and output.
+
+Input is either understood or rejected. Printed commands can be pasted into a shell, and paths keep Git's spelling.
+"""
 
 from __future__ import annotations
 
@@ -33,7 +36,7 @@ def paste(box: Box, text: str, after: str, **given: object) -> str:
 
 @pytest.mark.parametrize("name", variants(HOSTILE, short=HOSTILE[:3]))
 def test_the_suggested_claim_can_be_pasted(guarded: Box, name: str) -> None:
-    """Also in a subdirectory, although the hub names paths from the root."""
+    """This also works in a subdirectory, although the hub's paths are relative to the root."""
     guarded.done("git", "config", "synapse.guard.unclaimed", "refuse")
     guarded.write(name)
     guarded.done("git", "add", ".")
@@ -43,7 +46,7 @@ def test_the_suggested_claim_can_be_pasted(guarded: Box, name: str) -> None:
     assert not [*guarded.cwd.rglob("ran")]
 
 
-def test_tasks_and_agents_that_look_like_options(guarded: Box) -> None:
+def test_printed_commands_work_for_names_that_look_like_options(guarded: Box) -> None:
     guarded.done("synapse-git", "claim", "-t", "-x $y", "--", "src/a.py", agent="-ana's")
     assert "-x $y" in paste(guarded, guarded.synapse("check", "src/a.py").out, "For details: ")
     refused = guarded.synapse("claim", "a.py", cwd=guarded.cwd / "src", agent="-ben").err
@@ -53,15 +56,15 @@ def test_tasks_and_agents_that_look_like_options(guarded: Box) -> None:
 
 
 @pytest.mark.skipif(not NODE, reason="there is no Node.js")
-def test_the_page_quotes_like_the_command_line(box: Box) -> None:
+def test_the_web_page_quotes_like_the_command_line(box: Box) -> None:
     (definition,) = re.findall(r"const shell = .*", PAGE.read_text())
     names = ["claude-1", "zoë", *filter(str.isprintable, HOSTILE)]
     script = definition + "process.argv.slice(1).forEach((word) => console.log(shell(word)))"
     assert box.done(NODE, "-e", script, "--", *names).splitlines() == [*map(texts.shell, names)]
 
 
-def test_a_wildcard_is_never_called_free(guarded: Box) -> None:
-    """A real name with such characters is a path, also after the file was deleted."""
+def test_check_rejects_a_wildcard_instead_of_reporting_it_free(guarded: Box) -> None:
+    """A real file name with such characters is accepted as a path, even after the file is deleted."""
     for name in ("app/(x)/[id].py", "a*b"):
         guarded.write(name)
     guarded.done("git", "add", ".")
@@ -73,8 +76,8 @@ def test_a_wildcard_is_never_called_free(guarded: Box) -> None:
     assert guarded.synapse("check", "a*b", "app/(x)/[id].py", "pages/[slug].tsx").code == 0
 
 
-def test_no_module_of_the_project_is_imported(guarded: Box) -> None:
-    """Whichever way PYTHONPATH names it, or the current directory. `with` passes the variable on."""
+def test_no_module_of_the_users_project_is_imported(guarded: Box) -> None:
+    """Neither PYTHONPATH nor the current directory can shadow a module. `with` still passes PYTHONPATH on."""
     for name in ("src/click.py", "src/json.py", "src/__future__.py", "shlex.py"):
         guarded.write(name, "raise SystemExit('project code ran')\n")
     for path in ("src", "./src/:", f"{guarded.cwd}/src"):
@@ -85,7 +88,7 @@ def test_no_module_of_the_project_is_imported(guarded: Box) -> None:
 
 
 def test_paths_keep_their_spelling_where_case_is_ignored(guarded: Box) -> None:
-    """Claims still compare folded, and JSON has that form."""
+    """Claims are still compared case-folded, and JSON output has the folded form."""
     box = guarded
     box.done("git", "config", "core.ignorecase", "true")
     for name in ("Manual/ReadMe.md", "Manual/Gone.md"):

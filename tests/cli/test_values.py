@@ -1,4 +1,4 @@
-"""Small values of the command line: times, words, documents, tables, lines of the log."""
+"""Test how the command line parses and formats small values: durations, paths, quoting, tables and log lines."""
 
 from __future__ import annotations
 
@@ -22,8 +22,7 @@ from synapse_hub.core import events
     + [(given, 600) for given in ("10min", "10 min", " 10 Minutes ", "9m60", "600000ms")]
     + [("1H", 3600), ("1h 30m", 5400), ("1 hour, 30 mins", 5400), ("1 hr and 30 min", 5400), ("1w", 604800)],
 )
-def test_a_time_is_seconds_or_a_number_with_a_unit(given: str, seconds: float) -> None:
-    """Plain numbers are seconds; units multiply, and add up."""
+def test_a_duration_is_seconds_or_numbers_with_units(given: str, seconds: float) -> None:
     assert command.duration(given) == seconds
 
 
@@ -31,8 +30,8 @@ def test_a_time_is_seconds_or_a_number_with_a_unit(given: str, seconds: float) -
     "given",
     ["", "h", "-5", "0", "0m", "inf", "nan", "1e3", "٣", "1.2.3", "1.", "soon", "1h30x", "1hm", "h1", "1,5h", "1 30"],
 )
-def test_a_time_that_is_none_is_named(given: str) -> None:
-    """Whatever is no length of time is an error that a person can read."""
+def test_an_invalid_duration_is_rejected_with_a_readable_error(given: str) -> None:
+    """The exception in this list is "1.", which is accepted as one second."""
     if given == "1.":
         assert command.duration(given) == 1
         return
@@ -53,20 +52,18 @@ _VALUES = st.recursive(
 )
 
 
-def test_a_path_that_is_not_utf_8_travels_as_base64() -> None:
-    """Names that are text travel as text, others as their bytes."""
+def test_a_path_that_is_not_utf_8_is_sent_as_base64() -> None:
     assert repo_paths.to_wire("src/ünï") == "src/ünï"
     assert repo_paths.to_wire("src/\udcff") == {"b64": "c3JjL/8="}
 
 
 @pytest.mark.parametrize(("word", "typed"), [("log", "log"), ("a b", "'a b'"), ("it's", """'it'"'"'s'"""), ("", "''")])
 def test_words_are_quoted_for_a_shell(word: str, typed: str) -> None:
-    """What is printed to be typed can be typed."""
     assert texts.shell(word) == typed
 
 
 def test_a_table_is_plain_and_aligned(capsys: pytest.CaptureFixture[str]) -> None:
-    """Columns line up, nothing trails."""
+    """Columns line up, and no line has trailing spaces."""
     output.table(("TASK", "BY"), [("login", "ana"), ("a", "")])
     assert capsys.readouterr().out == "TASK   BY\nlogin  ana\na\n"
 
@@ -138,8 +135,8 @@ _BEN = {"agent": "ben", "worktree": "wt:1", "namespace": "n", "paths": ["src/a"]
         ({"kind": "moon_landed", "crew": ["a"], "id": "1:2"}, 'moon_landed {"crew": ["a"]}'),
     ],
 )
-def test_each_kind_of_event_is_a_line_for_people(event: dict[str, object], said: str) -> None:
-    """The log names who, what and against whom; a kind unknown to this version is printed as it is."""
+def test_each_kind_of_event_is_shown_as_a_readable_line(event: dict[str, object], said: str) -> None:
+    """The line says who did what, and whose claim was affected. An unknown kind of event is printed raw."""
     at = 1_700_000_000.0
     common = {"at": at}
     if event["kind"].startswith(("claim_", "lease_")):
@@ -148,11 +145,11 @@ def test_each_kind_of_event_is_a_line_for_people(event: dict[str, object], said:
     assert line.startswith(time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(at)) + "  " + said)
 
 
-def test_every_kind_of_event_has_words_for_people() -> None:
-    """None is printed as it lies in the journal."""
+def test_every_known_kind_of_event_has_a_wording() -> None:
+    """Otherwise `log` would print the event raw, as it is stored in the journal."""
     assert set(log_lines.WORDS) == set(events.KINDS)
 
 
-def test_bookkeeping_is_not_shown_to_people() -> None:
-    """Kept answers are of no interest to a reader of the log."""
+def test_bookkeeping_events_are_hidden_from_the_log() -> None:
+    """The hub stores its answers to commands as events, which are of no interest to a reader."""
     assert log_lines.in_words({"at": 0.0, "kind": "command_answered"}, Reader()) == ""

@@ -1,4 +1,4 @@
-"""Claims that wait in a hub's queue."""
+"""Helpers to observe the claims that wait in a hub's queue."""
 
 import re
 
@@ -7,7 +7,10 @@ from tests.support.waiting import until
 
 
 def until_queued(box):
-    """Wait until the hub has a claim in its queue. A command says that it waits before it asks to."""
+    """Wait until the hub has a claim in its queue.
+
+    A command's output is not enough: it prints that it is waiting before it sends the request to wait.
+    """
     until(lambda: queued(box))
 
 

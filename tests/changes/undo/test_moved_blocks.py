@@ -1,4 +1,7 @@
-"""A block that a turn removes and adds keeps its writers, and is one change."""
+"""Test a block of lines that an agent cuts and pastes within one turn.
+
+The block keeps its writers, and `undo` treats the move as one change.
+"""
 
 import io
 
@@ -36,7 +39,7 @@ def paste(repo, path, block=BLOCK, writer="claude-1"):
 
 
 def yours(repo):
-    """By path, the lines that are on record as added by the person alone."""
+    """Return, by path, the text of the lines that the history records as added by the user alone."""
 
     def read(recorder):
         found = {}
@@ -52,7 +55,7 @@ def yours(repo):
 @BOTH
 @TARGETS
 @pytest.mark.parametrize("cuts_first", [True, False])
-def test_your_block_stays_yours_through_a_move_and_its_undo(box, choice, target, cuts_first):
+def test_the_user_keeps_a_block_through_a_move_and_its_undo(box, choice, target, cuts_first):
     repo = started(box)
     before = repo.picture()
     if cuts_first:
@@ -66,7 +69,7 @@ def test_your_block_stays_yours_through_a_move_and_its_undo(box, choice, target,
 
 
 @pytest.mark.parametrize("command", ["git checkout -q f", "rm f"])
-def test_a_command_may_cut_and_a_subagent_paste_in_another_layout(box, command):
+def test_a_block_reformatted_and_pasted_by_a_subagent_stays_the_users(box, command):
     repo = started(box)
     repo.run("claude-1", command)
     pasted = BLOCK.replace("\n\n", "\r\n    ").rstrip()
@@ -74,7 +77,7 @@ def test_a_command_may_cut_and_a_subagent_paste_in_another_layout(box, command):
     assert yours(repo) == {"g": pasted}
 
 
-def test_your_one_line_moves_with_the_committed_block_around_it(box):
+def test_the_user_keeps_a_line_inside_a_moved_committed_block(box):
     repo = started(box, is_yours=False)
     repo.edit("you", "f", "second", "best")
     block = BLOCK.replace("second", "best")
@@ -83,7 +86,7 @@ def test_your_one_line_moves_with_the_committed_block_around_it(box):
     assert yours(repo) == {"g": "use the best one\n"}
 
 
-def test_a_cut_is_pasted_only_once(box):
+def test_only_the_first_paste_of_a_cut_counts_as_a_move(box):
     repo = started(box)
     repo.edit("claude-1", "f", "line 20\n", "changed\n")
     cut(repo)
@@ -100,7 +103,8 @@ def test_a_cut_is_forgotten_with_its_file(box):
     assert yours(repo) == {}
 
 
-def test_two_lines_another_agent_and_a_later_turn_make_no_move(box):
+def test_a_partial_foreign_or_late_paste_is_not_a_move(box):
+    """One paste has only two of the lines, one is by another agent, and one is in a later turn."""
     repo = started(box)
     cut(repo)
     paste(repo, "short", BLOCK.replace("third", "last"))
@@ -113,7 +117,7 @@ def test_two_lines_another_agent_and_a_later_turn_make_no_move(box):
 @BOTH
 @TARGETS
 @pytest.mark.parametrize(("half", "is_yours"), [("cut", False), ("paste", False), ("paste", True)])
-def test_a_line_of_either_half_undoes_the_move_and_nothing_else(box, choice, target, half, is_yours):
+def test_selecting_either_half_of_a_move_undoes_exactly_that_move(box, choice, target, half, is_yours):
     repo = started(box, is_yours=is_yours)
     repo.edit("claude-1", "f", "line 15\n", "changed\n")
     repo.edit("claude-1", "g", "row 15\n", "altered\n")
@@ -154,7 +158,7 @@ def test_patch_asks_once_for_a_move(box, paths, monkeypatch, capsys):
     assert repo.picture() == before
 
 
-def test_the_undo_of_a_move_by_two_commands_leaves_your_block_once(box, repo):
+def test_undoing_a_move_made_by_two_commands_does_not_duplicate_the_block(box, repo):
     box.write("f", FILES["f"])
     box.done("sh", "-ec", "git add f; git commit -qm f")
     box.write("f", WITH_BLOCK["f"])

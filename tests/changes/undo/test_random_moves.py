@@ -1,6 +1,6 @@
-"""After any writes, moves and deletions in one turn, with nobody else at work, the undo gives the earlier files.
+"""Undoing a turn of random writes, moves and deletions restores the earlier files, if nobody else has changed them.
 
-The oracle is a snapshot of the files and of the index. It knows nothing of renames or of lines.
+The oracle is a snapshot of the files and of the index. It knows nothing about renames or lines.
 """
 
 import random
@@ -15,7 +15,7 @@ FORMS = (["--last"], ["claude-1", "--turn", "1"], ["claude-1", "--since", "1"], 
 
 
 @pytest.mark.parametrize("seed", range(times(8, 400)))
-def test_the_undo_gives_the_earlier_files_and_its_reversal_the_later_ones(box, repo, seed):
+def test_undo_restores_the_earlier_files_and_can_be_reversed(box, repo, seed):
     choose = random.Random(seed)
     earlier_work = choose.sample(EARLIER_WORK, choose.choice((0, 3, 6)))
     checkout = Watched(box, COMMITTED, *earlier_work)

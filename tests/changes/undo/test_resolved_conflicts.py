@@ -1,4 +1,7 @@
-"""An undo brings conflict markers back only if the turn found them or it is forced, and then says so."""
+"""Test undoing a turn that has resolved a conflict.
+
+The undo restores conflict markers only if they were there before the turn, or if it is forced. It then reports them.
+"""
 
 import pytest
 
@@ -6,7 +9,7 @@ from tests.changes.undo.watched import Watched
 
 THEIRS = "git switch -qc other; echo theirs >>a; git commit -qam theirs; git switch -q -; echo mine >>a"
 RESOLVE = "perl -ni -e 'print unless /^[<=>]{7}/' a"
-# What the person does first, and the agent's calls up to the conflict.
+# For each way to get a conflict: what the user does first, and the agent's calls that lead to the conflict.
 CONFLICTS = {
     "autostash": ("true", ["git rebase -q --autostash other"]),
     "pop": ("true", ["git stash -q", "git merge -q other", "git stash pop"]),
@@ -16,7 +19,7 @@ CONFLICTS = {
 
 
 @pytest.mark.parametrize("origin", CONFLICTS)
-def test_a_resolved_file_is_left_and_the_rest_is_undone(box, row_agent, origin):
+def test_a_resolved_file_is_kept_and_the_rest_is_undone(box, row_agent, origin):
     first, calls = CONFLICTS[origin]
     checkout = Watched(box, ("a", "b"), THEIRS, first, start_agent=row_agent)
     checkout.turn(*calls, RESOLVE, "git add a", "echo more >>b")
@@ -31,7 +34,7 @@ def test_a_resolved_file_is_left_and_the_rest_is_undone(box, row_agent, origin):
 
 
 @pytest.mark.parametrize(("then", "options"), [("true", []), ("git commit -qm merge", ["--committed"])])
-def test_markers_that_the_turn_found_come_back_and_are_not_staged(box, repo, then, options):
+def test_markers_from_before_the_turn_are_restored_but_not_staged(box, repo, then, options):
     checkout = Watched(box, ("a", "b"), THEIRS, "git commit -qam mine; git merge other || true")
     earlier = checkout.files()
     checkout.turn(RESOLVE, "git add a", then, "echo more >>b")

@@ -1,4 +1,4 @@
-"""A line that comes back has its earlier writer, or else is the person's."""
+"""A line that is restored belongs to its earlier writer. If that is unknown, it belongs to the user."""
 
 import time
 
@@ -42,7 +42,7 @@ def test_an_undo_gives_each_line_back_to_its_writer(box, damage, later, line_end
     assert repo.read("f") == original.replace("line 27", "MINE")
 
 
-def test_an_agents_undo_of_a_commit_does_not_get_the_line_that_it_had_overwritten(box):
+def test_an_overwritten_line_stays_the_users_after_an_agent_undoes_its_commit(box):
     repo = Recorded(box, {"f": numbered()})
     repo.edit("you", "f", "line 9\n", "line 9\nMINE\n")
     repo.begin_turn("ana")
@@ -85,7 +85,7 @@ def test_a_recovered_version_has_its_earlier_writers(box, repo, by_agent):
         ("true", "git reset -q HEAD~ && sed -i.bak s/MINE/MINE2/ long && rm long.bak"),
     ],
 )
-def test_your_lines_stay_yours_when_a_reset_is_joined_with_other_commands(box, row_agent, earlier, command):
+def test_lines_stay_the_users_when_a_reset_is_chained_with_other_commands(box, row_agent, earlier, command):
     clone = Clone(box, start_agent=row_agent)
     clone.turn("git add long notes && git commit -qm wip", earlier)
     before = clone.sh("git show feat:long feat:notes")

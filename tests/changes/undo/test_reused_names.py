@@ -1,4 +1,4 @@
-"""The undo of changes in which a name passes from one file to another."""
+"""Test undoing changes in which a file name passes from one file to another, as in a swap or a chain of renames."""
 
 import pytest
 
@@ -40,7 +40,7 @@ def test_every_file_gets_its_name_back_and_nothing_is_staged(box, row_agent, tur
         ("aside and back", "a", "a"),
     ],
 )
-def test_your_later_edit_goes_back_with_its_file(box, row_agent, turn, edited, earlier_name):
+def test_the_users_later_edit_follows_its_file_to_the_old_name(box, row_agent, turn, edited, earlier_name):
     checkout = Watched(box, COMMITTED, start_agent=row_agent)
     expected = checkout.files()
     expected[earlier_name] = expected[earlier_name][0] + "later\n", False
@@ -68,7 +68,7 @@ def test_a_chain_across_turns_is_undone_turn_by_turn(box, repo):
     ("yours", "sentence"),
     [("echo mine >a", "another file has it now"), ("mkdir a; echo mine >a/notes", "a/notes is in the way")],
 )
-def test_a_name_that_you_have_taken_stops_the_undo(box, repo, yours, sentence):
+def test_undo_is_refused_if_the_user_has_taken_the_old_name(box, repo, yours, sentence):
     checkout = Watched(box, COMMITTED)
     checkout.turn("git mv a new", "echo more >>b")
     checkout.by_hand(yours)
@@ -81,7 +81,8 @@ def test_a_name_that_you_have_taken_stops_the_undo(box, repo, yours, sentence):
     assert checkout.differing(later) == ["b"]
 
 
-def test_half_of_a_chain_does_not_delete_a_file_that_existed_before(box, repo):
+def test_undoing_half_of_a_rename_chain_is_refused(box, repo):
+    """That undo would delete a file that existed before the turn."""
     checkout = Watched(box, COMMITTED)
     checkout.turn(*TURNS["chain"])
     later = checkout.files()
@@ -92,7 +93,7 @@ def test_half_of_a_chain_does_not_delete_a_file_that_existed_before(box, repo):
 
 @pytest.mark.parametrize("form", ["--last", "claude-1"])
 @pytest.mark.parametrize("turn", variants(TURNS, short=["untracked chain"]))
-def test_your_later_edit_of_another_file_of_the_turn_changes_nothing_else(box, repo, turn, form):
+def test_a_user_edit_of_another_file_does_not_disturb_undoing_renames(box, repo, turn, form):
     checkout = Watched(box, (*COMMITTED, "other"), YOURS)
     earlier = checkout.files()
     checkout.turn(*TURNS[turn], "perl -pi -e s/1/one/ other")
@@ -101,7 +102,7 @@ def test_your_later_edit_of_another_file_of_the_turn_changes_nothing_else(box, r
     assert (checkout.differing(earlier), checkout.staged()) == (["other"], set())
 
 
-def test_a_file_goes_back_to_a_name_that_you_had_given_up(box, repo):
+def test_undo_restores_a_name_that_the_user_had_renamed_away(box, repo):
     checkout = Watched(box, ["a", "b"], "git mv b renamed")
     checkout.turn("git mv a b")
     earlier = checkout.files()

@@ -9,7 +9,7 @@ from tests.changes.recorded import Recorded, numbered
 @pytest.mark.parametrize("force", [False, True])
 @pytest.mark.parametrize("committed", [False, True])
 @pytest.mark.parametrize("change", ["echo agent >>f", "rm f"])
-def test_a_file_that_is_saved_after_the_plan_stays(box, monkeypatch, change, committed, force):
+def test_a_file_saved_after_the_undo_is_planned_is_not_overwritten(box, monkeypatch, change, committed, force):
     repo = Recorded(box, {"f": numbered()})
     repo.begin_turn("ana")
     repo.run("ana", change)

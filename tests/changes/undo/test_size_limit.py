@@ -1,4 +1,4 @@
-"""An undo of too many lines is refused, and names the folders that work."""
+"""An undo of too many lines is refused. The refusal lists folders that are small enough to undo one by one."""
 
 import shlex
 
@@ -27,7 +27,7 @@ def parts(outcome):
 
 
 @pytest.mark.parametrize("turn", [0, 1], ids=["writer", "turn"])
-def test_the_listed_folders_undo_everything(changed, turn):
+def test_undoing_the_listed_folders_undoes_everything(changed, turn):
     assert parts(changed.undo("ann", turn=turn)) == ["docs", "lib/x", "lib/y"]
     assert len(changed.status()) == len(PATHS)
     changed.undo("ann", "docs", turn=turn)
@@ -38,7 +38,7 @@ def test_the_listed_folders_undo_everything(changed, turn):
     assert changed.status() == []
 
 
-def test_no_listed_folder_takes_more_than_was_asked_for(changed):
+def test_no_listed_folder_includes_files_that_were_not_requested(changed):
     assert parts(changed.undo("ann", "*.txt", turn=1)) == ["docs/b.txt", "lib/x", "lib/y"]
 
 

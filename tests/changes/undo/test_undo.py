@@ -13,7 +13,7 @@ def left(outcome):
     return [(one.path, one.why, one.line, [*one.writers]) for one in outcome.left]
 
 
-def test_it_takes_out_every_kind_of_change_and_recover_gives_all_back_to_its_owners(box):
+def test_undo_removes_every_kind_of_change_and_recover_restores_the_writers(box):
     repo = Recorded(box, {"a.txt": numbered(), "dir/gone": "x\n", "run.sh": "true\n", "d": "file\n", "bin": "\0"})
     repo.edit("you", "a.txt", "line 5\n", "by hand\n")
     clean = repo.picture()
@@ -29,14 +29,14 @@ def test_it_takes_out_every_kind_of_change_and_recover_gives_all_back_to_its_own
     assert (repo.picture(), repo.synapse("diff")) == (files, owners)
 
 
-def test_a_directory_that_replaced_a_file_makes_way_for_it_again(box):
+def test_undo_reverses_replacing_a_file_with_a_directory_and_vice_versa(box):
     repo = Recorded(box, {"d": "file\n", "e/f": "inner\n"})
     repo.run("ana", "rm -r d e; mkdir d; echo x >d/x; echo y >e")
     assert repo.undo("ana").left == []
     assert repo.status() == []
 
 
-def test_nothing_is_undone_while_somebody_has_built_on_a_part(box):
+def test_nothing_is_undone_while_another_writer_builds_on_a_part(box):
     repo = Recorded(box, {"a.py": numbered()})
     repo.edit("ana", "a.py", "line 2\n", "x = 1\n")
     repo.edit("ana", "a.py", "line 5\n", "line 5\ndef f():\n    pass\n")
@@ -55,7 +55,7 @@ def test_nothing_is_undone_while_somebody_has_built_on_a_part(box):
     assert repo.status() == []
 
 
-def test_force_takes_the_lines_from_under_the_others(box):
+def test_force_removes_lines_that_another_writer_builds_on(box):
     repo = Recorded(box, {"a": "1\n"})
     repo.write("ana", "a", "1\ndef f():\n")
     repo.write("bob", "a", "1\ndef f():\n    pass\n")
@@ -63,7 +63,7 @@ def test_force_takes_the_lines_from_under_the_others(box):
     assert repo.read("a") == "1\n    pass\n"
 
 
-def test_a_change_that_may_be_anothers_stays_until_its_file_is_named(box):
+def test_an_ambiguous_change_is_undone_only_if_its_file_is_named(box):
     repo = Recorded(box, {"a": "1\n"})
     repo.run(("ana", "bob"), r"echo two >>a; printf '\0' >bin")
     assert repo.undo("ana").done == repo.undo("bob").done == []
@@ -72,7 +72,7 @@ def test_a_change_that_may_be_anothers_stays_until_its_file_is_named(box):
     assert repo.status() == []
 
 
-def test_undoing_a_deletion_brings_back_what_another_had_made_of_the_file(box):
+def test_undoing_a_file_deletion_restores_another_writers_edit(box):
     repo = Recorded(box, {"a": numbered()})
     repo.edit("ana", "a", "line 3\n", "")
     repo.run("bob", "rm a")
@@ -81,7 +81,7 @@ def test_undoing_a_deletion_brings_back_what_another_had_made_of_the_file(box):
     assert "-line 3" in repo.synapse("diff", "ana") and repo.synapse("diff", "bob") == ""
 
 
-def test_a_version_that_the_writer_has_overwritten_comes_back_to_its_owner(box):
+def test_undo_gives_an_overwritten_version_back_to_its_writer(box):
     repo = Recorded(box, {"a": numbered()})
     repo.run("you", r"echo by hand >>a; printf '\0mine' >picture")
     files, yours = repo.picture(), repo.synapse("diff")
@@ -91,7 +91,7 @@ def test_a_version_that_the_writer_has_overwritten_comes_back_to_its_owner(box):
     assert (repo.picture(), repo.synapse("diff")) == (files, yours)
 
 
-def test_it_unstages_the_undone_lines_only(box):
+def test_undo_unstages_only_the_undone_lines(box):
     repo = Recorded(box, {"part": numbered(), "whole": numbered(), "gone": "x\n"})
     for path in ("part", "whole"):
         repo.edit("you", path, "line 2\n", "staged\n")
@@ -104,7 +104,7 @@ def test_it_unstages_the_undone_lines_only(box):
     assert repo.git("show", ":part") == repo.read("whole") == numbered().replace("line 2\n", "staged\n")
 
 
-def test_line_endings_filters_and_permissions_stay(box):
+def test_undo_preserves_line_endings_filters_and_permissions(box):
     files = {".gitattributes": "crlf text\n*.rot filter=rot\n", "crlf": "1\r\n2\r\n3\r\n", "end": "1\n2"}
     repo = Recorded(box, files)
     for direction in ("clean", "smudge"):
@@ -121,7 +121,7 @@ def test_line_endings_filters_and_permissions_stay(box):
     assert repo.status() == []
 
 
-def test_last_goes_back_to_the_start_of_the_last_turn(box):
+def test_undo_last_goes_back_to_the_start_of_the_last_turn(box):
     repo = Recorded(box, {"a": numbered()})
     repo.begin_turn("ana")
     repo.edit("ana", "a", "line 2\n", "first try\n")
@@ -145,7 +145,7 @@ def test_last_goes_back_to_the_start_of_the_last_turn(box):
     assert repo.picture() == second_turn
 
 
-def test_last_leaves_what_the_turn_has_committed(box):
+def test_undo_last_keeps_the_changes_that_the_turn_committed(box):
     repo = Recorded(box, {"a": numbered(), "b": numbered()})
     repo.edit("you", "a", "line 9\n", "by hand\n")
     repo.begin_turn("ana")

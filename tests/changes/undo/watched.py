@@ -7,7 +7,11 @@ from tests.simulated_agent.agent import SimulatedAgent
 
 
 class Watched:
-    """Only the paths ``committed`` are in HEAD, with lines of their own. ``earlier_work``: the person's commands."""
+    """A checkout with one agent, for comparing the files and the index before and after an undo.
+
+    HEAD has only the paths ``committed``, each with its own distinct lines. ``earlier_work`` are shell commands that
+    the user runs before the agent starts.
+    """
 
     def __init__(self, box, committed, *earlier_work, start_agent=SimulatedAgent.started, **agent_options):
         self.box, self.root = box, box.cwd
@@ -23,13 +27,15 @@ class Watched:
         return self.box.done("sh", "-ec", script)
 
     def by_hand(self, script):
+        """Run ``script`` as the user, and have the edit history record its changes."""
         self.sh(script)
-        self.box.done("synapse-git", "diff")  # records it
+        self.box.done("synapse-git", "diff")
 
     def turn(self, *calls):
         self.agent.play_turn("Tidy up", calls)
 
     def files(self):
+        """Return a snapshot that maps each path to its text and whether it is executable."""
         found = {}
         for file in self.root.rglob("*"):
             if file.is_file() and ".git" not in file.parts:
@@ -37,6 +43,7 @@ class Watched:
         return found
 
     def differing(self, files):
+        """List the paths that now differ from the snapshot ``files``."""
         return sorted({path for path, _ in self.files().items() ^ files.items()})
 
     def staged(self):
@@ -58,7 +65,7 @@ class Watched:
             return
         assert (preview.code, undo.code) == (0, 0), undo.out + undo.err
         for row in self.staged() - staged_earlier:
-            # The turn may have staged the person's deletion. The history does not record who staged what.
+            # The turn may have staged the user's deletion. The history does not record who staged what.
             kind, path = row.split()[-2:]
             assert kind == "D" and path not in earlier and row in staged_later, row
         self.box.done(*shlex.split(undo.out.partition("Reverse it: ")[2]))

@@ -1,7 +1,7 @@
-"""What happens between two prompts is in no turn, also if it is or looks like the agent's own rewind."""
+"""Changes made between two prompts belong to no turn, even if they are, or look like, the agent's own rewind."""
 
 
-def test_after_a_rewind_over_two_turns_nothing_changes(box, talk):
+def test_undo_changes_nothing_after_a_rewind_over_two_turns(box, talk):
     talk.three_turns()
     text = (talk.root / "a").read_text()
     box.write("a", text.replace("TWO", "line 15").replace("THREE", "line 25"))
@@ -11,7 +11,7 @@ def test_after_a_rewind_over_two_turns_nothing_changes(box, talk):
     assert talk.changed() == []
 
 
-def test_a_file_that_you_deleted_stays_deleted(talk):
+def test_a_file_that_the_user_deleted_stays_deleted(talk):
     talk.turn("one", ("a", "line 5", "ONE"))
     talk.turn("notes", "echo notes >notes")
     talk.turn("three", ("a", "line 25", "THREE"))
@@ -21,7 +21,7 @@ def test_a_file_that_you_deleted_stays_deleted(talk):
     assert talk.changed() == ["ONE"] and not (talk.root / "notes").exists()
 
 
-def test_a_file_that_you_renamed_keeps_its_new_name(talk):
+def test_a_file_that_the_user_renamed_keeps_its_new_name(talk):
     talk.turn("one", ("a", "line 5", "ONE"))
     talk.turn("notes", "seq -f 'line n%g' 20 >notes")
     talk.turn("three", ("notes", "line n5", "THREE"))

@@ -1,4 +1,7 @@
-"""An undo or redo that breaks off says that files may have changed, since repeating it might take another turn."""
+"""An interrupted or failed `undo` or `redo` warns that files may have changed, and points to `turns`.
+
+Simply repeating the command might otherwise undo or redo a second turn.
+"""
 
 import pytest
 
@@ -10,7 +13,7 @@ from tests.changes.recorded import Recorded
 from tests.support.box import called
 
 
-def test_ctrl_c_before_the_answer_names_turns(box, talk, monkeypatch):
+def test_ctrl_c_before_the_hub_answers_advises_running_turns(box, talk, monkeypatch):
     talk.turn("new", ("a", "line 2", "NEW"))
     post = UndoCall.post
 
@@ -25,7 +28,7 @@ def test_ctrl_c_before_the_answer_names_turns(box, talk, monkeypatch):
         assert "Files may have changed" in result.text and "synapse-git turns" in result.text
 
 
-def test_a_failure_after_the_first_write_names_turns(box, monkeypatch):
+def test_a_failure_after_the_first_write_advises_running_turns(box, monkeypatch):
     repo = Recorded(box, {"a": "old\n"})
     repo.write("ana", "a", "new\n")
 

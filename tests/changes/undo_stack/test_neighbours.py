@@ -1,4 +1,7 @@
-"""A turn that later ones only touch, in a file without a parser, can go alone once its patch was shown."""
+"""Test undoing a turn whose lines are only adjacent to those of later turns, in a file without a parser.
+
+The turn can be undone alone, once the user has seen its patch.
+"""
 
 import re
 
@@ -9,7 +12,7 @@ import pytest
     ("path", "entry", "is_committed"),
     [("site.css", "\n.{} {{\n  top: 0;\n}}\n", False), ("jobs.yml", "{}:\n  run: make\n", True)],
 )
-def test_only_this_turn_is_offered_with_its_patch(box, talk, path, entry, is_committed):
+def test_undoing_only_the_earlier_turn_is_offered_with_its_patch(box, talk, path, entry, is_committed):
     base, night, sort = map(entry.format, ("base", "night", "sort"))
     box.write(path, base)
     talk.by_hand("git add . && git commit -qm base")
@@ -23,7 +26,7 @@ def test_only_this_turn_is_offered_with_its_patch(box, talk, path, entry, is_com
     assert (talk.root / path).read_text() == base + sort
 
 
-def test_it_is_not_offered_if_a_later_turn_has_rewritten_its_lines(box, talk):
+def test_force_is_not_offered_if_a_later_turn_rewrote_the_lines(box, talk):
     box.write("jobs.yml", "a: 1\n")
     talk.by_hand("git add . && git commit -qm base")
     talk.turn("add", ("jobs.yml", "a: 1", "a: 1\nlimit: 10"))

@@ -1,9 +1,9 @@
-"""Which turn a bare `undo` takes, and where it stops instead of taking an older one."""
+"""Test which turn `undo` without arguments picks, and when it stops instead of going on to an older one."""
 
 import pytest
 
 
-def test_it_names_the_turns_that_it_skips_and_takes_the_rest_of_a_turn(box, talk):
+def test_undo_reports_skipped_turns_and_finishes_a_partly_undone_one(box, talk):
     talk.turn("old", ("a", "line 2", "OLD"))
     talk.turn("both", ("a", "line 9", "ONE"), ("a", "line 20", "TWO"), ("sub/b", "line 9", "THREE"))
     talk.turn("why so?", "git stash -q", "git stash pop -q")
@@ -30,7 +30,7 @@ def test_it_names_the_turns_that_it_skips_and_takes_the_rest_of_a_turn(box, talk
         (["echo KEY=1 >.env"], "true", "Git ignores"),
     ],
 )
-def test_it_stops_at_a_turn_without_edits_to_take_and_prints_the_next_command(talk, steps, by_hand, why):
+def test_undo_stops_at_a_turn_it_cannot_revert_and_gives_advice(talk, steps, by_hand, why):
     talk.by_hand("git switch -qc other; echo x >x; git add x; git commit -qm x; git switch -q -")
     talk.turn("old", ("a", "line 2", "OLD"))
     talk.turn("new wish", *steps)
@@ -42,7 +42,7 @@ def test_it_stops_at_a_turn_without_edits_to_take_and_prints_the_next_command(ta
     assert talk.changed() == []
 
 
-def test_it_prints_a_next_command_even_if_all_turns_are_stashed(talk):
+def test_undo_suggests_a_command_even_if_all_turns_are_stashed(talk):
     talk.turn("old", ("a", "line 2", "OLD"))
     talk.by_hand("git stash -q")
     said = talk.press("undo", code=1)
@@ -50,7 +50,7 @@ def test_it_prints_a_next_command_even_if_all_turns_are_stashed(talk):
 
 
 @pytest.mark.parametrize("is_cleared", [True, False])
-def test_it_stops_before_an_earlier_session(talk, claude, is_cleared):
+def test_undo_stops_before_the_turns_of_an_earlier_session(talk, claude, is_cleared):
     talk.turn("old", ("a", "line 2", "OLD"))
     if is_cleared:
         talk.agent.start_session("cleared", source="clear")
@@ -75,7 +75,7 @@ def test_a_running_turn_with_changes_has_to_be_named(talk):
     assert talk.changed() == ["OLD", "NEW"]
 
 
-def test_only_agents_with_a_turn_left_make_it_ambiguous(talk, claude):
+def test_undo_is_ambiguous_only_among_agents_with_turns_left(talk, claude):
     other = claude("other")
     talk.turn("mine", ("a", "line 2", "FIRST"))
     talk.turn("theirs", ("sub/b", "line 2", "SECOND"), agent=other)
@@ -86,7 +86,7 @@ def test_only_agents_with_a_turn_left_make_it_ambiguous(talk, claude):
     assert talk.changed() == talk.changed("sub/b") == []
 
 
-def test_the_keys_act_in_the_agents_worktree(box, talk):
+def test_undo_and_redo_act_in_the_agents_worktree(box, talk):
     talk.turn("aside", "git worktree add -q ../topic", "cd ../topic && echo NEW >>a")
     for words in (["undo"], ["undo", "--", "a:31"]):
         assert "In the worktree ../topic" in talk.press(*words)

@@ -1,11 +1,15 @@
-"""An undo covers what the turn had written until then, in that checkout. Bare `undo` does not pass over the rest."""
+"""Test turns that are only partly undone.
+
+An undo covers what the turn has written so far, in the current checkout. A later `undo` without arguments must not skip
+the rest of that turn.
+"""
 
 import pytest
 
 OLD = ("a", "line 2", "OLD")
 
 
-def test_what_a_turn_writes_after_its_undo_goes_next(talk):
+def test_changes_written_after_a_turns_undo_are_undone_next(talk):
     talk.turn("old", OLD)
     talk.turn("new", ("a", "line 9", "TRIED"), "synapse-git undo --last")
     talk.agent.edit("a", "line 20\n", "LATER\n")  # as after a background task has woken the agent
@@ -22,7 +26,8 @@ def test_what_a_turn_writes_after_its_undo_goes_next(talk):
     assert talk.changed() == []
 
 
-def test_ignored_files_writes_that_cancel_out_and_your_retyped_line_are_no_rest(talk):
+def test_ignored_cancelled_or_retyped_changes_leave_a_turn_fully_undone(talk):
+    """After its undo, the turn writes an ignored file and a temporary one, and the user retypes one of its lines."""
     talk.turn("old", OLD)
     edits = ("a", "line 9", "LIKED"), ("a", "line 20", "WRONG")
     talk.turn("new", *edits, "synapse-git undo --last", "echo x >scratch", "rm scratch", "echo K=1 >.env")
@@ -40,7 +45,7 @@ def test_ignored_files_writes_that_cancel_out_and_your_retyped_line_are_no_rest(
     ],
     ids=["submodule", "worktree", "repository"],
 )
-def test_the_rest_in_another_checkout_stops_it_until_that_is_undone(talk, other, setup):
+def test_undo_stops_until_the_part_in_another_checkout_is_undone(talk, other, setup):
     talk.by_hand(setup)
     talk.turn("old", OLD)
     talk.turn("both", ("a", "line 9", "HERE"), (f"{other}/a", "line 9", "THERE"))
@@ -54,7 +59,7 @@ def test_the_rest_in_another_checkout_stops_it_until_that_is_undone(talk, other,
     assert talk.changed() == []
 
 
-def test_a_turn_in_a_submodule_alone_gets_its_command(talk):
+def test_undo_prints_the_command_for_a_turn_only_in_a_submodule(talk):
     talk.by_hand('git -c protocol.file.allow=always submodule -q add "$PWD" lib; git commit -qm lib')
     talk.turn("inner", ("lib/a", "line 9", "THERE"))
     assert "no longer" not in talk.press("undo", "1")
@@ -63,7 +68,7 @@ def test_a_turn_in_a_submodule_alone_gets_its_command(talk):
 
 
 @pytest.mark.parametrize("step", ["echo K=1 >.env", "echo NEW >>sub/b"])
-def test_it_passes_a_stop_once_an_older_turn_was_undone_by_number(talk, step):
+def test_undo_skips_a_blocking_turn_once_an_older_one_is_undone(talk, step):
     talk.three_turns()
     talk.turn("stop", step)
     talk.by_hand("git restore sub/b")
@@ -72,7 +77,7 @@ def test_it_passes_a_stop_once_an_older_turn_was_undone_by_number(talk, step):
     assert talk.changed() == ["ONE"]
 
 
-def test_enter_changes_nothing_and_k_keeps_what_may_be_your_save(box, talk):
+def test_enter_cancels_and_k_keeps_a_doubtful_change(box, talk):
     box.write("generate.py", "open('edam'[::-1], 'w').write('edam'[::-1].upper())\n")  # it names no file
     talk.by_hand("git add . && git commit -qm generator")
     talk.turn("oldest", ("sub/b", "line 2", "OLDEST"))

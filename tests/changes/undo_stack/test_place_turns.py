@@ -1,4 +1,4 @@
-"""Which prompt wrote this line?"""
+"""Test `turns -- PATH:LINE`, which finds the turn that wrote a line."""
 
 import json
 
@@ -66,7 +66,8 @@ def test_wrapping_does_not_hide_the_turn_that_wrote_the_words(box, formatter, wr
         assert turns_at(repo, "a:2") == [1]
 
 
-def test_a_turn_counts_that_adds_a_call_or_wraps_a_line_of_no_other_turn(box):
+def test_a_turn_gets_a_line_by_adding_a_call_or_wrapping_old_code(box):
+    """Wrapping a line counts here because no other turn has written that line."""
     repo = Recorded(box, {"a": "size = 0\nsend(code, body)\n"})
     for old, new in (("0", "count"), ("count", "count()"), ("code, body", "\n  code,\n  body\n")):
         repo.begin_turn("ana")
@@ -74,7 +75,7 @@ def test_a_turn_counts_that_adds_a_call_or_wraps_a_line_of_no_other_turn(box):
     assert (turns_at(repo, "a:1"), turns_at(repo, "a:3")) == ([2], [3])
 
 
-def test_it_says_that_you_have_changed_the_line_since(talk):
+def test_turns_reports_that_the_user_has_since_changed_the_line(talk):
     talk.turn("cut", ("a", "line 5", "name = 'x'\nreturn h.slice(7);"), "git commit -qam work")
     talk.save("a", "name = 'x'\nreturn h.slice(7);", '  name = "x"\nreturn h.slice(7).trim();')
     assert "You have changed a:6 since" in talk.press("turns", "--", "a:6")

@@ -17,7 +17,7 @@ SAME_LINE = [f"echo value {value} >setting" for value in range(3)]
 
 
 @pytest.mark.parametrize("seed", range(times(4, 200)))
-def test_the_keys_move_through_the_snapshots(box, repo, seed):
+def test_undo_and_redo_step_through_the_snapshots(box, repo, seed):
     choose = random.Random(seed)
     commits = seed % 2
     box.done("synapse-git", "agents", "install", "claude", "--user")

@@ -13,7 +13,7 @@ from synapse_git.history.recovery.reversal import Reversals
 from tests.changes.recorded import Recorded, numbered
 
 
-def test_your_edit_since_the_undo_stays_and_the_agent_is_told(box, talk):
+def test_redo_keeps_the_users_later_edit_and_notifies_the_agent(box, talk):
     talk.three_turns()
     talk.press("undo")
     talk.agent.heard_by_next_call()
@@ -26,7 +26,7 @@ def test_your_edit_since_the_undo_stays_and_the_agent_is_told(box, talk):
     assert "redid claude-1's turn 3" in talk.press("log")
 
 
-def test_one_file_in_the_way_stops_all(talk):
+def test_one_conflicting_file_blocks_the_whole_redo(talk):
     talk.turn("both", ("a", "line 2", "NEW"), ("sub/b", "line 2", "NEW"))
     talk.press("undo")
     for script, why in (("echo MINE >sub/b", "sub/b: it has changed"), ("rm sub/b", "sub/b: it was deleted")):
@@ -38,7 +38,7 @@ def test_one_file_in_the_way_stops_all(talk):
     assert talk.changed() == talk.changed("sub/b") == ["NEW"]
 
 
-def test_a_save_during_the_redo_puts_the_other_files_back(box, monkeypatch):
+def test_a_save_during_the_redo_rolls_back_the_other_files(box, monkeypatch):
     repo = Recorded(box, {"a": "a\n", "b": "b\n"})
     repo.run("ana", "echo new >a; echo new >b")
     request, write, paths = RedoRequest(repo.undo("ana").id), worktree_files.write, []
@@ -55,7 +55,7 @@ def test_a_save_during_the_redo_puts_the_other_files_back(box, monkeypatch):
     assert (repo.read(paths[0]), repo.read(paths[1])) == (f"{paths[0]}\n", "saved\n")
 
 
-def test_it_needs_the_id_after_a_later_turn_and_on_another_branch(talk):
+def test_redo_needs_an_id_after_a_later_turn_or_branch_switch(talk):
     talk.three_turns()
     talk.press("undo")
     talk.by_hand("git switch -qc idea")
@@ -69,7 +69,7 @@ def test_it_needs_the_id_after_a_later_turn_and_on_another_branch(talk):
     talk.press("redo", said.split()[-1], code=1)
 
 
-def test_a_later_undo_of_the_same_line_comes_first(talk):
+def test_a_later_undo_of_the_same_line_must_be_redone_first(talk):
     talk.turn("one", ("a", "line 2", "ONE"))
     talk.turn("two", ("a", "ONE", "TWO"))
     first = talk.press("undo")
@@ -79,7 +79,7 @@ def test_a_later_undo_of_the_same_line_comes_first(talk):
     assert talk.changed() == ["TWO"]
 
 
-def test_an_agent_steps_both_ways_and_leaves_your_undo(talk):
+def test_an_agent_can_undo_and_redo_but_not_redo_the_users_undo(talk):
     talk.three_turns()
     talk.press("undo")
     for key, expected in (("undo", 1), ("undo", 0), ("redo", 1), ("undo", 0), ("redo", 1), ("redo", 2)):
@@ -89,13 +89,13 @@ def test_an_agent_steps_both_ways_and_leaves_your_undo(talk):
     assert talk.changed() == ["ONE", "TWO"]
 
 
-def test_it_works_in_a_directory_that_the_undo_has_removed(box, talk):
+def test_redo_works_in_a_directory_that_the_undo_removed(box, talk):
     talk.turn("script", "mkdir new && echo true >new/run && chmod +x new/run")
     box.done("sh", "-ec", "cd new; (cd ..; synapse-git undo); synapse-git redo")
     assert os.access(talk.root / "new/run", os.X_OK)
 
 
-def test_a_turn_that_came_back_under_a_new_name_is_the_next_to_undo(talk):
+def test_a_turn_redone_into_a_renamed_file_is_undone_next(talk):
     talk.turn("one", ("sub/b", "line 2", "ONE"))
     talk.turn("two", ("a", "line 2", "TWO"))
     talk.press("undo")
@@ -117,7 +117,7 @@ def test_the_undo_of_a_commit_can_be_redone_after_a_stash_and_its_pop(talk):
     assert talk.changed() == ["ONE"]
 
 
-def test_steps_in_one_file_go_through_the_agents_that_work_side_by_side(talk, claude):
+def test_undo_of_one_file_steps_through_the_turns_of_several_agents(talk, claude):
     talk.turn("one", ("a", "line 2", "ONE"))
     talk.turn("two", ("a", "line 20", "TWO"), agent=claude("second"))
     for expected in (["ONE"], []):
@@ -141,7 +141,7 @@ def bring_back(repo, undone):
 
 
 @pytest.mark.parametrize("save", ["true", "echo MINE >>a"])
-def test_turns_can_go_again_after_the_rest_was_committed_and_they_came_back(box, save):
+def test_turns_redone_after_a_commit_can_be_undone_again(box, save):
     repo = three_recorded_turns(box)
     undos = [repo.undo("ana", turn=number) for number in (3, 2)]
     repo.run("you", save)
@@ -154,7 +154,7 @@ def test_turns_can_go_again_after_the_rest_was_committed_and_they_came_back(box,
     assert repo.status() == []
 
 
-def test_a_turn_that_came_back_can_be_committed_alone(box, talk):
+def test_a_redone_turn_can_be_committed_alone(box, talk):
     talk.three_turns()
     talk.press("undo", "1-")
     talk.press("redo")
@@ -162,7 +162,7 @@ def test_a_turn_that_came_back_can_be_committed_alone(box, talk):
     assert box.done("git", "show", "HEAD:a").split() == numbered(30).replace("line 15", "TWO").split()
 
 
-def test_a_corrected_line_leaves_no_trace_when_the_correction_goes_along(box):
+def test_undoing_with_corrections_leaves_no_trace_of_the_corrected_line(box):
     repo = three_recorded_turns(box)
     repo.edit("you", "a", "size = 25", "size = 26")
     repo.edit("you", "a", "line 10", "MINE")
@@ -172,7 +172,7 @@ def test_a_corrected_line_leaves_no_trace_when_the_correction_goes_along(box):
     assert repo.status() == []
 
 
-def test_a_turns_number_names_the_undo_of_one_of_its_lines(talk):
+def test_redo_by_turn_number_reverses_the_undo_of_one_line(talk):
     talk.turn("both", ("a", "line 2", "ONE"), ("a", "line 20", "TWO"))
     talk.press("undo", "--", "a:2")
     assert 'Redid a part of turn 1 of claude-1 ("both")' in talk.press("redo", "1")
@@ -184,7 +184,7 @@ def try_redo(repo, undone, actor=""):
     return repo.with_recorder(lambda recorder: redoing.redo(recorder, request, lambda _: Cause()))[0]
 
 
-def test_a_later_undo_is_named_only_if_it_is_what_is_in_the_way(box):
+def test_a_later_undo_is_named_only_if_it_is_the_obstacle(box):
     repo = three_recorded_turns(box)
     repo.begin_turn("ana")
     repo.edit("ana", "a", "size = 25", "size = 26")
@@ -197,7 +197,7 @@ def test_a_later_undo_is_named_only_if_it_is_what_is_in_the_way(box):
 
 
 @pytest.mark.parametrize(("actor", "end", "is_new"), [("", "\n", True), ("ana", "\r\n", False), ("", "\n", False)])
-def test_your_edit_goes_along_with_a_rename_and_stays_yours(box, actor, end, is_new):
+def test_the_users_edit_follows_a_redone_rename_and_stays_theirs(box, actor, end, is_new):
     text = numbered(30).replace("\n", end)
     repo = Recorded(box, {"other": "other\n"} if is_new else {"a": text})
     repo.begin_turn("ana")
@@ -217,7 +217,7 @@ def test_your_edit_goes_along_with_a_rename_and_stays_yours(box, actor, end, is_
     assert repo.read("a") == f"{text}MINE{end}" and not (box.cwd / "b").exists()
 
 
-def test_a_refused_rename_gets_no_advice_that_leaves_both_names(talk):
+def test_a_refused_redo_of_a_rename_never_advises_keeping_both_names(talk):
     talk.turn("rename", "mv a c", ("c", "line 5", "FIVE"))
     undo_id = talk.press("undo").split()[-1]
     talk.save("a", "line 5", "MINE")
@@ -228,7 +228,7 @@ def test_a_refused_rename_gets_no_advice_that_leaves_both_names(talk):
     assert talk.changed() == ["MINE"] and not (talk.root / "c").exists()
 
 
-def test_a_save_while_the_redo_is_planned_stays(box, monkeypatch):
+def test_a_save_while_the_redo_is_planned_is_not_overwritten(box, monkeypatch):
     repo = Recorded(box, {"a": "a\n"})
     repo.write("ana", "a", "new\n")
     request, plan = RedoRequest(repo.undo("ana").id), Reversals.of
@@ -257,7 +257,7 @@ def test_the_printed_commands_switch_between_two_attempts(talk):
         assert talk.changed() == [line, "OTHER"]
 
 
-def test_it_prints_how_to_stage_what_the_undo_unstaged(box, talk):
+def test_redo_prints_how_to_stage_what_the_undo_unstaged(box, talk):
     talk.turn("rename", "git mv a 'new [name]'", ("sub/b", "line 2", "UNSTAGED"))
     before = box.done("git", "status", "--porcelain")
     talk.press("undo")

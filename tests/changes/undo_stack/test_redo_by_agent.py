@@ -1,7 +1,7 @@
-"""An agent's `redo` does not take away what the person's `undo` gave back to them, unless they say yes."""
+"""An agent's `redo` needs approval to remove lines that the user's `undo` gave back to the user."""
 
 
-def test_it_asks_only_where_it_removes_your_lines(talk):
+def test_an_agents_redo_asks_only_if_it_removes_the_users_lines(talk):
     talk.save("a", "line 10", "my own line")
     talk.turn("beside it", ("a", "line 20", "NEW"))
     talk.press("undo")

@@ -1,11 +1,11 @@
-"""Wishes that cut across an undo: one of its turns or files, or its reversal after a commit."""
+"""Test redoing only a part of an undo (one of its turns or files), and redoing it after a commit."""
 
 import pytest
 
 LIMIT = r"printf 'def limit():\n    name = 1\n    size = 10\n    return size\n' >limit.py"
 
 
-def test_after_you_commit_an_undo_a_redo_gives_each_line_its_writer(talk):
+def test_redo_restores_each_lines_writer_after_the_undo_is_committed(talk):
     talk.turn("limit", LIMIT, ("a", "line 2", "AGENT"))
     talk.save("limit.py", "    size = 10", "    size = 25")
     talk.by_hand("git add -A; git commit -qm limit")
@@ -21,7 +21,7 @@ def test_after_you_commit_an_undo_a_redo_gives_each_line_its_writer(talk):
     assert talk.box.done("git", "status", "-s") == ""
 
 
-def test_one_turn_of_an_undo_comes_back_if_it_can_stand_alone(talk):
+def test_one_turn_of_an_undo_is_redone_only_if_independent(talk):
     talk.turn("limit", LIMIT)
     talk.save("limit.py", "    size = 10", "    size = 25")
     talk.turn("double", ("limit.py", "    return size", "    return 2 * size"), ("a", "line 2", "LATER"))
@@ -37,7 +37,7 @@ def test_one_turn_of_an_undo_comes_back_if_it_can_stand_alone(talk):
     assert talk.box.done("git", "status", "-s") == ""
 
 
-def test_some_files_come_back_and_a_renamed_one_under_either_name(talk):
+def test_redo_by_path_restores_both_halves_of_a_rename(talk):
     talk.turn("tidy", "mv sub/b c", ("a", "line 2", "NEW"))
     assert "c: moved back to sub/b" in talk.press("undo")
     assert "a part of turn 1" in talk.press("redo", "1", "--", "sub")
@@ -48,7 +48,7 @@ def test_some_files_come_back_and_a_renamed_one_under_either_name(talk):
     assert "synapse-git diff 1\n" in talk.press("turns")
 
 
-def test_the_redo_of_one_turn_takes_no_line_that_you_typed_since(talk):
+def test_redoing_one_turn_does_not_remove_a_line_the_user_added(talk):
     talk.turn("wrap", ("a", "line 5", "BEGIN\nline 5"), ("a", "line 6", "line 6\nEND"))
     talk.turn("rename", ("a", "BEGIN", "START"))
     talk.press("undo", "1-2")
@@ -59,7 +59,7 @@ def test_the_redo_of_one_turn_takes_no_line_that_you_typed_since(talk):
     assert talk.changed() == ["START", "MINE", "END"]
 
 
-def test_the_redo_of_one_turn_leaves_committed_lines_as_the_undo_did(talk):
+def test_redoing_one_turn_leaves_committed_lines_as_the_undo_left_them(talk):
     talk.turn("first", ("a", "line 5", "COMMITTED"), "git commit -qam part", ("a", "line 15", "ONE"))
     talk.turn("second", ("a", "line 25", "TWO"))
     talk.press("undo", "1-2")
@@ -91,7 +91,7 @@ def test_a_redo_names_the_undo_that_holds_the_rest_of_its_turn(talk):
 
 
 @pytest.mark.parametrize("by_agent", [False, True])
-def test_walking_back_over_two_turns_that_wrote_one_line_of_a_commit(talk, by_agent):
+def test_two_committed_turns_on_one_line_are_undone_one_by_one(talk, by_agent):
     talk.turn("limit", LIMIT, ("a", "line 5", "ONE"))
     talk.turn("more", ("limit.py", "    size = 10", "    size = 20"), ("a", "ONE", "TWO"))
     talk.by_hand("git add -A; git commit -qm both")

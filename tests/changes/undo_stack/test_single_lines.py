@@ -27,7 +27,7 @@ def only_hunk(box, old, new):
     ],
     ids=["below an addition", "above an addition", "below an edit", "above an edit"],
 )
-def test_an_added_line_goes_alone_and_the_rest_can_follow(box, body, end):
+def test_one_added_line_can_be_undone_before_the_rest(box, body, end):
     new = VIEW.replace("  this.root = options.root;\n", body)
     repo, hunk = only_hunk(box, VIEW.replace("\n", end), new.replace("\n", end))
     number = new.splitlines(keepends=True).index(LOG) + 1
@@ -37,7 +37,7 @@ def test_an_added_line_goes_alone_and_the_rest_can_follow(box, body, end):
     assert repo.read("view.js") == VIEW.replace("\n", end)
 
 
-def test_a_line_stays_that_the_rest_needs(box):
+def test_a_line_that_the_rest_of_its_hunk_needs_is_not_undone(box):
     new = f"{VIEW}const limit = 5;\nif (limit) {{\n  view();\n}}\n"
     repo, hunk = only_hunk(box, VIEW, new)
     for number in (4, 5, 7):
@@ -55,7 +55,7 @@ def test_moved_and_edited_lines_are_not_offered_alone(box):
     assert [hunk.added for hunk in repo.undo("ana", turn=1, lists_changes=True).changes] == [(), (), ()]
 
 
-def test_a_terminal_is_asked_whether_the_line_or_its_change_is_meant(talk):
+def test_undo_asks_whether_the_line_or_the_whole_hunk_is_meant(talk):
     talk.turn("add three", ("a", "line 5", "line 5\nONE\nTWO\nTHREE"), ("sub/b", "line 2", "OTHER"))
     shown = talk.answering("", "undo", "--", "a:7")
     assert "larger change, from turn 1" in shown
@@ -71,7 +71,7 @@ def test_a_terminal_is_asked_whether_the_line_or_its_change_is_meant(talk):
     assert talk.changed() == ["THREE"]
 
 
-def test_one_of_two_functions_goes_after_a_formatter_ran(talk):
+def test_one_of_two_functions_can_be_undone_after_formatting(talk):
     talk.by_hand("echo 'var res = {};' >r.js && git add r.js && git commit -qm res")
     written = "\nres.empty = function() { return 204 }\n\nres.made = function() { return 201 }"
     empty, made = "\nres.empty = function () {\n  return 204;\n};\n", "res.made = function () {\n  return 201;\n};"
@@ -87,7 +87,7 @@ def test_patch_splits_into_paragraphs_and_then_lines(talk):
     assert talk.changed() == ["ONE"]
 
 
-def test_the_question_about_saves_names_the_turn_and_shows_the_lines(talk):
+def test_the_question_about_doubtful_changes_shows_the_turn_and_lines(talk):
     talk.box.write("tidy.sh", "perl -pi -e 's/line 5/FIVE/' a\n")
     talk.by_hand("git add . && git commit -qm script")
     talk.turn("tidy up", "sh tidy.sh a")

@@ -17,7 +17,7 @@ def test_a_bad_name_is_refused(word):
         turn_names.parse([word])
 
 
-def test_redo_takes_the_words_of_its_undo(talk):
+def test_redo_accepts_the_same_arguments_as_its_undo(talk):
     talk.three_turns()
     for typed, left in (("1,3", ["TWO"]), ("claude-1 2-", ["ONE"]), ("--turn 1-2", ["THREE"]), ("claude-1", [])):
         talk.press("undo", *typed.split())
@@ -42,7 +42,7 @@ def test_diff_and_commit_take_several_turns(box, talk):
         assert "+ONE" in patch and "+THREE" in patch and "+TWO" not in patch
 
 
-def test_a_pasted_place_means_its_line_unless_a_file_has_that_name(talk):
+def test_a_pasted_location_selects_a_line_unless_it_names_a_file(talk):
     talk.three_turns()
     for place in ("a:15:5", "a:15:5:", "a#L15", "a#L14-L16"):
         talk.press("undo", "--", place)
@@ -55,7 +55,7 @@ def test_a_pasted_place_means_its_line_unless_a_file_has_that_name(talk):
     assert not (talk.root / "a#L15").exists() and not (talk.root / "1,3").exists()
 
 
-def test_a_number_that_only_an_earlier_agent_has_gets_its_command(talk, claude):
+def test_a_turn_number_of_an_earlier_agent_gets_a_suggested_command(talk, claude):
     talk.three_turns()
     talk.agent.exit()
     talk.turn("next day", ("sub/b", "line 2", "NEW"), agent=claude("morning"))

@@ -4,7 +4,7 @@ import pytest
 
 
 @pytest.mark.parametrize("commits", [False, True])
-def test_a_turn_that_put_back_what_the_one_before_replaced(talk, commits):
+def test_undo_is_repeatable_when_a_turn_reverts_the_previous_one(talk, commits):
     talk.turn("first wish", ("a", "line 5", "ONE"))
     if commits:
         talk.turn("commit it", "git commit -qam one")
@@ -24,7 +24,7 @@ def test_a_turn_that_put_back_what_the_one_before_replaced(talk, commits):
 
 
 @pytest.mark.parametrize("words", [[], ["--last"]])
-def test_a_turn_that_went_on_after_its_commit(talk, words):
+def test_undo_is_repeatable_when_a_turn_continued_after_its_commit(talk, words):
     talk.turn("a wish", ("a", "line 5", "ONE"), "git commit -qam one", ("a", "line 15", "TWO"))
 
     for _ in range(2):

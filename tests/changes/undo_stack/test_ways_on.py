@@ -1,7 +1,10 @@
-"""A terminal is asked once about all that is in the way. Elsewhere the printed command works."""
+"""Test what `undo` offers when something stands in its way.
+
+In a terminal, it asks one question that covers all obstacles. Otherwise it prints a command, which must work.
+"""
 
 
-def test_after_an_answer_a_terminal_is_asked_about_the_turn_before(talk):
+def test_undo_asks_before_skipping_a_turn_that_only_answered(talk):
     talk.three_turns()
     talk.turn("why so?")
     assert 'Undo turn 3 of claude-1 ("third wish"), in a?' in talk.answering("", "undo")
@@ -10,7 +13,7 @@ def test_after_an_answer_a_terminal_is_asked_about_the_turn_before(talk):
     assert talk.changed() == ["ONE", "TWO"]
 
 
-def test_a_committed_turn_takes_one_yes(box, talk):
+def test_undoing_a_committed_turn_needs_one_confirmation(box, talk):
     talk.three_turns()
     talk.turn("commit it", "git commit -qam work")
     assert "as an uncommitted change?" in talk.answering("yes", "undo")
@@ -19,7 +22,7 @@ def test_a_committed_turn_takes_one_yes(box, talk):
     assert "THREE" in box.done("git", "show", "HEAD:a")
 
 
-def test_a_commit_hooks_formatting_is_no_turn_to_undo(box, talk):
+def test_a_commit_hooks_formatting_is_not_a_separate_turn_to_undo(box, talk):
     box.write(".git/hooks/pre-commit", "#!/bin/sh\ntr \\' '\"' <a >.git/a; cp .git/a a; git add a\n").chmod(0o755)
     talk.turn("name it", ("a", "line 2", "name = 'x'"))
     talk.turn("commit it", "git add a && git commit -qm work")
@@ -28,7 +31,8 @@ def test_a_commit_hooks_formatting_is_no_turn_to_undo(box, talk):
     assert talk.changed() == []
 
 
-def test_your_correction_goes_only_as_shown_and_comes_back_as_yours(talk):
+def test_the_users_correction_is_undone_only_as_the_question_showed_it(talk):
+    """An agent cannot undo the correction. After a redo, the correction is the user's again."""
     talk.turn("limit", ("a", "line 2", "size = 10"))
     talk.save("a", "size = 10", "size = 25")
     talk.save("a", "line 20", "MINE")
@@ -43,7 +47,8 @@ def test_your_correction_goes_only_as_shown_and_comes_back_as_yours(talk):
     assert "+size = 30" in talk.press("diff", "you")
 
 
-def test_only_the_later_turns_that_built_on_it_go_along_or_the_agent_is_asked(talk):
+def test_undo_offers_to_include_dependent_turns_or_ask_the_agent(talk):
+    """A later turn that does not depend on the undone one is kept."""
     talk.turn("limit", ("a", "line 2", "size = 10"))
     talk.turn("unrelated", ("a", "line 20", "OTHER"))
     talk.turn("raise it", ("a", "size = 10", "size = 20"), ("sub/b", "line 2", "half = 10"))
@@ -61,7 +66,7 @@ def test_only_the_later_turns_that_built_on_it_go_along_or_the_agent_is_asked(ta
     assert (talk.changed(), talk.changed("sub/b")) == (["OTHER"], [])
 
 
-def test_several_turns_are_one_undo_and_can_go_again_after_a_merged_redo(talk):
+def test_several_turns_form_one_undo_that_is_repeatable_after_a_redo(talk):
     talk.three_turns()
     talk.press("undo", "--turn", "3", "--turn", "1")
     assert talk.changed() == ["TWO"]
@@ -71,14 +76,15 @@ def test_several_turns_are_one_undo_and_can_go_again_after_a_merged_redo(talk):
     assert talk.changed() == ["MINE", "TWO"]
 
 
-def test_the_question_says_if_more_than_the_named_line_has_to_go(talk):
+def test_the_question_warns_if_more_than_the_named_line_is_undone(talk):
     talk.turn("module", r"printf 'def total():\n    tax = 10\n    return tax\n' >cart.py")
     talk.save("cart.py", "    tax = 10", "    tax = 19")
     shown = talk.answering("n", "undo", "--", "cart.py:2")
     assert "It would delete cart.py" in shown and "the turn's other changes and your corrections" in shown
 
 
-def test_ranges_of_turns_ask_too_and_a_turn_comes_back_by_its_number(talk):
+def test_a_range_of_turns_is_undone_and_redone_by_number(talk):
+    """Undoing a committed range asks first. The question hides the prompts if `showTask` is off."""
     talk.three_turns()
     talk.press("undo", "1-2")
     assert talk.changed() == ["THREE"]
@@ -90,7 +96,7 @@ def test_ranges_of_turns_ask_too_and_a_turn_comes_back_by_its_number(talk):
     assert talk.changed() == ["ONE"]
 
 
-def test_a_yes_covers_no_save_and_no_turn_that_came_during_the_question(talk):
+def test_a_confirmation_does_not_cover_changes_made_during_the_question(talk):
     talk.box.write("tidy.sh", "perl -pi -e 's/line 5/size = 10/' a\n")
     talk.by_hand("git add . && git commit -qm script")
     talk.turn("tidy up", "sh tidy.sh a")

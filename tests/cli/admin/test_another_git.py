@@ -4,7 +4,7 @@ import shlex
 import shutil
 
 
-def test_another_git_on_path_is_no_fault_until_the_hooks_git_is_gone(box, repo):
+def test_doctor_accepts_another_git_until_the_hooks_git_is_gone(box, repo):
     real_git = shlex.quote(shutil.which("git", path=box.env["PATH"]))
     other_git = box.write("other/git", f'#!/bin/sh\nexec {real_git} "$@"\n', cwd=box.home)
     other_git.chmod(0o755)

@@ -1,4 +1,4 @@
-"""`demo --team` plays two real hubs."""
+"""Test `demo --team`, which runs two real hubs."""
 
 import tempfile
 from pathlib import Path
@@ -10,7 +10,8 @@ from synapse_git.client import hub_client
 from tests.support.waiting import until
 
 
-def test_two_machines_show_a_claim_a_refusal_and_a_warning_and_leave_nothing(box, monkeypatch):
+def test_the_team_demo_shows_each_step_and_cleans_up(box, monkeypatch):
+    """Two simulated machines show a conflict warning, a claim and a refusal."""
     scratch = Path(box.env["XDG_RUNTIME_DIR"], "t p")  # short enough for the sockets
     scratch.mkdir()
     monkeypatch.setattr(tempfile, "tempdir", str(scratch))

@@ -1,4 +1,8 @@
-"""doctor proves that a commit is refused, and says what is wrong when it is not; demo plays the main job."""
+"""Test `doctor` and `demo`.
+
+`doctor` tries to commit a claimed file, to prove that the hooks refuse it. If they do not, it says what is wrong.
+`demo` shows the main features in a scratch repository.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +22,7 @@ from tests.support.waiting import until
 
 
 def _clean(repo: Path, box: Box) -> None:
-    """Nothing is left of the proof."""
+    """Assert that the test commit has left no worktree, claim or temporary directory behind."""
     assert not (repo / ".git/worktrees").exists()
     assert box.synapse("status", "--json").json()["claims"] == []
     assert len(box.synapse("status", "--json").json()["worktrees"]) <= 1
@@ -27,7 +31,7 @@ def _clean(repo: Path, box: Box) -> None:
 
 @pytest.fixture
 def box(shared_box: Box) -> Box:
-    """The account that the tests of this module share. What is left behind is seen, and is nobody else's."""
+    """The shared account, with a TMPDIR for this test alone, so that leftover files can be detected."""
     scratch = shared_box.cwd / "tmp"
     scratch.mkdir()
     shared_box.env["TMPDIR"] = str(scratch)
@@ -35,7 +39,7 @@ def box(shared_box: Box) -> Box:
 
 
 def test_all_is_well_in_a_guarded_repository(repo: Path, box: Box) -> None:
-    """Exit 0 after a real commit was refused in a scratch worktree, of which nothing is left."""
+    """`doctor` exits 0 after a real commit is refused in a scratch worktree. It then removes that worktree."""
     ended = box.synapse("doctor")
     assert ended.code == 0, ended.text
     assert f"was refused (tried in a scratch worktree of {repo})" in ended.out
@@ -54,14 +58,14 @@ def test_install_and_doctor_say_that_the_commits_of_jj_are_not_checked(box: Box)
 
 
 def test_without_a_repository_a_scratch_one_is_used(box: Box) -> None:
-    """Anywhere on the machine it can be proved, and the user's repositories are not touched."""
+    """So `doctor` works anywhere on the machine, without touching the user's repositories."""
     ended = box.synapse("doctor", cwd=box.home)
     assert ended.code == 0, ended.text
     assert "tried in a scratch repository" in ended.out
 
 
-def test_a_repository_without_the_guard_is_named(box: Box) -> None:
-    """No fault of the machine's: exit 0, a remark, and what to type."""
+def test_a_repository_without_hooks_is_reported_but_is_no_error(box: Box) -> None:
+    """Nothing is wrong with the machine, so `doctor` exits 0 and suggests `install`."""
     box.cwd = box.init()
     ended = box.synapse("doctor")
     assert ended.code == 0, ended.text
@@ -69,8 +73,8 @@ def test_a_repository_without_the_guard_is_named(box: Box) -> None:
     assert "install" in ended.out
 
 
-def test_a_repository_without_a_commit_is_no_trouble(box: Box) -> None:
-    """Where no worktree can be added yet the proof is given in a scratch repository."""
+def test_doctor_works_in_a_repository_without_commits(box: Box) -> None:
+    """No worktree can be added yet, so the test commit is made in a scratch repository."""
     box.done("git", "init", "-q", "fresh")
     box.cwd = box.cwd / "fresh"
     box.done("synapse-git", "install")
@@ -80,20 +84,20 @@ def test_a_repository_without_a_commit_is_no_trouble(box: Box) -> None:
 
 
 def test_json_lists_every_finding(repo: Path, box: Box) -> None:
-    """One document: healthy or not, and ok, what, fix of each."""
+    """The document has ``healthy``, and each finding has ``ok``, ``what`` and ``fix``."""
     found = box.synapse("doctor", "--json").json()
     assert found["healthy"] is True, found
     assert all(set(finding) == {"ok", "what", "fix"} for finding in found["findings"])
     assert any("refused" in finding["what"] for finding in found["findings"])
 
 
-def test_a_guard_that_does_not_run_is_found_out(repo: Path, box: Box) -> None:
-    """Hooks that look right but let everything pass: only the real commit tells. Exit 1, and what to type."""
+def test_the_test_commit_detects_hooks_that_do_not_run(repo: Path, box: Box) -> None:
+    """The hooks look right, but Git bypasses them. Only a real commit shows that."""
     real = box.done("sh", "-c", "command -v git").strip()
     bypass = f'case "$*" in *"commit -q"*) exec "{real}" -c core.hooksPath=/dev/null "$@";; esac'
     box.write("bin/git", f'#!/bin/sh\n{bypass}\nexec "{real}" "$@"\n').chmod(0o755)
     box.env["PATH"] = f"{box.cwd}/bin:{box.env['PATH']}"
-    box.done("synapse-git", "install")  # it notes which git the hooks are to ask
+    box.done("synapse-git", "install")  # records which git the hooks will call
     ended = box.synapse("doctor")
     assert ended.code == 1, ended.text
     assert f"ok    the hooks are in {repo}" in ended.out and "--fix" not in ended.out
@@ -101,8 +105,8 @@ def test_a_guard_that_does_not_run_is_found_out(repo: Path, box: Box) -> None:
     _clean(repo, box)
 
 
-def test_a_displaced_guard_is_named(repo: Path, box: Box) -> None:
-    """A tool took core.hooksPath since: seen from elsewhere the repository is named, exit 1."""
+def test_hooks_displaced_by_core_hookspath_are_reported(repo: Path, box: Box) -> None:
+    """Another tool has changed core.hooksPath. `doctor` reports that even from outside the repository."""
     box.done("git", "config", "core.hooksPath", "/nonexistent")
     ended = box.synapse("doctor", cwd=box.home)
     assert ended.code == 1, ended.text
@@ -110,8 +114,8 @@ def test_a_displaced_guard_is_named(repo: Path, box: Box) -> None:
     assert f"synapse-git -C {repo} install" in ended.out
 
 
-def test_a_worktree_left_without_the_guard_is_named(repo: Path, box: Box) -> None:
-    """One worktree with hooks of its own beside guarded ones is wrong, and is named."""
+def test_a_worktree_without_the_hooks_is_reported(repo: Path, box: Box) -> None:
+    """One worktree has its own core.hooksPath, while the others run the hooks."""
     box.done("git", "config", "extensions.worktreeConfig", "true")
     box.done("git", "worktree", "add", "-q", "../linked")
     linked = repo.parent / "linked"
@@ -121,15 +125,15 @@ def test_a_worktree_left_without_the_guard_is_named(repo: Path, box: Box) -> Non
     assert f"no hooks in {linked}" in ended.out
 
 
-def test_the_proof_stays_out_of_the_log(repo: Path, box: Box) -> None:
-    """What doctor plays to itself is no news to people; programs are given everything."""
+def test_the_test_commit_appears_only_in_the_json_log(repo: Path, box: Box) -> None:
+    """Its events are of no interest to people, but programs get every event."""
     allowed(box.synapse("doctor"))
     assert "doctor" not in box.synapse("log").out
     assert "synapse-git-doctor-" in box.synapse("log", "--json").out
 
 
-def test_a_hub_inside_a_sandbox_is_named(alone: Box) -> None:
-    """One that sees other mounts is told apart from one that lives where the command does."""
+def test_a_hub_inside_a_sandbox_is_reported(alone: Box) -> None:
+    """`doctor` notices that the hub runs in other mount and user namespaces than the shell."""
     assert "the hub and this shell see different" not in alone.synapse("doctor").out
     alone.stop_hub()
     apart = ["unshare", "--user", "--map-root-user", "--mount"]
@@ -141,8 +145,8 @@ def test_a_hub_inside_a_sandbox_is_named(alone: Box) -> None:
 
 
 @pytest.mark.real_deadlines
-def test_a_hub_that_hangs_is_to_be_stopped(repo: Path, box: Box) -> None:
-    """It holds the socket, so that no other can start: the command that ends it is named."""
+def test_doctor_advises_restarting_a_hung_hub(repo: Path, box: Box) -> None:
+    """A hung hub still holds the socket, so no other hub can start until it is killed."""
     pid = box.hub_pid()
     os.kill(pid, signal.SIGSTOP)
     told = box.synapse("doctor")
@@ -151,8 +155,7 @@ def test_a_hub_that_hangs_is_to_be_stopped(repo: Path, box: Box) -> None:
     assert f"synapse-git hub restart    This kills the hung hub (pid {pid})" in told.out
 
 
-def test_no_hub_is_the_first_thing_to_mend(alone: Box) -> None:
-    """Where no hub can start the rest is not tried."""
+def test_doctor_stops_early_if_no_hub_can_start(alone: Box) -> None:
     alone.state.parent.mkdir(parents=True)
     alone.state.write_text("in the way")
     ended = alone.synapse("doctor")
@@ -161,14 +164,14 @@ def test_no_hub_is_the_first_thing_to_mend(alone: Box) -> None:
     assert ended.out.endswith("1 wrong\n"), "--fix cannot move what is in the way"
 
 
-def test_an_inherited_override_does_not_spoil_the_proof(repo: Path, box: Box) -> None:
-    """SYNAPSE_OVERRIDE of the caller would let the commit through."""
+def test_an_inherited_override_does_not_affect_the_test_commit(repo: Path, box: Box) -> None:
+    """The caller's SYNAPSE_OVERRIDE would otherwise allow the commit."""
     assert box.synapse("doctor", env={"SYNAPSE_OVERRIDE": "always"}).code == 0
 
 
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
-def test_interrupted_it_leaves_nothing_behind(repo: Path, box: Box, number: signal.Signals) -> None:
-    """Ctrl-C in the middle of the proof: worktree and claim are gone all the same."""
+def test_an_interrupted_doctor_leaves_nothing_behind(repo: Path, box: Box, number: signal.Signals) -> None:
+    """The signal arrives during the test commit. The scratch worktree and the claim are still removed."""
     slow, committing = box.write("slow/git", ""), box.home / "committing"
     real = box.done("sh", "-c", "command -v git").strip()
     slow.write_text(f'#!/bin/sh\ncase "$*" in *"commit -q"*) : >"{committing}"; sleep 5;; esac\nexec "{real}" "$@"\n')
@@ -186,7 +189,7 @@ def test_interrupted_it_leaves_nothing_behind(repo: Path, box: Box, number: sign
 
 @long_only
 def test_the_demo_shows_a_refusal_and_cleans_up(box: Box) -> None:
-    """Every command and its outcome; the user's own state is not touched, nothing is left running."""
+    """The demo prints each command and its outcome. It leaves nothing in the user's state or in TMPDIR."""
     ended = box.synapse("demo")
     assert ended.code == 0, ended.text
     story = [
@@ -204,7 +207,7 @@ def test_the_demo_shows_a_refusal_and_cleans_up(box: Box) -> None:
 
 
 def test_the_demo_says_why_the_guard_does_not_run(box: Box) -> None:
-    """Where Git is led past the hooks, it does not begin."""
+    """If Git is made to bypass the hooks, the demo does not start."""
     real = box.done("sh", "-c", "command -v git").strip()
     box.write("bin/git", f'#!/bin/sh\nexec "{real}" -c core.hooksPath=/dev/null "$@"\n').chmod(0o755)
     programs = box.cwd / "bin"
@@ -230,8 +233,8 @@ def test_the_projects_own_pre_commit_hook_is_not_run(repo: Path, box: Box) -> No
 
 
 @pytest.mark.parametrize("gone", ["hooks/pre-commit", "hooks", "."])
-def test_hooks_that_are_gone_beside_husky_are_noticed(alone: Box, gone: str) -> None:
-    """Git passes over a missing hook in silence, and with ours the project's own stop too."""
+def test_missing_hooks_in_a_husky_repository_are_detected_and_fixed(alone: Box, gone: str) -> None:
+    """Git silently skips a missing hook. If ours are gone, the project's own hooks stop running too."""
     alone.cwd = alone.init()
     alone.write(".husky/_/pre-commit", "#!/bin/sh\ntouch ran\n").chmod(0o755)
     alone.done("git", "config", "core.hooksPath", ".husky/_")
@@ -245,7 +248,7 @@ def test_hooks_that_are_gone_beside_husky_are_noticed(alone: Box, gone: str) -> 
     assert (alone.cwd / "ran").exists()
 
 
-def test_a_file_system_without_events_is_named(repo: Path, box: Box, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Also while nobody is at work there, so that no watcher could say it."""
+def test_a_file_system_without_change_events_is_reported(repo: Path, box: Box, monkeypatch: pytest.MonkeyPatch) -> None:
+    """This works even while no agent is active there, when no watcher is running that could report it."""
     monkeypatch.setattr(shared_mounts, "kind_at", lambda _: "9p")
     assert f"note  {repo}: its file system (9p) sends no events" in box.done("synapse-git", "doctor")
