@@ -19,7 +19,7 @@ from tests.support.hooking import allowed, claim, refused
 
 @pytest.fixture
 def repo(box, repo):
-    """The hub knows this copy, as it knows every repository in which an agent has started."""
+    """Register the repository with the hub, as the start of an agent in it would."""
     box.done("synapse-git", "install")
     return repo
 
