@@ -14,7 +14,7 @@ BUSY = "is using the stash"
 
 @pytest.fixture
 def agents(box, repo):
-    """Each has changed a file in its own worktree."""
+    """Two agents, each of which has changed a file in its own worktree."""
     one, two = (agent_in(box, add_worktree(box, repo, name)) for name in ("one", "two"))
     one.write("src/a.py", "by one\n")
     two.write("src/b.py", "by two\n")
