@@ -1,4 +1,4 @@
-"""The include at the end of a configuration file, and the file's lock."""
+"""Adding and removing our include at the end of a Git config file, and respecting that file's lock."""
 
 from __future__ import annotations
 
@@ -29,8 +29,8 @@ def _on(content: bytes, tmp_path: Path) -> bytes:
 
 @settings(deadline=None)
 @given(st.lists(LINES).map("".join))
-def test_what_was_added_is_cut_to_the_byte(tmp_path_factory: pytest.TempPathFactory, text: str) -> None:
-    """On and off again leaves any file as it was, with and without a newline at its end."""
+def test_switching_on_and_off_restores_every_byte(tmp_path_factory: pytest.TempPathFactory, text: str) -> None:
+    """This holds for any file, with or without a final newline."""
     tmp_path = tmp_path_factory.mktemp("config")
     file = tmp_path / "config"
     assert _on(text.encode(), tmp_path).startswith(text.encode())
@@ -39,8 +39,7 @@ def test_what_was_added_is_cut_to_the_byte(tmp_path_factory: pytest.TempPathFact
     assert not hook_config.switch_off(str(file))
 
 
-def test_git_reads_the_path_as_it_is_meant(tmp_path: Path) -> None:
-    """Quotes and backslashes in the path survive Git's own reading."""
+def test_git_reads_a_path_with_quotes_and_backslashes_correctly(tmp_path: Path) -> None:
     _on(b"[core]\n\tbare = false", tmp_path)
     ended = subprocess.run(
         ["git", "config", "--file", tmp_path / "config", "include.path"], capture_output=True, text=True, check=True
@@ -49,7 +48,7 @@ def test_git_reads_the_path_as_it_is_meant(tmp_path: Path) -> None:
 
 
 def test_switching_on_twice_leaves_one_include(tmp_path: Path) -> None:
-    """What is there already is moved to the end, not doubled."""
+    """The existing include is moved to the end of the file."""
     once = _on(b"[core]\n", tmp_path)
     with (tmp_path / "config").open("ab") as file:
         file.write(b"[user]\n\tname = T\n")
@@ -57,8 +56,8 @@ def test_switching_on_twice_leaves_one_include(tmp_path: Path) -> None:
     assert (tmp_path / "config").read_bytes() == b"[core]\n[user]\n\tname = T\n" + once.removeprefix(b"[core]\n")
 
 
-def test_what_git_put_into_our_section_stays(tmp_path: Path) -> None:
-    """An include that somebody adds later lands in our section, and outlives it."""
+def test_an_include_that_git_added_to_our_section_is_kept(tmp_path: Path) -> None:
+    """`git config --add` puts a later include into our section, which switching off then must not delete."""
     _on(b"[core]\n\tbare = false\n", tmp_path)
     file = tmp_path / "config"
     subprocess.run(["git", "config", "--file", file, "--add", "include.path", "theirs"], check=True)
@@ -67,7 +66,7 @@ def test_what_git_put_into_our_section_stays(tmp_path: Path) -> None:
 
 
 def test_mode_and_link_are_kept(tmp_path: Path) -> None:
-    """The file behind a link is changed, with the mode that it had."""
+    """If the config is a symlink, its target is changed and keeps its mode."""
     real = tmp_path / "real"
     real.write_text("[core]\n")
     real.chmod(0o640)
@@ -78,8 +77,8 @@ def test_mode_and_link_are_kept(tmp_path: Path) -> None:
     assert sorted(os.listdir(tmp_path)) == ["config", "real"]
 
 
-def test_a_lock_that_stays_is_respected(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """While another git command holds the file, nothing is written, and the way out is named."""
+def test_a_held_config_lock_is_respected(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """While another Git command holds the lock, nothing is written, and the error says why."""
     monkeypatch.setattr(hook_config, "_PATIENCE_S", 0.05)
     file = tmp_path / "config"
     file.write_text("[core]\n")
@@ -90,8 +89,7 @@ def test_a_lock_that_stays_is_respected(tmp_path: Path, monkeypatch: pytest.Monk
     assert (tmp_path / "config.lock").exists()
 
 
-def test_a_lock_that_goes_is_waited_for(tmp_path: Path) -> None:
-    """A git command that is about to end is no reason to fail."""
+def test_a_briefly_held_config_lock_is_waited_for(tmp_path: Path) -> None:
     file = tmp_path / "config"
     file.write_text("[core]\n")
     lock = tmp_path / "config.lock"
@@ -104,7 +102,7 @@ def test_a_lock_that_goes_is_waited_for(tmp_path: Path) -> None:
 
 
 def test_the_included_path_is_read_back(tmp_path: Path) -> None:
-    """Only ours counts, not one that the user has added."""
+    """Only our include counts, not one that the user has added."""
     _on(b"[include]\n\tpath = theirs\n", tmp_path)
     assert hook_config.included(str(tmp_path / "config")) == INCLUDED
     assert hook_config.included(str(tmp_path / "none")) == ""

@@ -1,4 +1,4 @@
-"""The text of the hooks, and how ours are told from those of others."""
+"""The text of our Git hooks, and how they are distinguished from other people's hooks."""
 
 from __future__ import annotations
 
@@ -17,13 +17,12 @@ SHELLS = [shell for shell in (["dash"], ["bash", "--posix"], ["busybox", "sh"], 
 
 @pytest.mark.parametrize("shell", SHELLS, ids=lambda shell: shell[0])
 def test_the_hook_is_valid_in_every_shell(shell: list[str]) -> None:
-    """dash, bash, busybox, whatever is there and called sh can read it."""
     for text in (hook_files.text(ENV, kept="pre-push.kept"), hook_files.text(ENV, here="/some/'where")):
         subprocess.run([*shell, "-n"], input=text, check=True)
 
 
-def test_the_second_line_is_the_mark(tmp_path: Path) -> None:
-    """Whether a file is ours, and what it runs next, stands in its second line."""
+def test_the_second_line_identifies_our_hook(tmp_path: Path) -> None:
+    """The line also names the hook that runs next."""
     path = tmp_path / "pre-commit"
     path.write_bytes(hook_files.text(ENV, kept="pre-commit.kept"))
     assert path.read_text().splitlines()[1] == "# synapse-git hook 2 before pre-commit.kept"
@@ -32,8 +31,8 @@ def test_the_second_line_is_the_mark(tmp_path: Path) -> None:
     assert (found.kept, found.version, found.works) == ("pre-commit.kept", "2", True)
 
 
-def test_awkward_places_are_quoted(tmp_path: Path) -> None:
-    """Directories with quotes, spaces and bytes that are no text come back as they went in."""
+def test_unusual_directory_names_are_quoted(tmp_path: Path) -> None:
+    """Quotes, spaces and bytes that are not UTF-8 reach the shell unchanged."""
     here = tmp_path / "it's a $place\udcff"
     path = tmp_path / "update"
     path.write_bytes(hook_files.text(ENV, here=str(here)))
@@ -42,8 +41,7 @@ def test_awkward_places_are_quoted(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("content", ["", "#!/bin/sh\n", "#!/bin/sh\necho '# synapse-git hook 2'\n"])
-def test_what_others_wrote_is_not_ours(tmp_path: Path, content: str) -> None:
-    """Nothing but the mark in its place makes a file ours."""
+def test_a_file_without_the_marker_line_is_not_our_hook(tmp_path: Path, content: str) -> None:
     path = tmp_path / "pre-commit"
     path.write_text(content)
     assert hook_files.read(str(path)) is None

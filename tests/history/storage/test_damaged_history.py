@@ -1,4 +1,4 @@
-"""A damaged history is set aside wherever the damage shows, and writers keep out of each other's checkpoints."""
+"""A damaged history is set aside wherever the damage shows. Checkpoints never overlap another writer."""
 
 import os
 import sqlite3
@@ -69,7 +69,7 @@ def test_a_second_connection_does_not_set_the_new_history_aside(folder):
         assert later.fact("kind", "key") == b"new"
 
 
-def test_what_is_set_aside_keeps_its_copies_until_it_expires(folder):
+def test_a_set_aside_history_keeps_its_copies_until_it_expires(folder):
     overwrite_table(folder, "periods")
     with closing(Store(folder)) as store, pytest.raises(HistoryDamaged):
         store.verify()
@@ -81,7 +81,7 @@ def test_what_is_set_aside_keeps_its_copies_until_it_expires(folder):
         assert [name for name in os.listdir(folder) if "damaged" in name] == [] and upkeep.is_empty(store)
 
 
-def test_a_running_hub_goes_on_in_a_new_history_and_doctor_says_so(box, repo):
+def test_a_running_hub_continues_in_a_new_history_and_doctor_reports_it(box, repo):
     box.done("synapse-git", "agents", "install", "claude", "--user")
     session = SimulatedAgent.started(box, route=OwnProcess, batches=False)
     try:
@@ -102,7 +102,7 @@ def test_a_running_hub_goes_on_in_a_new_history_and_doctor_says_so(box, repo):
     assert "the edit histories take" in box.done("synapse-git", "doctor")
 
 
-def test_doctor_finds_damage_that_no_query_has_met(box, place):
+def test_doctor_finds_damage_that_no_query_has_hit(box, place):
     overwrite_table(location.folder(box.env, str(place / ".git")), "periods")
     ended = box.synapse("doctor")
     assert ended.code == 1 and "was set aside" in ended.out

@@ -1,4 +1,4 @@
-"""The bound on all histories together."""
+"""The limit on the total disk space that the histories of all repositories use."""
 
 import os
 import time
@@ -18,7 +18,7 @@ DAY_S = 86_400
 
 @pytest.fixture
 def later():
-    """Copies that were only just written are never deleted."""
+    """A time ten days from now, since copies that were only just written are never deleted."""
     return time.time() + 10 * DAY_S
 
 
@@ -38,13 +38,13 @@ def add(store, path, at, *, removal=False, uncommitted=False):
 
 
 def kept(stores):
-    """The paths with an entry. Each must have its copy, and there must be no other."""
+    """Return the paths that have an entry. Asserts that each entry has its copy, and that no other copy exists."""
     for store in stores:
         assert {(one.entry.before or one.entry.after).blob for one in store.entries()} == set(store.blobs.sizes())
     return {stored.path for store in stores for stored in store.entries()}
 
 
-def test_the_oldest_copies_go_first_whichever_repository_they_are_of(stores, later):
+def test_the_oldest_copies_are_deleted_first_across_repositories(stores, later):
     for age_days in range(1, 7):
         add(stores[age_days % 2], f"{age_days} days old", later - age_days * DAY_S)
     folders = [store.folder for store in stores]
@@ -57,7 +57,7 @@ def test_the_oldest_copies_go_first_whichever_repository_they_are_of(stores, lat
     assert sum(map(disk_use.used_bytes, folders)) <= bound
 
 
-def test_what_protects_work_stays_above_the_bound_and_doctor_says_so(box, stores, later):
+def test_copies_that_protect_work_may_exceed_the_limit_and_doctor_reports_it(box, stores, later):
     first, second = stores
     add(first, "lost", later - 9 * DAY_S, removal=True)
     add(second, "uncommitted", later - 9 * DAY_S, uncommitted=True)

@@ -1,4 +1,4 @@
-"""The index by writer reads encoded entries. It must find whatever decoding them finds."""
+"""The index by writer reads entries in their encoded form. It must find every entry that decoding finds."""
 
 import random
 
@@ -13,7 +13,7 @@ SESSIONS = ("a", "claude-1", "claude-10", "agents", "größer", "x" * 31, "y" * 
 NAMES = (*SESSIONS, *(f"{session}/{inner}" for session in SESSIONS for inner in ("1", "1/2", "long" * 10)))
 
 
-def test_it_finds_every_entry_of_an_agent_and_its_subagents(box, repo):
+def test_the_index_finds_every_entry_of_an_agent_and_its_subagents(box, repo):
     chance = random.Random(1)
 
     def writer():
@@ -34,8 +34,8 @@ def test_it_finds_every_entry_of_an_agent_and_its_subagents(box, repo):
             assert [*filter(is_own, (stored.entry for stored in store.entries_naming(name, 50, 550)))] == expected
 
 
-def test_an_entry_is_encoded_as_the_stored_indexes_read_it():
-    """`FIRST_SESSION` takes the first key `agents` for the writer's, so no field may come before that one."""
+def test_entries_are_encoded_in_the_layout_that_the_indexes_expect():
+    """`FIRST_SESSION` assumes that the first `agents` key is the writer's, so no other may come before it."""
     assert Entry.__struct_encode_fields__[:2] == ("at", "writer")
     assert Writer.__struct_encode_fields__[0] == "agents"
     entry = Entry(0.0, Writer(("ana/1",)), reason=EDIT, owners=frozenset({Writer(("ben",))}))

@@ -1,4 +1,4 @@
-"""After weeks of sleep everything is old. What describes the present must not expire for that reason."""
+"""After a machine has slept for weeks, every record is old. Records that are still current must not expire."""
 
 import os
 import time
@@ -55,7 +55,7 @@ def test_a_watched_checkout_keeps_its_uncommitted_files(box, histories):
     assert store.periods(worktree)[-1].end >= woke_at
 
 
-def test_a_watched_repository_keeps_the_facts_of_the_present(box, histories):
+def test_a_watched_repository_keeps_its_current_facts(box, histories):
     for name in ("kept", "removed"):
         box.done("git", "worktree", "add", "-q", box.home / name)
         watched = watched_at(histories, box, box.home / name)

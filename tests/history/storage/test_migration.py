@@ -1,4 +1,4 @@
-"""What the real code of release 0.2.0 kept of unfinished work is taken over."""
+"""The owners and copies of uncommitted work that the real release 0.2.0 stored survive an upgrade."""
 
 import pytest
 
@@ -17,7 +17,10 @@ _KEEP = "import os; from synapse_git import backups; backups.keep_copy(os.getcwd
 
 @pytest.fixture(scope="module")
 def upgraded(tmp_path_factory):
-    """A session has edited src/a.py and the person src/b.py; two files were lost."""
+    """An installation that has just been upgraded.
+
+    Under the old release, a session edited src/a.py, the user edited src/b.py, and two files were lost.
+    """
     root = tmp_path_factory.mktemp("migration")
     program = Installation(root / "program", "ae5669d")
     with Box(root) as box:
@@ -47,7 +50,7 @@ def test_each_uncommitted_file_keeps_its_owner(upgraded):
     assert not agent.begin_command("git checkout src/a.py").refusal
 
 
-def test_old_copies_are_listed_and_come_back_and_stay_as_they_are(upgraded):
+def test_old_copies_can_be_recovered_and_are_not_modified(upgraded):
     box = upgraded
     store = box.cwd / ".git/synapse/copies"
     before = picture(store)

@@ -1,4 +1,4 @@
-"""The patterns in settings match what Git's own would."""
+"""Path patterns in the settings match the same paths as Git's ignore patterns."""
 
 from synapse_git.history import sharing
 from synapse_git.history.storage.selection import Patterns, RecordingRules
@@ -20,7 +20,7 @@ def test_an_excluded_pattern_also_covers_deeper_files(box):
     assert [*filter(RecordingRules.read(str(box.cwd)).excluded.covers, PATHS)] == PATHS[:2]
 
 
-def test_what_a_pattern_protected_in_earlier_releases_stays_protected(box):
+def test_paths_that_a_pattern_protected_in_earlier_releases_stay_protected(box):
     box.cwd = box.init("patterns")
     for pattern in ("config/*.yml", "config/secret*.yml", "config/**.yml", "conf*/db.yml"):
         box.done("git", "config", "synapse.history.exclude", pattern)

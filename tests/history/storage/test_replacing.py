@@ -1,4 +1,4 @@
-"""The one function that replaces a user's file, with a save or a kill before each of its steps."""
+"""`Replacer.replace` loses nothing if the file is saved, or the process is killed, before any of its steps."""
 
 import errno
 import itertools
@@ -22,7 +22,10 @@ class Killed(BaseException):
 
 @pytest.fixture(params=["exchange", "links", "renames"])
 def before_step(request, monkeypatch):
-    """A file system with only these operations. The test sets a function that runs before each of them."""
+    """Simulate a file system that supports exchanges, only links and renames, or only renames.
+
+    Returns a one-item list. The function that a test puts there runs before each step of a replacement.
+    """
     hook = [lambda: None]
 
     def unsupported(*_, **__):
@@ -36,7 +39,8 @@ def before_step(request, monkeypatch):
     monkeypatch.setattr(os, "link", stepped(unsupported if request.param == "renames" else os.link))
     for module, name in ((os, "fchmod"), (replacing, "_check_unchanged"), (replacing, "_remove_drafts")):
         monkeypatch.setattr(module, name, stepped(getattr(module, name)))
-    if request.param != "renames":  # there, nothing can protect the moment between the last check and the rename
+    # With only renames, nothing can protect the moment between the last check and the rename.
+    if request.param != "renames":
         monkeypatch.setattr(os, "rename", stepped(os.rename))
     return hook
 
@@ -104,7 +108,7 @@ def test_a_kill_before_any_step_leaves_the_old_file_or_the_new_one(tmp_path, bef
     assert number > 1
 
 
-def test_of_two_saves_that_collide_both_are_kept(tmp_path, monkeypatch):
+def test_two_saves_that_race_with_the_swap_are_both_kept(tmp_path, monkeypatch):
     def save_first(*names):
         with open(file, "ab") as opened:
             opened.write(next(saves))
@@ -122,7 +126,7 @@ def rename_instead_of_swapping(*names):
     return True
 
 
-def test_a_disk_that_renames_when_asked_to_swap_reports_no_failure(tmp_path, monkeypatch):
+def test_replacing_succeeds_if_the_file_system_renames_instead_of_swapping(tmp_path, monkeypatch):
     monkeypatch.setattr(file_system, "exchange", rename_instead_of_swapping)
     file = prepared(tmp_path, 0, b"old\n")
     with Replacer(str(tmp_path)) as replacer:
@@ -132,7 +136,7 @@ def test_a_disk_that_renames_when_asked_to_swap_reports_no_failure(tmp_path, mon
 
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux tells who has a file open")
 @pytest.mark.parametrize("exchange", [file_system.exchange, rename_instead_of_swapping])
-def test_a_file_that_is_open_for_writing_stays(tmp_path, monkeypatch, exchange):
+def test_a_file_that_is_open_for_writing_is_not_replaced(tmp_path, monkeypatch, exchange):
     monkeypatch.setattr(file_system, "exchange", exchange)
     monkeypatch.setattr(replacing, "_WRITER_PATIENCE_S", 0)
     file = prepared(tmp_path, 0, b"old\n")
@@ -148,7 +152,7 @@ def test_a_file_that_is_open_for_writing_stays(tmp_path, monkeypatch, exchange):
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux tells who has a file open")
-def test_a_file_that_is_opened_for_writing_just_before_the_swap_stays(tmp_path, monkeypatch):
+def test_a_file_opened_for_writing_just_before_the_swap_is_not_replaced(tmp_path, monkeypatch):
     def open_first(*names):
         writers.append(opened.enter_context(file.open("ab")))
         return exchange(*names)

@@ -1,4 +1,4 @@
-"""The history on disk: private, bounded, erasable, and honest when it cannot be used."""
+"""The history on disk is private, limited in size and erasable, and reports when it cannot be used."""
 
 import os
 import shutil
@@ -29,7 +29,7 @@ def folder(box):
 
 
 def holding(box, text):
-    """The files of the hub and the history in which ``text`` can be found."""
+    """Return the names of the hub's and the history's files that contain ``text``."""
     found = []
     for file in (box.home / ".local").rglob("*"):
         if file.is_file():
@@ -54,7 +54,7 @@ def test_every_file_is_private_whatever_the_umask(box):
 
 
 def test_forget_leaves_nothing_of_a_secret_while_the_hub_runs(box, repo):
-    """It was in a tracked file with converted line endings and in an ignored one, of which a copy was made."""
+    """The secret was in a tracked file with converted line endings, and in an ignored file that was then copied."""
     box.write(".git/info/exclude", ".env\n")
     box.write(".git/info/attributes", "*.py text\n")
     claude = SimulatedAgent.started(box)
@@ -99,8 +99,8 @@ def test_a_newer_format_is_refused_and_left_untouched(box, place):
     assert picture(folder(box)) == before
 
 
-def test_damage_ends_the_old_copies_and_no_more(box, place):
-    """After a power cut files may be empty, or hold anything."""
+def test_damage_loses_the_old_copies_but_recording_continues(box, place):
+    """After a power cut, files may be empty or contain garbage."""
     file = box.write("notes", "first\n")
     lost(box)
     file.unlink()
@@ -115,7 +115,7 @@ def test_damage_ends_the_old_copies_and_no_more(box, place):
 
 
 def grow(box, count):
-    """Versions of a file, none of which is a loss."""
+    """Record ``count`` versions of a growing file, none of which is a loss."""
     for _ in range(count):
         with open(box.cwd / "growing", "a") as file:
             file.write(os.urandom(1000).hex() + "\n")
@@ -139,7 +139,7 @@ def test_old_versions_are_thinned_but_the_content_before_a_loss_stays(box, place
     assert file.read_text() == "lost\n" and copies(box.env, place)["growing"]
 
 
-def test_over_the_bound_only_as_many_versions_go_as_must(box, place):
+def test_only_part_of_the_versions_is_deleted_just_over_the_limit(box, place):
     grow(box, 8)
     with store_of(box.env, place) as store:
         upkeep.thin(store, max_bytes=sum(store.blobs.sizes().values()) - 1)
@@ -167,7 +167,7 @@ def test_a_history_goes_away_once_everything_in_it_has_expired(box, place):
     assert os.listdir(location.base_folder(box.env)) == []
 
 
-def test_uninstall_says_how_to_erase_the_history_and_the_hub_begins_anew(box, repo):
+def test_uninstall_says_how_to_erase_the_history_and_recording_can_restart(box, repo):
     claude = SimulatedAgent.started(box)
     claude.write("notes", "first\n")
     told = box.done("synapse-git", "uninstall")
@@ -178,8 +178,8 @@ def test_uninstall_says_how_to_erase_the_history_and_the_hub_begins_anew(box, re
     assert copies(box.env, repo) == {"notes": b"second\n"}
 
 
-def test_a_full_disk_is_said_to_the_agent_and_in_status(box, repo):
-    """Edits go on. Once there is room, what was missed is copied."""
+def test_a_full_disk_is_reported_to_the_agent_and_in_status(box, repo):
+    """Edits are still allowed. Once there is room again, the missed content is copied."""
     top = location.base_folder(box.env)
     os.makedirs(top, exist_ok=True)
     small = ("unshare", "-Urm", "sh", "-c", 'mount -t tmpfs -o size=2m none "$0" && exec "$@"', top)

@@ -1,4 +1,4 @@
-"""Hooks in a configuration that somebody else wrote: put in, found again, taken out to the byte."""
+"""Installing, detecting and removing our hooks in a coding agent's configuration that somebody else wrote."""
 
 from __future__ import annotations
 
@@ -42,25 +42,25 @@ LISTING = [name for name, harness in CODING_AGENTS.items() if not harness.script
 
 @pytest.fixture(params=LISTING)
 def harness(request: pytest.FixtureRequest) -> str:
-    """Each whose configuration lists hooks."""
+    """Each coding agent whose configuration file lists its hooks."""
     return str(request.param)
 
 
 def configuration(tmp_path: Path, harness: str) -> tuple[Configuration, Path]:
-    """Its configuration in a home of its own, in a directory that is not there yet."""
+    """Return the agent's `Configuration`, with a private home, and its file, whose directory does not exist yet."""
     file = tmp_path / "project" / ".dir" / "settings.json"
     return Configuration(harness, str(file), {"HOME": str(tmp_path)}), file
 
 
 def put(file: Path, text: str) -> bytes:
-    """``text`` as the file's content."""
+    """Write ``text`` to the file, and return its bytes."""
     file.parent.mkdir(parents=True, exist_ok=True)
     file.write_bytes(text.encode())
     return file.read_bytes()
 
 
 def without_ours(harness: str, value: Any) -> Any:
-    """What a configuration says beside our hooks."""
+    """Return the parsed configuration without our hooks and without the ``version`` key."""
     ours = JsonHooks(harness)
     hooks = {
         event: left
@@ -71,10 +71,8 @@ def without_ours(harness: str, value: Any) -> Any:
 
 
 @pytest.mark.parametrize("text", FOREIGN.values(), ids=FOREIGN.keys())
-def test_it_goes_in_without_touching_the_rest_and_comes_out_to_the_byte(
-    text: str, harness: str, tmp_path: Path
-) -> None:
-    """Comments, order, line ends, indentation, mark: all as before, with and without our hooks."""
+def test_install_keeps_the_content_and_uninstall_restores_every_byte(text: str, harness: str, tmp_path: Path) -> None:
+    """Comments, order, line endings, indentation and the byte order mark are all preserved."""
     made, file = configuration(tmp_path, harness)
     before = put(file, text)
     file.chmod(0o640)
@@ -118,8 +116,8 @@ def _in_string(text: str, at: int) -> bool:
     return text[:at].replace('\\"', "").count('"') % 2 == 1
 
 
-def test_a_file_that_was_made_goes_again_with_its_directories(harness: str, tmp_path: Path) -> None:
-    """Nothing is left, the launcher included."""
+def test_uninstall_removes_the_file_and_directories_that_install_created(harness: str, tmp_path: Path) -> None:
+    """The launcher is removed too."""
     made, file = configuration(tmp_path, harness)
     made.install()
     json.loads(file.read_text())
@@ -128,8 +126,7 @@ def test_a_file_that_was_made_goes_again_with_its_directories(harness: str, tmp_
     assert not (tmp_path / ".local/share/synapse-git/agent-hook").exists()
 
 
-def test_an_empty_file_of_somebody_elses_stays(harness: str, tmp_path: Path) -> None:
-    """It was there before, so it is there afterwards."""
+def test_uninstall_keeps_an_empty_file_that_existed_before(harness: str, tmp_path: Path) -> None:
     made, file = configuration(tmp_path, harness)
     put(file, "")
     made.install()
@@ -147,8 +144,7 @@ def test_the_users_file_stays_although_only_its_version_is_left(before: str, tmp
     assert json.loads(file.read_text()) == {"$version": 4}
 
 
-def test_what_others_write_meanwhile_stays(harness: str, tmp_path: Path) -> None:
-    """An entry added after ours, and one in the same list, survive the removal."""
+def test_uninstall_keeps_a_setting_added_after_the_install(harness: str, tmp_path: Path) -> None:
     made, file = configuration(tmp_path, harness)
     put(file, '{\n  "a": 1\n}\n')
     made.install()
@@ -159,8 +155,8 @@ def test_what_others_write_meanwhile_stays(harness: str, tmp_path: Path) -> None
     assert left == '{\n  "a": 1,\n  "b": [2]\n}\n'
 
 
-def test_without_a_record_it_is_taken_out_by_what_it_is(harness: str, tmp_path: Path) -> None:
-    """A configuration that came with a clone holds our entries and nobody knows how they got there."""
+def test_uninstall_recognizes_our_hooks_without_an_install_record(harness: str, tmp_path: Path) -> None:
+    """A configuration that came with a clone has our entries, but no record of their installation."""
     made, file = configuration(tmp_path, harness)
     put(file, '{\n  "a": 1,\n  "hooks": {\n    "Other": []\n  }\n}\n')
     made.install()
@@ -171,8 +167,7 @@ def test_without_a_record_it_is_taken_out_by_what_it_is(harness: str, tmp_path: 
     assert (value["a"], value["hooks"]) == (1, {"Other": []})
 
 
-def test_what_another_version_put_in_is_brought_up_to_date(harness: str, tmp_path: Path) -> None:
-    """An entry of ours that is not as it would be now is outdated, and installing mends it."""
+def test_install_updates_the_entries_of_another_version(harness: str, tmp_path: Path) -> None:
     made, file = configuration(tmp_path, harness)
     put(file, "{}")
     made.install()
@@ -197,7 +192,6 @@ def test_what_another_version_put_in_is_brought_up_to_date(harness: str, tmp_pat
     ],
 )
 def test_a_broken_file_is_refused_with_its_line_and_untouched(text: str, named: str, tmp_path: Path) -> None:
-    """Nothing is written where it cannot be understood."""
     made, file = configuration(tmp_path, "claude")
     before = put(file, text)
     for act in (made.install, made.uninstall):
@@ -208,7 +202,7 @@ def test_a_broken_file_is_refused_with_its_line_and_untouched(text: str, named: 
 
 
 def test_a_linked_configuration_stays_a_link(tmp_path: Path) -> None:
-    """What it leads to is changed, as dotfiles in a repository of their own want it."""
+    """The link's target is changed, as users who keep their dotfiles in a repository expect."""
     made, file = configuration(tmp_path, "claude")
     real = tmp_path / "dotfiles.json"
     real.write_text("{}")
@@ -224,7 +218,7 @@ def test_a_linked_configuration_stays_a_link(tmp_path: Path) -> None:
 
 
 def test_a_change_made_at_the_same_moment_is_not_overwritten(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Whoever wrote in between is not undone: the installation says so and changes nothing."""
+    """If somebody writes the file during the install, the install fails and changes nothing."""
     made, file = configuration(tmp_path, "claude")
     put(file, "{}")
     remember = made._remember
@@ -246,8 +240,8 @@ VALUES = st.recursive(
 )
 
 
-def test_a_plugin_is_a_file_of_its_own(tmp_path: Path) -> None:
-    """It comes and goes whole, an older one is replaced, and somebody else's under its name is left alone."""
+def test_a_plugin_is_installed_and_removed_as_a_whole_file(tmp_path: Path) -> None:
+    """An older version is replaced. Somebody else's file of the same name is left alone."""
     made, file = configuration(tmp_path, "opencode")
     assert made.state()[0] == "missing"
     made.install()
@@ -270,8 +264,10 @@ OBJECTS = st.dictionaries(st.text(max_size=4) | st.just("hooks"), VALUES, max_si
 
 @settings(max_examples=times(30, 300))
 @given(OBJECTS, st.sampled_from([None, 1, 2, "\t"]), st.sampled_from(["\n", "\r\n"]), st.sampled_from(LISTING))
-def test_any_configuration_comes_out_as_it_went_in(value: Any, indent: Any, newline: str, harness: str) -> None:
-    """To the value, where nobody remembers how it was, unless it is refused."""
+def test_any_configuration_keeps_its_values_through_install_and_removal(
+    value: Any, indent: Any, newline: str, harness: str
+) -> None:
+    """Without an install record, the parsed values are compared. Configurations that are refused are skipped."""
     ours = JsonHooks(harness)
     text = json.dumps(value, indent=indent).replace("\n", newline)
     try:
@@ -290,8 +286,7 @@ def test_any_configuration_comes_out_as_it_went_in(value: Any, indent: Any, newl
 
 @needs_modes
 @pytest.mark.parametrize("closed", [".claude/settings.json", ".claude", "."])
-def test_what_is_read_only_stays_as_it_is(box: Box, closed: str) -> None:
-    """A file, its directory, the project: whoever closed it is told so, and nothing was made anywhere."""
+def test_a_read_only_file_or_directory_is_reported_and_left_unchanged(box: Box, closed: str) -> None:
     project = box.init()
     if closed != ".":
         box.write(".claude/settings.json", '{"mine": 1}', cwd=project)

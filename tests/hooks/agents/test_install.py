@@ -1,4 +1,4 @@
-"""Into which file hooks go, and whether the agent runs them there."""
+"""Which file `agents install` writes the hooks to, and whether the agent runs them from there."""
 
 from __future__ import annotations
 
@@ -13,8 +13,8 @@ from tests.support.box import Box
 
 
 @pytest.mark.parametrize("name", ["claude", "codex", "copilot"])
-def test_hooks_are_for_their_user_alone_unless_asked_otherwise(box: Box, repo: Path, name: str) -> None:
-    """Git passes over the file, and knows nothing of it once they are out again."""
+def test_installed_hooks_are_hidden_from_git_unless_shared_with_the_project(box: Box, repo: Path, name: str) -> None:
+    """The file is listed in `info/exclude`, and uninstalling removes that entry again."""
     excluded = (repo / ".git/info/exclude").read_text()
     for _ in range(2):
         box.done("synapse-git", "agents", "install", name)
@@ -23,12 +23,13 @@ def test_hooks_are_for_their_user_alone_unless_asked_otherwise(box: Box, repo: P
     assert (repo / ".git/info/exclude").read_text() == excluded
     box.done("synapse-git", "agents", "install", name, "--project")
     assert box.done("git", "status", "--porcelain") != ""
-    box.done("synapse-git", "agents", "install", name)  # what everybody has is enough
+    # The project's shared hooks are enough, so no private file is added.
+    box.done("synapse-git", "agents", "install", name)
     assert (repo / ".git/info/exclude").read_text() == excluded
 
 
-def test_hooks_for_claude_count_in_all_worktrees(box: Box, repo: Path) -> None:
-    """It reads the file of the main checkout there. Taken out anywhere, they are out, and Git is told nothing more."""
+def test_hooks_for_claude_apply_to_all_worktrees(box: Box, repo: Path) -> None:
+    """Claude Code reads the main checkout's file. Uninstalling in any worktree removes it and its exclude entry."""
     excluded = (repo / ".git/info/exclude").read_text()
     box.done("git", "worktree", "add", "-q", "../side")
     box.done("synapse-git", "agents", "install", "claude")
@@ -39,8 +40,8 @@ def test_hooks_for_claude_count_in_all_worktrees(box: Box, repo: Path) -> None:
     assert (repo / ".git/info/exclude").read_text() == excluded and not (repo / ".claude").exists()
 
 
-def test_codex_is_seen_to_skip_what_nobody_has_trusted(box: Box, repo: Path) -> None:
-    """The definition that its users have trusted stays as it is: else all of them would have to trust it again."""
+def test_codex_hooks_are_reported_as_off_until_they_are_trusted(box: Box, repo: Path) -> None:
+    """The trusted hashes must not change, or every user would have to trust the hooks again."""
     assert "type /hooks and trust them" in box.done("synapse-git", "agents", "install", "codex")
 
     def state() -> str:
@@ -60,8 +61,8 @@ def test_codex_is_seen_to_skip_what_nobody_has_trusted(box: Box, repo: Path) -> 
     assert state() == "off"
 
 
-def test_an_entry_that_a_release_adds_moves_none_that_codex_trusts(box: Box, repo: Path) -> None:
-    """Trust goes by position, also for the user's own entry behind ours."""
+def test_a_new_hook_entry_does_not_move_those_that_codex_trusts(box: Box, repo: Path) -> None:
+    """Codex trusts entries by position. That includes the user's own entry after ours."""
     box.done("synapse-git", "agents", "install", "codex")
     file = repo / ".codex/hooks.json"
     settings = json.loads(file.read_text())
@@ -74,8 +75,8 @@ def test_an_entry_that_a_release_adds_moves_none_that_codex_trusts(box: Box, rep
     assert json.loads(file.read_text())["hooks"] == {"Stop": settings["hooks"]["Stop"][1:]}
 
 
-def test_a_command_is_one_for_every_shell(box: Box, repo: Path) -> None:
-    """Codex and Cursor take the user's shell, whose language may be another."""
+def test_hook_commands_are_wrapped_in_sh_c(box: Box, repo: Path) -> None:
+    """Codex and Cursor run hooks in the user's shell, whose syntax may differ from that of `sh`."""
     for name in ("codex", "cursor"):
         said = json.loads(box.done("synapse-git", "agents", "print", name))["hooks"]
         lines = re.findall('"command": "([^\\n]*)",?', json.dumps(said))
@@ -83,7 +84,7 @@ def test_a_command_is_one_for_every_shell(box: Box, repo: Path) -> None:
 
 
 def test_a_plugin_for_claude_code_has_the_same_hooks(box: Box, repo: Path) -> None:
-    """And a skill. It keeps working when hooks elsewhere are taken out."""
+    """The plugin also has a skill. Its launcher stays when hooks installed elsewhere are removed."""
     top = Path(box.done("synapse-git", "agents", "plugin-path").strip())
     assert json.loads((top / ".claude-plugin/plugin.json").read_text())["name"] == "synapse-git"
     printed = json.loads(box.done("synapse-git", "agents", "print", "claude"))
@@ -95,15 +96,14 @@ def test_a_plugin_for_claude_code_has_the_same_hooks(box: Box, repo: Path) -> No
     assert (box.home / ".local/share/synapse-git/agent-hook").exists()
 
 
-def test_hooks_for_all_projects_are_not_missing_in_one(box: Box, repo: Path) -> None:
-    """`agents status` names the place where they are."""
+def test_status_counts_user_wide_hooks_as_installed_in_a_project(box: Box, repo: Path) -> None:
     assert "missing" in box.done("synapse-git", "agents", "status", "claude").split()
     box.done("synapse-git", "agents", "install", "claude", "--user")
     said = box.done("synapse-git", "agents", "status", "claude").split()
     assert "installed" in said and "missing" not in said
 
 
-def test_the_version_that_qwen_code_adds_does_not_keep_our_file(box):
+def test_uninstall_removes_our_file_despite_the_version_that_qwen_code_added(box):
     box.done("synapse-git", "agents", "install", "qwen", "--user")
     settings = box.home / ".qwen/settings.json"
     settings.write_text(json.dumps(json.loads(settings.read_text()) | {"$version": 4}))

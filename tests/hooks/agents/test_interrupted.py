@@ -1,4 +1,4 @@
-"""Installing into a configuration, killed at any point: what its owner wrote is there, and comes back to the byte."""
+"""Installing or uninstalling agent hooks is killed at any line. The user's configuration survives exactly."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ import pytest
 
 from tests.faults import scale, tree
 
-# Acts again and again, each time killed some lines later in the code that does it; then takes all out again.
+# Repeats the action, and kills it some lines later each time. After each kill it uninstalls, and prints what is left.
 VICTIM = """
 import json, os, shutil, signal, sys
 from synapse_git.base import files
@@ -75,8 +75,10 @@ STEP = scale.times(13, 1)
 @pytest.mark.parametrize("before", [True, False], ids=["theirs", "none"])
 @pytest.mark.parametrize("name", TEXTS)
 @pytest.mark.parametrize("act", ["install", "uninstall"])
-def test_a_kill_at_any_line_leaves_what_was_there(act: str, name: str, before: bool, tmp_path: Path) -> None:
-    """In between the file is whole, with our entries or without; afterwards it is as it was, and no draft is left."""
+def test_a_kill_at_any_line_preserves_the_users_configuration(
+    act: str, name: str, before: bool, tmp_path: Path
+) -> None:
+    """After the kill the file is valid, with or without our entries. Uninstalling restores it, and leaves no draft."""
     text = TEXTS[name] if before else ""
     ended = subprocess.run(
         [sys.executable, "-c", VICTIM, str(tmp_path / "s"), act, name, text, str(STEP)],

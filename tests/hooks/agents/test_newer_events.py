@@ -1,4 +1,4 @@
-"""A hook event that older versions of an agent complain about is installed only where it is known."""
+"""A hook event that older versions of an agent reject is not installed for those versions."""
 
 import json
 import os
@@ -59,7 +59,7 @@ def test_doctor_names_a_hook_that_does_not_fit_the_version(box, repo):
     assert not has_skill_hook(box)
 
 
-def test_an_upgrade_adds_the_hook_once_the_agent_knows_it(box):
+def test_an_upgrade_adds_the_hook_once_the_agent_supports_it(box):
     have_claude(box, OLD)
     box.done("synapse-git", "agents", "install", "claude", "--user")
     refresh.refresh([], box.env)

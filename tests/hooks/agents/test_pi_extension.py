@@ -30,7 +30,7 @@ def call(tool, **given):
 
 
 @needs_node
-def test_pi_is_greeted_and_kept_from_a_claimed_file(box, extension):
+def test_pi_is_greeted_and_blocked_from_editing_a_claimed_file(box, extension):
     box.done("synapse-git", "claim", "src/b.py", agent="ana")
     answer = {"role": "assistant", "content": [{"type": "text", "text": "Done."}], "stopReason": "stop"}
     _, _, greeting, *refused, free, _, _ = results(
@@ -53,7 +53,7 @@ def test_pi_is_greeted_and_kept_from_a_claimed_file(box, extension):
 
 
 @needs_node
-def test_the_users_copy_and_the_projects_report_an_event_once(box, extension):
+def test_an_event_is_reported_once_if_the_extension_is_loaded_twice(box, extension):
     launcher = box.home / ".local/share/synapse-git/agent-hook"
     launcher.write_text('#!/bin/sh\necho "$2" >>"$HOME/asked"\necho {}\n')
     events = [{"type": "input", "text": "Tidy up"}, call("bash", command="make"), call("bash", command="make")]
@@ -67,7 +67,7 @@ def test_without_the_program_no_tool_is_blocked(box, extension):
     assert results(box, extension, call("bash", command="git reset --hard")) == [None]
 
 
-def test_it_is_not_taken_for_an_outdated_plugin_of_opencode(box, extension):
+def test_the_extension_is_not_mistaken_for_an_outdated_opencode_plugin(box, extension):
     assert Configuration("opencode", str(extension), box.env).state()[0] == "broken"
     removed = box.synapse("uninstall", "--all", "--json").json()["agents"]
     assert [one["name"] for one in removed] == ["pi"] and not extension.exists()
@@ -95,7 +95,7 @@ def test_a_queued_prompt_begins_its_turn_when_it_is_delivered(box, extension):
 
 @needs_node
 @pytest.mark.parametrize("can_block", [True, False])
-def test_a_typed_word_is_taken_only_where_the_extension_can_stop_it(box, extension, can_block):
+def test_a_command_word_is_handled_only_if_the_extension_can_block_prompts(box, extension, can_block):
     if not can_block:  # as in a Pi that has run since before an upgrade
         extension.write_text(extension.read_text().replace(", can_block: true", ""))
     (result,) = results(box, extension, {"type": "input", "text": "turns", "source": "interactive"})

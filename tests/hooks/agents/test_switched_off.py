@@ -1,4 +1,4 @@
-"""`agents status` and `doctor` go by whether the agent really runs the hooks."""
+"""`agents status` and `doctor` report whether the agent really runs the hooks, not only that they exist."""
 
 import json
 
@@ -38,7 +38,7 @@ def test_a_setting_that_switches_hooks_off_is_named(box, project, name, file, te
     assert named in detail and str(path) in detail
 
 
-def test_the_strongest_of_claudes_settings_counts(box, project, monkeypatch, tmp_path):
+def test_the_claude_setting_with_the_highest_precedence_counts(box, project, monkeypatch, tmp_path):
     managed = (f"{tmp_path}/managed-settings.json",)
     monkeypatch.setattr(claude, "PROGRAM", claude.PROGRAM._replace(managed_settings=managed))
     box.done("synapse-git", "agents", "install", "claude", "--user")
@@ -66,7 +66,7 @@ def test_a_file_that_the_agent_cannot_parse_is_named(box, project, name, text, n
     assert (state, detail.rpartition(": ")[2]) == ("off" if named else "installed", named)
 
 
-def test_doctor_knows_the_plugin_for_claude(box, repo):
+def test_doctor_recognizes_and_repairs_the_claude_plugin(box, repo):
     box.done("synapse-git", "agents", "plugin-path")
     settings = box.write(".claude/settings.json", json.dumps(PLUGIN), cwd=box.home)
     assert standing(box, "claude") == ("installed", "as a plugin")

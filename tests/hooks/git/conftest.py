@@ -1,4 +1,4 @@
-"""A user's account with one hub for a module of tests, and a guarded repository that is copied for each."""
+"""Fixtures for Git hook tests: one hub per test module, and a guarded repository that is copied per test."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from tests.support.box import Box
 
 @pytest.fixture(scope="module")
 def account(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Box]:
-    """Whose hub it is."""
+    """The user account whose hub all tests of a module share."""
     with Box(tmp_path_factory.mktemp("account")) as made:
         yield made
 
@@ -30,13 +30,13 @@ def prepared(account: Box) -> Path:
 
 @pytest.fixture(scope="module")
 def unguarded(account: Box) -> Path:
-    """The same without the guard."""
+    """A repository with a base commit and without the guard."""
     return account.init("unguarded")
 
 
 @pytest.fixture
 def box(account: Box, tmp_path: Path) -> Iterator[Box]:
-    """A home and a working directory, with the hub of the account. What is claimed is free again at the end."""
+    """A new home and working directory that use the account's hub. All claims are released at the end."""
     with Box(tmp_path, hub_of=account) as made:
         yield made
         free_all(account)
@@ -67,7 +67,7 @@ def bare(box: Box, unguarded: Path) -> Path:
 
 
 def free_all(box: Box) -> None:
-    """Release whatever is claimed: one user may hold so many claims and no more."""
+    """Release all claims, since the number that one user may hold is limited."""
     now = time.monotonic()
     with hub_client.connect(box.env, deadline=now + 5, start_deadline=now + 10) as line:
         for claim in json.loads(line.ask("GET", "/v2/claims?limit=500").body)["claims"]:

@@ -14,4 +14,5 @@ needs_namespaces = pytest.mark.skipif(
 
 
 def sandbox(box):
+    """Return a command prefix that makes the hub's state directory read-only and hides the runtime directory."""
     return (*_UNSHARE, "sh", "-c", _ENTER, "sh", str(box.state), box.env["XDG_RUNTIME_DIR"])

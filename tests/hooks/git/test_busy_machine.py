@@ -16,7 +16,7 @@ from synapse_hub.guard.agent_hooks import unchecked
 from tests.support.hooking import claim
 from tests.support.waiting import until
 
-# It computes until the file `gate` exists, either before it has a socket or between that and its first answer.
+# A hub that busy-waits until the file `gate` exists, either before it has a socket or just before its first answer.
 HUB = """
 import os, sys
 gate, stage = sys.argv[1:]
@@ -72,7 +72,7 @@ def _edit(box, startup_s=0.0):
 
 
 @pytest.mark.parametrize("stage", ["imports", "socket"])
-def test_an_edit_is_put_off_until_the_one_starting_hub_can_check_it(own_hub, slow, stage):
+def test_an_edit_is_deferred_until_the_starting_hub_can_check_it(own_hub, slow, stage):
     slow.stage = stage
     for _ in range(2):
         told = _edit(own_hub, startup_s=4.0)
@@ -100,7 +100,7 @@ def test_a_hub_that_freezes_as_it_starts_does_not_lock_the_agent_out(own_hub, sl
     assert '"deny"' not in told and "did not start in time" in told
 
 
-def test_an_overloaded_machine_puts_off_only_calls_that_need_a_check(box, repo, monkeypatch):
+def test_an_overloaded_machine_defers_only_calls_that_need_a_check(box, repo, monkeypatch):
     def is_put_off(command):
         payload = _payload(box, "Bash", command=command)
         return "Repeat the call" in unchecked.answer(["claude", "PreToolUse"], payload, str(repo), unchecked.TOO_SLOW)

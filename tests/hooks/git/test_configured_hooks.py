@@ -1,4 +1,4 @@
-"""Hooks that Git finds in its configuration: what leads past a directory of hooks does not lead past these."""
+"""Hooks that are defined in Git's config still run when the hooks directory is bypassed or replaced."""
 
 from __future__ import annotations
 
@@ -24,14 +24,13 @@ def held(box: Box, repo: Path) -> Path:
 
 
 @pytest.mark.parametrize("form", [["-qam"], ["-nqam"], ["-qm", "x", "src/b.py", "-m"], ["--amend", "-qam"]])
-def test_no_form_of_commit_gets_past(box: Box, held: Path, form: list[str]) -> None:
-    """Also with -n."""
+def test_no_form_of_commit_bypasses_the_guard(box: Box, held: Path, form: list[str]) -> None:
     refused(box.git(*PAST, "commit", *form, "x", agent="ana"), "src/b.py")
     allowed(box.git(*PAST, "commit", *form, "x", agent="bob"))
 
 
-def test_no_operation_that_makes_commits_gets_past(box: Box, held: Path) -> None:
-    """A merge, a pick, a rebase and a mail, each with its way out."""
+def test_merge_cherry_pick_am_and_rebase_do_not_bypass_the_guard(box: Box, held: Path) -> None:
+    """The refusal of a merge, a cherry-pick or an `am` says how to abort it."""
     box.done("git", "checkout", "-qb", "side")
     allowed(box.git("commit", "-qam", "side", agent="bob"))
     box.done("git", "format-patch", "-q", "-1", "-o", held.parent)
@@ -51,8 +50,8 @@ def test_no_operation_that_makes_commits_gets_past(box: Box, held: Path) -> None
 
 
 @pytest.mark.parametrize("scope", ["--local", "--global"])
-def test_a_tool_that_takes_the_hooks_over_does_not_take_these(box: Box, held: Path, scope: str) -> None:
-    """Whoever sets core.hooksPath later: the guard is on, and status says what is missing."""
+def test_commits_are_still_checked_after_a_tool_sets_hooks_path(box: Box, held: Path, scope: str) -> None:
+    """`status` reports that the installation is incomplete."""
     own = script(box.home / "hooks/pre-commit", "echo own >>$HOME/log")
     box.done("git", "config", scope, "core.hooksPath", own.parent)
     refused(box.git("commit", "-qam", "x", agent="ana"), "src/b.py")
@@ -66,7 +65,6 @@ def test_a_tool_that_takes_the_hooks_over_does_not_take_these(box: Box, held: Pa
 
 
 def test_installing_is_idempotent_and_uninstalling_restores_every_byte(box: Box) -> None:
-    """The repository's configuration ends with an include, and does not afterwards."""
     box.cwd = box.init()
     before = picture(box.cwd / ".git")
     assert act(box, "install")["changed"]
@@ -79,8 +77,8 @@ def test_installing_is_idempotent_and_uninstalling_restores_every_byte(box: Box)
     assert act(box, "status")["configured"] == "missing"
 
 
-def test_each_hook_of_others_runs_once(box: Box) -> None:
-    """What is in the configuration runs none of theirs."""
+def test_each_of_the_users_hooks_runs_once(box: Box) -> None:
+    """Our hooks in the config do not run the user's hooks a second time."""
     box.cwd = box.init()
     for name in ("pre-commit", "prepare-commit-msg", "post-commit"):
         script(box.cwd / ".git/hooks" / name, f"echo own-{name} >>$HOME/log")
@@ -91,22 +89,23 @@ def test_each_hook_of_others_runs_once(box: Box) -> None:
     assert log(box) == ["own-pre-commit", "own-prepare-commit-msg", "own-post-commit"]
 
 
-def test_what_both_would_refuse_is_refused_in_one_voice(box: Box, held: Path) -> None:
-    """Git runs the second hook although the first has refused; its author reads it once, and again at the next try."""
+def test_a_refusal_by_two_hooks_is_printed_once(box: Box, held: Path) -> None:
+    """Git runs the second hook although the first has refused. The next attempt prints the refusal again."""
     for _ in range(2):
         ended = refused(box.git("commit", "-nqam", "x", agent="ana"), "src/b.py")
         assert ended.err.count("SCOPE_CONFLICT") == 1
 
 
-def test_a_home_with_an_odd_name(box: Box) -> None:
-    """Quotes, blanks and dollars on the way to the hook are read by Git and the shell as they are meant."""
+def test_the_guard_works_in_a_home_with_special_characters(box: Box) -> None:
+    """Git and the shell both read the quotes, spaces and dollar signs in the hook's path correctly."""
     box.env["XDG_DATA_HOME"] = str(box.home / 'it\'s "odd" $HOME \\ #;')
     box.cwd = box.init()
     allowed(box.synapse("install"))
     claim(box, "bob", "src/b.py")
     box.write("src/b.py")
     ended = refused(box.git(*PAST, "commit", "-qam", "x", agent="ana"), "src/b.py")
-    assert "git commit" in ended.err  # it was Git that asked, not a shell in between
+    # The hook saw Git as its caller, so there was no shell in between.
+    assert "git commit" in ended.err
 
 
 def test_a_pull_skips_a_configured_post_checkout_hook_in_its_temporary_worktree(box: Box, repo: Path) -> None:

@@ -18,7 +18,10 @@ pytestmark = pytest.mark.hub
 
 
 class Sides:
-    """Renames stand in for mounts: only the side that is entered has its home, and the checkout at its own path."""
+    """Simulates a host and a container, with renames in place of mounts.
+
+    Only the side that is entered has its home directory, and it sees the checkout at its own path.
+    """
 
     def __init__(self, top, *, same_home=False):
         self._top = top
@@ -83,14 +86,14 @@ def test_each_side_keeps_its_guard_and_its_claims(tmp_path, kind):
         assert (picture(host.cwd / ".git/hooks"), (host.cwd / ".git/config").read_bytes()) == before
 
 
-def test_an_installation_on_the_same_side_replaces_the_one_before(tmp_path):
+def test_a_second_installation_on_the_same_side_replaces_the_first(tmp_path):
     with Sides(tmp_path).enter("host") as host:
         _install(host)
         allowed(host.synapse("install"))
         assert str(host.python) not in (host.cwd / ".git/hooks/prepare-commit-msg").read_text()
 
 
-def test_the_host_does_not_look_for_an_include_in_the_home_of_a_containers_root(box, monkeypatch):
+def test_the_host_ignores_an_include_in_the_containers_root_home(box, monkeypatch):
     mounted = box.init("mounted [1]")
     included = box.write("ours", "[synapse]\nseen = yes\n", cwd=box.home)
     monkeypatch.setattr(hook_config, "_ROOTS_HOME", str(box.home))

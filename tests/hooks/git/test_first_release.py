@@ -1,4 +1,4 @@
-"""Hooks that the first release left in a repository: at work until they are replaced."""
+"""Hooks that the first release installed in a repository keep working until they are replaced."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from tests.support.box import Box
 from tests.support.hooking import act, allowed, claim, log, refused, script
 from tests.support.waiting import until
 
-# What its hooks ran, and what followed from the exit status.
+# The commands that the first release's hooks ran, and how they used the exit status.
 _ASK = f"""#!/bin/sh
 # synapse-git hook 1
 python='{sys.executable}'
@@ -43,8 +43,8 @@ def old(box: Box) -> Path:
     return box.cwd
 
 
-def test_they_refuse_what_they_refused(box: Box, old: Path) -> None:
-    """Commits, also with -n, and plumbing; with the reasons of today."""
+def test_old_hooks_still_refuse_commits_of_claimed_files(box: Box, old: Path) -> None:
+    """That includes `commit -n` and plumbing commands, and the messages are the current ones."""
     for path in ("src/a.py", "src/b.py"):
         box.write(path)
     refused(box.git("commit", "-qam", "x", agent="ana"), "src/b.py")
@@ -56,8 +56,7 @@ def test_they_refuse_what_they_refused(box: Box, old: Path) -> None:
     allowed(box.git("checkout", "-q", "-b", "side", agent="ana"))
 
 
-def test_they_refuse_what_a_push_would_change(box: Box, old: Path) -> None:
-    """In a checkout that is updated by it."""
+def test_old_hooks_refuse_a_push_that_updates_claimed_files(box: Box, old: Path) -> None:
     box.done("git", "config", "receive.denyCurrentBranch", "updateInstead")
     box.done("git", "clone", "-q", old, "../clone")
     clone = old.parent / "clone"
@@ -67,8 +66,8 @@ def test_they_refuse_what_a_push_would_change(box: Box, old: Path) -> None:
 
 
 @pytest.mark.parametrize("vetoes", [False, True])
-def test_the_hook_that_they_ran_next_still_runs(box: Box, old: Path, vetoes: bool) -> None:
-    """With its arguments and its lines, also without an interpreter line; and its status counts."""
+def test_old_hooks_still_run_the_chained_hook(box: Box, old: Path, vetoes: bool) -> None:
+    """It gets its arguments and its input, even without a shebang line, and its exit status counts."""
     following = old / ".git/hooks/pre-push.next"
     following.write_text('read -r ref _\necho "$1 $ref" >>$HOME/log\n[ ! -e $HOME/veto ]\n')
     following.chmod(0o755)
@@ -91,8 +90,8 @@ def test_the_automatic_update_deletes_no_hook_that_git_may_be_about_to_run(box, 
     assert not (old / ".git/hooks/pre-commit").exists()
 
 
-def test_installing_replaces_them(box: Box, old: Path) -> None:
-    """Those that are no longer needed go. Plumbing is refused on request only."""
+def test_installing_replaces_the_old_hooks(box: Box, old: Path) -> None:
+    """Hooks that are no longer needed are removed, including the optional one that refuses plumbing commands."""
     assert set(act(box, "status")["hooks"].values()) <= {"outdated", "missing"}
     act(box, "install")
     ours = {hook.name for hook in (old / ".git/hooks").iterdir() if b"synapse-git hook" in hook.read_bytes()}
@@ -103,8 +102,8 @@ def test_installing_replaces_them(box: Box, old: Path) -> None:
     assert not [name for name in os.listdir(old / ".git/hooks") if not name.endswith((".sample", ".next"))]
 
 
-def test_what_it_had_coding_agents_start_is_replaced_by_the_first_of_them(box: Box, old: Path) -> None:
-    """It refuses from then on, without an installation."""
+def test_the_old_agent_launcher_is_replaced_on_first_use(box: Box, old: Path) -> None:
+    """It refuses edits of claimed files from that call on, without a new `agents install`."""
     line = f'exec "{sys.executable}" -I -S "{launch.__file__}" tool "$@"'
     starter = script(box.home / ".local/share/synapse-git/agent-hook", line)
     act(box, "install")

@@ -1,4 +1,4 @@
-"""Installing where core.hooksPath is set: hooks of the user's own, switched on by an include."""
+"""Installing where core.hooksPath is set: an include points Git to our directory, which forwards each hook."""
 
 from __future__ import annotations
 
@@ -22,11 +22,8 @@ def _edit(box: Box, text: str, cwd: Path | None = None) -> None:
     box.write("src/b.py", text, cwd=cwd)
 
 
-def test_every_hook_is_passed_on(box: Box, bare: Path) -> None:
-    """A directory with all of Git's hooks is made, and the repository's configuration includes it.
-
-    Those that Git starts again and again are there only if somebody needs them.
-    """
+def test_install_includes_a_directory_that_forwards_every_hook(box: Box, bare: Path) -> None:
+    """Hooks that Git runs very often are only created if somebody needs them."""
     box.done("git", "config", "core.hooksPath", ".husky/_")
     before = (bare / ".git/config").read_bytes()
     report = act(box, "install")
@@ -48,8 +45,8 @@ def test_every_hook_is_passed_on(box: Box, bare: Path) -> None:
 
 
 @pytest.mark.parametrize("end", ["\n", ""])
-def test_uninstall_cuts_what_was_added(box: Box, bare: Path, end: str) -> None:
-    """Also from a configuration whose last line has no end."""
+def test_uninstall_restores_the_config_exactly(box: Box, bare: Path, end: str) -> None:
+    """This also holds for a config without a final newline."""
     box.done("git", "config", "core.hooksPath", ".githooks")
     config = bare / ".git/config"
     config.write_text(config.read_text().rstrip("\n") + end)
@@ -61,7 +58,7 @@ def test_uninstall_cuts_what_was_added(box: Box, bare: Path, end: str) -> None:
     assert picture(bare / ".git") == before
 
 
-def test_a_relative_directory_is_that_of_each_worktree(box: Box, bare: Path) -> None:
+def test_a_relative_hooks_path_is_resolved_in_each_worktree(box: Box, bare: Path) -> None:
     """The project's own hook runs in the worktrees that have it; the guard is in all of them."""
     box.done("git", "branch", "without")
     script(bare / ".githooks/pre-commit", "echo own >>$HOME/log")
@@ -80,8 +77,8 @@ def test_a_relative_directory_is_that_of_each_worktree(box: Box, bare: Path) -> 
     assert log(box) == ["own"]
 
 
-def test_an_inherited_directory_is_displaced_here_only(box: Box, bare: Path) -> None:
-    """The user's global hooks run in all repositories; the guard is in this one; no file of the user's is touched."""
+def test_a_global_hooks_path_is_overridden_only_in_this_repository(box: Box, bare: Path) -> None:
+    """The user's global hooks still run in all repositories, and none of the user's files is changed."""
     script(box.home / "hooks/pre-commit", "echo global >>$HOME/log")
     box.done("git", "config", "--global", "core.hooksPath", "~/hooks")
     other = box.init("other")
@@ -99,15 +96,14 @@ def test_an_inherited_directory_is_displaced_here_only(box: Box, bare: Path) -> 
     assert (picture(box.home / "hooks"), (box.home / ".gitconfig").read_bytes()) == home
 
 
-def test_a_global_file_of_another_name_is_seen(box: Box, bare: Path) -> None:
-    """GIT_CONFIG_GLOBAL says where the user's configuration is, for the installation as for Git."""
+def test_install_respects_git_config_global(box: Box, bare: Path) -> None:
     box.env["GIT_CONFIG_GLOBAL"] = str(box.home / "elsewhere")
     box.done("git", "config", "--global", "core.hooksPath", str(box.home / "hooks"))
     assert act(box, "install")["mode"] == "include"
 
 
-def test_a_worktree_with_hooks_of_its_own(box: Box, bare: Path) -> None:
-    """Its configuration gets the include; the other worktrees are guarded beside their hooks."""
+def test_a_worktree_with_its_own_hooks_path_gets_the_include(box: Box, bare: Path) -> None:
+    """The other worktrees are guarded through the usual hooks directory."""
     linked = bare.parent / "linked"
     box.done("git", "worktree", "add", "-q", linked, "-b", "side")
     box.done("git", "config", "extensions.worktreeConfig", "true")
@@ -130,7 +126,7 @@ def test_a_worktree_with_hooks_of_its_own(box: Box, bare: Path) -> None:
         assert after[name] == before[name]
 
 
-def test_a_new_worktree_takes_the_include_along(box: Box, bare: Path) -> None:
+def test_a_new_worktree_inherits_the_include(box: Box, bare: Path) -> None:
     """Git copies a worktree's configuration into worktrees added from it, and uninstall finds them all."""
     box.done("git", "config", "extensions.worktreeConfig", "true")
     box.done("git", "config", "--worktree", "core.hooksPath", "private")
@@ -144,7 +140,6 @@ def test_a_new_worktree_takes_the_include_along(box: Box, bare: Path) -> None:
 
 
 def test_a_repository_that_is_moved_stays_guarded(box: Box, bare: Path) -> None:
-    """Nothing in it names the place it was in."""
     box.done("git", "config", "core.hooksPath", ".githooks")
     script(bare / ".githooks/pre-commit", "echo own >>$HOME/log")
     _guard(box)
@@ -177,8 +172,8 @@ def test_setting_or_unsetting_the_key_later_leaves_the_guard_on(box: Box, bare: 
     assert log(box) == ["plain"]
 
 
-def test_installing_again_follows_the_key(box: Box, bare: Path) -> None:
-    """From beside to include and back: judged once, each hook run once, and in the end nothing is left."""
+def test_reinstalling_adapts_to_a_changed_hooks_path(box: Box, bare: Path) -> None:
+    """The mode goes from `hooks` to `include` and back. Each hook runs once, and uninstalling leaves nothing."""
     script(bare / ".git/hooks/pre-commit", "echo plain >>$HOME/log")
     script(bare / ".githooks/pre-commit", "echo own >>$HOME/log")
     before = picture(bare / ".git/hooks"), (bare / ".git/config").read_bytes()
@@ -199,7 +194,7 @@ def test_installing_again_follows_the_key(box: Box, bare: Path) -> None:
     assert (picture(bare / ".git/hooks"), (bare / ".git/config").read_bytes()) == before
 
 
-def test_a_directory_that_is_shared_by_a_link_is_not_written(box: Box, bare: Path) -> None:
+def test_a_symlinked_shared_hooks_directory_is_not_modified(box: Box, bare: Path) -> None:
     """Hooks that several repositories share through a symlink stay as they are, and run."""
     script(bare.parent / "shared/pre-commit", "echo shared >>$HOME/log")
     shutil.rmtree(bare / ".git/hooks")
@@ -217,8 +212,7 @@ def test_a_directory_that_is_shared_by_a_link_is_not_written(box: Box, bare: Pat
     assert (bare / ".git/config").read_bytes() == before[1]["config"][1].encode()
 
 
-def test_a_displaced_hook_gets_arguments_input_and_status(box: Box, bare: Path) -> None:
-    """A hook that Git tells something, by argument or on standard input, hears it, and its veto counts."""
+def test_a_forwarded_hook_gets_its_arguments_and_input_and_can_veto(box: Box, bare: Path) -> None:
     box.done("git", "config", "core.hooksPath", ".githooks")
     script(bare / ".githooks/pre-push", 'echo "$@ $(cat)" >>$HOME/log\n[ ! -e $HOME/veto ]')
     script(bare / ".githooks/commit-msg", 'echo "${0##*/} ${1##*/}" >>$HOME/log; exit 3')
@@ -235,7 +229,7 @@ def test_a_displaced_hook_gets_arguments_input_and_status(box: Box, bare: Path) 
 
 
 def test_pushing_into_a_checkout_deploys_as_before(box: Box, bare: Path) -> None:
-    """Git updates the files by itself only where there is no hook for it, and ours stands in for that."""
+    """Git updates the files itself only if there is no push-to-checkout hook, so ours must do that instead."""
     box.done("git", "config", "core.hooksPath", ".githooks")
     box.done("git", "config", "receive.denyCurrentBranch", "updateInstead")
     _guard(box)
@@ -252,8 +246,8 @@ def test_pushing_into_a_checkout_deploys_as_before(box: Box, bare: Path) -> None
     assert box.git("push", "-q", "origin", "HEAD", cwd=clone).code != 0
 
 
-def test_a_key_that_outweighs_the_include_is_followed(box: Box, bare: Path) -> None:
-    """A value set behind our lines takes the guard away, which status sees and install mends."""
+def test_a_hooks_path_set_after_the_include_is_detected_and_repaired(box: Box, bare: Path) -> None:
+    """The later value disables the guard. `status` reports that, and `install` repairs it."""
     box.done("git", "config", "core.hooksPath", ".githooks")
     _guard(box)
     with (bare / ".git/config").open("a") as file:
@@ -267,8 +261,8 @@ def test_a_key_that_outweighs_the_include_is_followed(box: Box, bare: Path) -> N
     assert box.done("git", "config", "core.hooksPath").strip() == ".husky"
 
 
-def test_a_lost_directory_of_hooks_is_noticed(box: Box, bare: Path) -> None:
-    """Without the user's directory nothing would be judged, and status says so."""
+def test_a_deleted_hooks_directory_is_detected_and_repaired(box: Box, bare: Path) -> None:
+    """Without our directory in the user's home, no commit would be checked."""
     box.done("git", "config", "core.hooksPath", ".githooks")
     _guard(box)
     ours = hooks_dir(box)
@@ -289,8 +283,8 @@ def _hooks_of_a_commit(box: Box, cwd: Path | None = None) -> list[str]:
 
 
 @pytest.mark.parametrize("name", ["pre-commit", "prepare-commit-msg"])
-def test_a_hook_installed_where_git_says_stays_in_its_repository(box: Box, bare: Path, name: str) -> None:
-    """It survives the next install, which puts the guard back. In the end it lies where it would have without us."""
+def test_a_hook_that_a_tool_puts_into_our_directory_affects_one_repository(box: Box, bare: Path, name: str) -> None:
+    """It survives the next install, which restores the guard. Uninstall moves it to where it would have been."""
     other = box.init("other")
     for root in (bare, other):
         box.done("git", "config", "core.hooksPath", ".githooks", cwd=root)
@@ -305,7 +299,7 @@ def test_a_hook_installed_where_git_says_stays_in_its_repository(box: Box, bare:
     assert _hooks_of_a_commit(box) == ["scanner"] and not ours.parent.exists()
 
 
-def test_of_two_hooks_of_one_name_the_later_runs_and_neither_is_lost(box: Box, bare: Path) -> None:
+def test_the_newer_of_two_same_named_hooks_runs_and_neither_is_lost(box: Box, bare: Path) -> None:
     """Without the guard, each would have overwritten the other."""
     box.done("git", "config", "core.hooksPath", ".githooks")
     own = script(bare / ".githooks/pre-commit", "echo own >>$HOME/log")
@@ -345,7 +339,7 @@ def test_a_copy_of_a_repository_gets_hooks_of_its_own(box: Box, bare: Path) -> N
 
 
 def test_a_key_that_only_the_guard_still_sets_is_reported(box: Box, bare: Path) -> None:
-    """pre-commit and lefthook refuse to install while it is set, and `git config --unset` does not reach it."""
+    """The tools pre-commit and lefthook refuse to install while it is set, and `git config --unset` misses it."""
     box.done("git", "config", "core.hooksPath", ".githooks")
     act(box, "install")
     box.done("git", "config", "--unset", "core.hooksPath")
@@ -355,7 +349,7 @@ def test_a_key_that_only_the_guard_still_sets_is_reported(box: Box, bare: Path) 
 
 
 def test_a_configuration_that_cannot_be_read_is_reported(box: Box, bare: Path) -> None:
-    """Git's own words are passed on."""
+    """The error includes Git's own message."""
     with (bare / ".git/config").open("a") as file:
         file.write("[core\n")
     ended = run(box, "install")
@@ -363,8 +357,8 @@ def test_a_configuration_that_cannot_be_read_is_reported(box: Box, bare: Path) -
     assert "bad config" in ended.json()["error"]
 
 
-def test_hooks_that_were_switched_off_stay_off_beside_ours(box: Box, bare: Path) -> None:
-    """The guard runs all the same, and uninstalling puts the setting back."""
+def test_the_guard_works_where_hooks_path_is_dev_null(box: Box, bare: Path) -> None:
+    """Uninstalling restores the setting."""
     box.done("git", "config", "core.hooksPath", "/dev/null")
     before = (bare / ".git/config").read_bytes()
     box.done("synapse-git", "install")

@@ -1,4 +1,4 @@
-"""Hooks whose hub is stopped, hangs, cannot start or is somebody else's, or whose program is gone."""
+"""Git hooks when the hub is stopped, hangs, cannot start or is untrusted, or when our program is gone."""
 
 from __future__ import annotations
 
@@ -39,14 +39,15 @@ def held(own_hub: Box) -> Box:
 
 
 def _commit(box: Box, path: str = "src/a.py", **env: str) -> Result:
-    """ana's commit."""
+    """Commit ``path`` as ana."""
     return box.git("commit", "-qm", "x", path, agent="ana", env=env)
 
 
 def _left_by_hooks(box: Box) -> list[str]:
-    """What still runs with an open file where hooks meet the hub, the hub and the test aside.
+    """Return the command lines of processes that still have a file in the hub's pipes directory open.
 
-    Between fork and exec, a child of the hub has the hub's files too. The hub starts Git after each commit.
+    The hub, its children and the test are left out. The hub starts Git after each commit, and between fork and exec
+    that child has the hub's files open too.
     """
     found, hub = [], box.hub_pid()
     for process in Path("/proc").glob("[0-9]*"):
@@ -60,7 +61,7 @@ def _left_by_hooks(box: Box) -> list[str]:
 
 
 def test_a_hub_that_does_not_run_is_started(held: Box) -> None:
-    """Nobody has to start it by hand, and claims are as they were."""
+    """The claims are still there after the start."""
     held.stop_hub()
     refused(_commit(held, "src/b.py"), "src/b.py")
     allowed(_commit(held))
@@ -78,7 +79,7 @@ def _stopped(pid: int) -> Iterator[None]:
 
 
 def _questions(box: Box) -> list[Path]:
-    """One for each hook that has waited at the pipes in vain."""
+    """Return the unanswered question files, one for each hook that has timed out at the pipes."""
     return list((box.state / "pipes").glob("*/question"))
 
 
@@ -89,7 +90,7 @@ def _request(box: Box) -> bytes:
 @pytest.mark.real_deadlines
 @pytest.mark.serial
 def test_a_hub_that_hangs_is_waited_for_once(held: Box) -> None:
-    """The commit is refused in time, with what to do. Where it may go in, its later hooks wait no more."""
+    """The commit is refused in time, with advice. If the settings allow it anyway, its later hooks do not wait."""
     with _stopped(held.hub_pid()):
         ended = _commit(held)
         assert ended.code == 1 and "synapse-git hub restart" in ended.err
@@ -108,7 +109,7 @@ def test_a_hub_that_hangs_is_waited_for_once(held: Box) -> None:
 
 
 @pytest.mark.parametrize("shell", SHELLS)
-def test_in_every_shell_the_wait_for_a_hub_that_hangs_ends(held, shell):
+def test_the_wait_for_a_hanging_hub_times_out_in_every_shell(held, shell):
     run_hook_by(held, shell)
     with _stopped(held.hub_pid()):
         ended = _commit(held)
@@ -116,8 +117,8 @@ def test_in_every_shell_the_wait_for_a_hub_that_hangs_ends(held, shell):
         assert len(_questions(held)) == 1
 
 
-def test_a_hub_that_hangs_gets_half_a_second_more_and_from_later_hooks_a_tenth(held, monkeypatch):
-    """With the second that the script has waited, that is all the time that a commit loses."""
+def test_the_extra_wait_for_a_hanging_hub_is_short(held, monkeypatch):
+    """After the script's one second, the first hook waits half a second more, and later hooks a tenth."""
     connect, timeouts_s = hub_client.connect, []
 
     def recording_connect(env, *, deadline, **others):
@@ -134,7 +135,7 @@ def test_a_hub_that_hangs_gets_half_a_second_more_and_from_later_hooks_a_tenth(h
 
 
 def test_a_hub_that_caught_up_just_after_the_timeout_is_asked(held, monkeypatch):
-    """By the time that the hook looks whether it is busy, it is idle again."""
+    """By the time the hook checks whether the hub is busy, the hub is idle again."""
     pid = held.hub_pid()
 
     def caught_up(_):
@@ -170,7 +171,7 @@ main(["run"])
 
 
 def test_a_hub_that_is_only_slow_is_waited_for(held, monkeypatch):
-    """As on a machine under load: it misses the ping's timeout, but it is at work. Also if it hung a moment ago."""
+    """As under load, the hub misses the ping's timeout but is working. This holds even if it has just hung."""
     held.stop_hub()
     monkeypatch.chdir(held.cwd)
     with subprocess.Popen([sys.executable, "-c", SLOW_HUB], env=held.env, stderr=subprocess.DEVNULL):
@@ -185,8 +186,8 @@ def test_a_hub_that_is_only_slow_is_waited_for(held, monkeypatch):
 
 @pytest.mark.skipif(sys.platform != "linux", reason="looks into /proc")
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
-def test_interrupted_it_ends_at_once_and_leaves_nothing_behind(held: Box, number: signal.Signals) -> None:
-    """As Ctrl-C does, which reaches Git and the hook. Only the signal can end this hook's wait."""
+def test_an_interrupted_hook_leaves_no_process_behind(held: Box, number: signal.Signals) -> None:
+    """The signal reaches Git and the hook, as Ctrl-C does. Nothing else can end this hook's wait."""
     command, pipes = ["git", "commit", "-qm", "x", "src/a.py"], held.state / "pipes"
     with _stopped(held.hub_pid()), ExitStack() as stack:
         ring, *_ = (stack.enter_context(open(pipe, "r+b", 0)) for pipe in (pipes / "ring", *pipes.glob("*/answer")))
@@ -203,7 +204,7 @@ def test_interrupted_it_ends_at_once_and_leaves_nothing_behind(held: Box, number
 
 @pytest.mark.skipif(sys.platform != "linux", reason="looks into /proc")
 def test_no_process_is_left_after_a_commit(held: Box) -> None:
-    """The one that limits the wait has ended with the hook."""
+    """The timer process that limits the wait ends with the hook."""
     for number in range(3):
         held.write("src/a.py", f"{number}\n")
         allowed(_commit(held))
@@ -211,7 +212,7 @@ def test_no_process_is_left_after_a_commit(held: Box) -> None:
 
 
 def test_forty_commits_at_once_are_all_answered(held: Box) -> None:
-    """More than there are places: the others ask another way."""
+    """There are more hooks than pipe slots, so the rest reach the hub another way."""
     roots = []
     for number in range(40):
         roots.append(held.copy(held.cwd, f"../copy-{number}"))
@@ -226,8 +227,8 @@ def test_forty_commits_at_once_are_all_answered(held: Box) -> None:
     refused(held.git("commit", "-qam", "x", agent="ana", cwd=roots[0]), "src/b.py")
 
 
-def test_places_of_killed_hooks_are_taken_back(held: Box) -> None:
-    """A hook that was killed before it rang has left its question. All others go on meanwhile."""
+def test_pipe_slots_of_killed_hooks_are_reclaimed(held: Box) -> None:
+    """A hook that was killed before it notified the hub leaves its question behind. Other hooks still work."""
     for place in (held.state / "pipes").glob("[0-9]*"):
         (place / "question").write_text("left")
         os.utime(place / "question", (1, 1))
@@ -236,7 +237,7 @@ def test_places_of_killed_hooks_are_taken_back(held: Box) -> None:
 
 
 def test_a_pipe_of_another_user_is_never_talked_to(held: Box) -> None:
-    """It could say yes to anything. The hub is asked by its socket, whose owner the kernel tells."""
+    """That user could approve anything. The hook uses the socket instead, whose owner the kernel reports."""
     if os.geteuid():
         pytest.skip("only root can give a file away")
     ring = held.state / "pipes/ring"
@@ -248,8 +249,7 @@ def test_a_pipe_of_another_user_is_never_talked_to(held: Box) -> None:
     os.close(listener)
 
 
-def test_a_hub_that_cannot_start_is_named(held: Box) -> None:
-    """Refused, with the reason and what to type."""
+def test_a_commit_is_refused_with_advice_if_the_hub_cannot_start(held: Box) -> None:
     held.stop_hub()
     (held.state / "journal.db").write_bytes(b"broken")
     ended = _commit(held)
@@ -259,8 +259,8 @@ def test_a_hub_that_cannot_start_is_named(held: Box) -> None:
     assert held.done("git", "status", "--porcelain", "src/a.py") == " M src/a.py\n"
 
 
-def test_a_sandbox_that_shuts_the_hub_out_is_named(held: Box) -> None:
-    """Where neither a pipe nor a socket leads to it, one line says what the sandbox has to allow."""
+def test_a_sandbox_that_blocks_the_hub_is_reported(held: Box) -> None:
+    """Neither a pipe nor a socket reaches the hub. The message says what the sandbox must allow."""
     inside = "mount --bind $HOME $HOME && mount -o remount,ro,bind $HOME && exec git commit -qm x src/a.py"
     enter = ["unshare", "-Urm", "sh", "-c", inside]
     if not shutil.which("unshare") or held.run("unshare", "-Urm", "true").code:
@@ -271,7 +271,6 @@ def test_a_sandbox_that_shuts_the_hub_out_is_named(held: Box) -> None:
 
 
 def test_a_socket_that_others_could_use_is_not_trusted(held: Box) -> None:
-    """What anybody may answer is not asked."""
     path = Path(held.env["XDG_RUNTIME_DIR"]) / "open.sock"
     with socket.socket(socket.AF_UNIX) as listener:
         listener.bind(str(path))
@@ -286,15 +285,15 @@ def test_a_socket_that_others_could_use_is_not_trusted(held: Box) -> None:
 
 
 def _replace(box: Box, old: str, new: str) -> None:
-    """In all hooks, those that Git finds in its configuration among them."""
+    """Replace ``old`` by ``new`` in all hook scripts, including those that Git finds through its config."""
     for hook in (*(box.cwd / ".git/hooks").iterdir(), *Path(hook_config.configured_directory(box.env)).glob("*")):
         hook.write_bytes(hook.read_bytes().replace(os.fsencode(old), os.fsencode(new)))
         wait_long_at_the_pipe(hook)
 
 
 @pytest.mark.parametrize("what", ["missing", "broken"])
-def test_a_program_that_is_gone_is_named(held: Box, what: str) -> None:
-    """A hub that runs is asked as ever. Without one, the commit is refused in words, with the repair."""
+def test_a_missing_or_broken_interpreter_is_reported(held: Box, what: str) -> None:
+    """A running hub is asked as usual. Without one, the commit is refused, with the command that repairs it."""
     place = script(held.home / "python", "exit 1") if what == "broken" else Path("/gone/away")
     _replace(held, hook_files.interpreter(), str(place))
     refused(_commit(held, "src/b.py"), "src/b.py")
@@ -309,8 +308,8 @@ def test_a_program_that_is_gone_is_named(held: Box, what: str) -> None:
     refused(_commit(held, "src/b.py"), "src/b.py")
 
 
-def test_an_override_without_the_program_is_written_down_once(held: Box) -> None:
-    """One line for a commit, whichever of its hooks asks, cut where it is endless."""
+def test_an_override_without_the_program_is_recorded_once(held: Box) -> None:
+    """A commit adds one line, however many of its hooks run. A very long reason is truncated."""
     held.stop_hub()
     _replace(held, hook_files.interpreter(), "/gone/away")
     env = {"SYNAPSE_OVERRIDE": "why\tnot\n" * 5000, "GIT_EDITOR": str(script(held.home / "editor", "echo x >$1"))}
@@ -339,8 +338,8 @@ def test_a_commit_without_the_program_is_refused_once(held: Box) -> None:
 
 
 @pytest.mark.parametrize("above", [1, 2])
-def test_a_guard_left_by_an_uninstallation_passes(held: Box, above: int) -> None:
-    """The note that `install.sh --uninstall` leaves tells an orderly end from a loss."""
+def test_hooks_left_behind_by_an_uninstall_allow_commits(held: Box, above: int) -> None:
+    """`install.sh --uninstall` leaves a marker file, which shows that the program was removed on purpose."""
     held.stop_hub()
     environment = held.home / "share/synapse-git/environment"
     environment.mkdir(parents=True)
@@ -351,8 +350,7 @@ def test_a_guard_left_by_an_uninstallation_passes(held: Box, above: int) -> None
     assert allowed(_commit(held)).err == ""
 
 
-def test_a_bug_is_one_line_and_a_log(held: Box, tmp_path: Path) -> None:
-    """An unexpected error refuses, says so in a line, and keeps the details for whoever mends it."""
+def test_an_unexpected_error_refuses_briefly_and_logs_the_traceback(held: Box, tmp_path: Path) -> None:
     held.stop_hub()
     source = Path(start_hub.__file__)
     copy = tmp_path / "start_hub.py"
