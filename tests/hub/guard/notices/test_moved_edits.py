@@ -1,4 +1,4 @@
-"""Stashed work that does not come back: the caller and the holder hear of it, and `status` lists it."""
+"""Tests stashed work that does not come back: the caller and the holder are notified, and `status` lists it."""
 
 import pytest
 
@@ -11,7 +11,11 @@ PULL = "git pull -q --rebase --autostash origin main"
 
 
 def start(box, upstream):
-    """Start a holder and a caller. The holder has changed line 10 and the person src/b.py. The last fetch is stale."""
+    """Start two agents, a holder and a caller, and return them.
+
+    The holder has changed line 10 of ``long`` and ``src/a.py``, and the user ``src/b.py``. The script ``upstream``
+    makes a change on the remote, which has not been fetched yet.
+    """
     box.cwd = box.init()
     steps = [
         "seq -f 'line %g' 40 >long; git add .; git commit -qm long",
@@ -31,7 +35,7 @@ def start(box, upstream):
 
 
 def insist(agent, command):
-    """Run the command, if need be by a repeat and a yes. Returns what the agent is told."""
+    """Run ``command`` with approval, and once more if it is refused. Return the notices that the agent gets."""
     outcome = agent.run(command, yes=True, check=False)
     if outcome.decision is Decision.DENY:
         outcome = agent.run(command, yes=True, check=False)
@@ -39,7 +43,7 @@ def insist(agent, command):
     return outcome.told
 
 
-def news_of_stash(holder):
+def stash_notices(holder):
     heard = holder.heard_by_next_call()
     holder.event("Stop")
     return [line for line in heard.splitlines() if "the stash" in line.lower()]
@@ -51,18 +55,18 @@ def listed_after_turn(box, caller):
     return [item["text"] for item in items if item["kind"] == "stashed"]
 
 
-def test_everybody_hears_where_the_work_is_when_a_rebase_stops_and_when_it_is_given_up(box):
+def test_autostashed_work_is_reported_when_a_rebase_stops_or_is_quit(box):
     holder, caller = start(box, upstream=put(30, "UPSTREAM"))
     told = insist(caller, PULL)
     assert "the user's uncommitted edits in src/b.py and" in told
     assert f"{holder.name}'s uncommitted edits in long, src/a.py in the stash. It comes back when the rebase" in told
-    (heard,) = news_of_stash(holder)
+    (heard,) = stash_notices(holder)
     assert "your uncommitted work in long, src/a.py into the stash" in heard and "git rebase --continue" in heard
     assert "the stash" not in insist(caller, "git reset -q --hard")
-    assert news_of_stash(holder) == []
+    assert stash_notices(holder) == []
 
     assert "has not applied the autostash" in insist(caller, "git rebase --quit")
-    (heard,) = news_of_stash(holder)
+    (heard,) = stash_notices(holder)
     assert listed_after_turn(box, caller) == [
         f"{caller.name} left work of {holder.name} and you in long, src/a.py, src/b.py in the stash"
     ]
@@ -78,15 +82,15 @@ def test_everybody_hears_where_the_work_is_when_a_rebase_stops_and_when_it_is_gi
     ],
     ids=["changed upstream", "deleted upstream"],
 )
-def test_everybody_hears_of_work_that_comes_back_with_a_conflict(box, upstream, command, path):
+def test_work_that_comes_back_with_a_conflict_is_reported_to_everybody(box, upstream, command, path):
     holder, caller = start(box, upstream)
     assert f"{holder.name}'s uncommitted edits in {path} in a conflict" in insist(caller, command)
-    (heard,) = news_of_stash(holder)
+    (heard,) = stash_notices(holder)
     assert f"your uncommitted work in {path}, and it came back with a conflict" in heard
     assert listed_after_turn(box, caller) == [f"{caller.name} left work of {holder.name} in {path} in a conflict"]
 
 
-def test_a_file_that_git_cannot_merge_comes_back_by_the_printed_command(box):
+def test_the_printed_command_restores_a_file_that_git_cannot_merge(box):
     holder, caller = start(box, upstream=r"printf '\0' >src/a.py")
     told = insist(caller, PULL)
     assert f"{holder.name}'s uncommitted edits in src/a.py in the stash" in told
@@ -95,13 +99,13 @@ def test_a_file_that_git_cannot_merge_comes_back_by_the_printed_command(box):
     assert listed_after_turn(box, caller) == []
 
 
-def test_a_clean_autostash_is_no_news_and_only_the_holder_hears_of_a_plain_stash(box):
+def test_a_clean_autostash_is_silent_and_a_plain_stash_notifies_the_holder(box):
     holder, caller = start(box, upstream=put(20, "UPSTREAM"))
     assert "the stash" not in insist(caller, PULL)
-    assert not any("into the stash" in line for line in news_of_stash(holder))
+    assert not any("into the stash" in line for line in stash_notices(holder))
     holder.event("Stop")
 
     assert "the stash" not in insist(caller, "git stash -q")
-    (heard,) = news_of_stash(holder)
+    (heard,) = stash_notices(holder)
     assert "If the user wants it back" in heard and heard.endswith("git stash pop")
-    assert news_of_stash(holder) == []
+    assert stash_notices(holder) == []

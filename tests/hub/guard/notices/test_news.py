@@ -1,4 +1,4 @@
-"""What agents are told without asking: who else is there, where their files change, and what worktrees mean."""
+"""Tests the notices that agents get unasked: about other agents, changes to their files, and worktrees."""
 
 from __future__ import annotations
 
@@ -20,7 +20,8 @@ def commit_text(box, path):
     box.done("git", "commit", "-qm", "a text")
 
 
-def test_agents_hear_once_of_each_other_and_of_the_commands_for_their_own_lines(box, repo):
+def test_agents_are_notified_once_of_each_other(box, repo):
+    """The notice also names the commands that test and commit only the agent's own lines."""
     first, second = SimulatedAgent.started(box), SimulatedAgent.started(box)
     box.write("notes.txt", "by the user\n")
     first.event("UserPromptSubmit", prompt="Repair the login")
@@ -49,7 +50,7 @@ def test_agents_hear_once_of_each_other_and_of_the_commands_for_their_own_lines(
     assert COMMIT in first.start_session(source="compact").told
 
 
-def test_an_idle_agent_hears_of_the_other_with_the_prompt_that_may_ask_for_a_commit(box, repo):
+def test_an_idle_agent_gets_the_commit_advice_with_its_next_prompt(box, repo):
     first, second = SimulatedAgent.started(box), SimulatedAgent.started(box)
     first.write("login.py")
     first.event("Stop")
@@ -59,7 +60,7 @@ def test_an_idle_agent_hears_of_the_other_with_the_prompt_that_may_ask_for_a_com
     assert first.run("true").told == ""
 
 
-def test_an_agent_hears_once_a_turn_where_others_change_its_file(box, repo):
+def test_others_changes_to_an_agents_file_are_reported_once_per_turn(box, repo):
     commit_text(box, "NEWS")
     first, second = SimulatedAgent.started(box), SimulatedAgent.started(box)
     first.edit("NEWS", "line 2\n", "line 2\nfirst\n")
@@ -84,7 +85,7 @@ def test_an_agent_hears_once_a_turn_where_others_change_its_file(box, repo):
     assert told.startswith("synapse-git: claude-2 and the user changed NEWS (lines 28, 33). ")
 
 
-def test_an_agent_hears_of_a_change_that_was_committed_before_its_next_call(box, repo):
+def test_a_change_is_reported_even_if_it_is_already_committed(box, repo):
     commit_text(box, "NEWS")
     first, second = SimulatedAgent.started(box), SimulatedAgent.started(box)
     first.edit("NEWS", "line 2\n", "line 2\nfirst\n")
@@ -118,7 +119,7 @@ def test_only_the_blocks_that_have_changed_are_named(earlier, now, ranges):
     assert list(changed_files._ranges(lines, {ana}, b"".join(earlier))) == ranges
 
 
-def test_in_a_worktree_an_agent_hears_of_land_and_of_real_conflicts_only(box, repo):
+def test_a_worktree_agent_is_notified_of_land_and_only_real_conflicts(box, repo):
     commit_text(box, "text")
     for name in ("left", "right"):
         box.done("git", "worktree", "add", "-q", f"../{name}")

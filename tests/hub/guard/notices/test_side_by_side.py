@@ -1,4 +1,4 @@
-"""What agents and the log say while several agents work in one checkout is true, and said once."""
+"""Tests that notices and the log are accurate and not repeated while several agents share one checkout."""
 
 import json
 from concurrent.futures import ThreadPoolExecutor
@@ -21,7 +21,7 @@ def agents(box, repo):
     return pair
 
 
-def test_a_push_warns_only_of_anothers_commit_and_is_no_refusal(box, agents):
+def test_a_push_warns_only_about_another_agents_commit_and_is_not_refused(box, agents):
     ana, ben = agents
     ana.edit("text", "line 10\n", "ten\n")
     ben.edit("text", "line 30\n", "thirty\n")
@@ -42,7 +42,7 @@ def test_a_push_of_a_third_agents_commit_does_not_warn_of_uncommitted_lines(box,
     assert "warning" not in ben.run("git push -q").text
 
 
-def test_a_notice_gives_no_line_numbers_that_lack_a_writers_committed_changes(box, agents):
+def test_a_notice_omits_line_numbers_if_some_changes_are_already_committed(box, agents):
     ana, ben = agents
     ana.edit("text", "line 10\n", "ten\n")
     ben.edit("text", "line 20\n", "twenty\n")
@@ -67,7 +67,7 @@ def test_an_approved_deletion_names_its_commits_once_and_is_logged_after_the_app
     assert "took away" not in log
 
 
-def test_a_revert_stays_its_makers_after_a_reset(box, agents):
+def test_a_revert_keeps_its_writer_after_a_soft_reset(box, agents):
     ana, _ = agents
     ana.run("echo new >new && echo more >>text && git add . && git commit -qm more")
     ana.run("git revert --no-edit HEAD")
@@ -79,7 +79,7 @@ def test_a_revert_stays_its_makers_after_a_reset(box, agents):
     assert "-more" in box.done("synapse-git", "diff", "you")
 
 
-def test_after_a_split_only_the_agent_that_stays_hears_of_a_conflict_with_that_branch(agents):
+def test_after_a_split_only_the_remaining_agent_is_warned_of_the_conflict(agents):
     ana, ben = agents
     ana.edit("text", "line 10\n", "line 10\nby ana\n")
     ben.edit("text", "line 10\n", "line 10\nby ben\n")
@@ -95,7 +95,7 @@ def test_an_agent_is_not_reminded_of_a_message_that_its_hook_shows(agents):
     assert "mind the gap" in read and "inbox" not in read
 
 
-def test_release_names_the_waiter_that_goes_on(box, repo):
+def test_release_names_the_agent_that_was_waiting(box, repo):
     box.done("synapse-git", "claim", "src", "docs", agent="ana")
     with ThreadPoolExecutor() as pool:
         wait = pool.submit(box.synapse, "claim", "--wait", "60", "src/a.py", agent="ben")
@@ -105,7 +105,7 @@ def test_release_names_the_waiter_that_goes_on(box, repo):
         assert wait.result().code == 0
 
 
-def test_conflicts_says_where_only_land_merges_a_changelog(box, repo):
+def test_conflicts_reports_changelog_entries_that_only_land_can_merge(box, repo):
     box.write("CHANGELOG.md", "# Changes\n\n- old\n")
     box.done("sh", "-ec", "git add .; git commit -qm log")
     for name in ("one", "two"):

@@ -1,4 +1,4 @@
-"""An agent hears where it is when that has changed, and does not commit elsewhere unawares."""
+"""Tests that an agent is notified when its branch or checkout changes, so that it commits in the right place."""
 
 import pytest
 
@@ -10,7 +10,7 @@ __all__ = ["box", "repo"]
 COMMIT = "git commit -q --allow-empty -m mine"
 
 
-def test_an_agent_that_stays_in_the_main_checkout_hears_nothing_also_of_its_own_switch(box, repo):
+def test_an_agents_own_switch_in_the_main_checkout_causes_no_notice(box, repo):
     agent = SimulatedAgent.started(box, repo / "src")
     agent.run("git switch -qc login")
     agent.run(COMMIT)
@@ -18,7 +18,7 @@ def test_an_agent_that_stays_in_the_main_checkout_hears_nothing_also_of_its_own_
 
 
 @pytest.mark.parametrize("call", [f"echo more >>src/a.py && {COMMIT} -a", "synapse-git commit -m mine", "git ci"])
-def test_a_commit_is_refused_once_after_a_switch_that_the_agent_has_not_heard_of(box, repo, call):
+def test_a_commit_is_refused_once_after_an_unannounced_switch(box, repo, call):
     agent = SimulatedAgent.started(box, repo)
     sh(box, repo, "git config alias.ci commit; git switch -q side")
     assert "is on side now, not on main any more" in agent.dry_run(call).refusal
@@ -35,7 +35,7 @@ def test_a_commit_is_refused_once_after_a_switch_that_the_agent_has_not_heard_of
         "synapse-git land --rebase main",
     ],
 )
-def test_a_push_or_rebase_of_head_is_refused_once_after_an_unheard_switch(box, repo, call):
+def test_a_push_or_rebase_of_head_is_refused_once_after_an_unannounced_switch(box, repo, call):
     agent = SimulatedAgent.started(box, repo)
     sh(box, repo, "git switch -q side")
     assert "is on side now, not on main any more" in agent.dry_run(call).refusal
@@ -43,7 +43,7 @@ def test_a_push_or_rebase_of_head_is_refused_once_after_an_unheard_switch(box, r
 
 
 @pytest.mark.parametrize("call", ["git push origin main", "git push --tags", "git switch -q main && git push"])
-def test_a_push_that_names_its_branch_goes_on_after_a_switch(box, repo, call):
+def test_a_push_that_does_not_depend_on_the_switch_is_allowed(box, repo, call):
     agent = SimulatedAgent.started(box, repo)
     sh(box, repo, "git switch -q side")
     assert not agent.dry_run(call).refusal
@@ -52,7 +52,7 @@ def test_a_push_that_names_its_branch_goes_on_after_a_switch(box, repo, call):
 @pytest.mark.parametrize(
     "call", ["make test", "git commit -m 'Mend the checkout page' && make", "git checkout src/a.py && make"]
 )
-def test_a_switch_during_the_agents_own_command_is_told_and_then_stops_no_commit(box, repo, call):
+def test_a_switch_during_a_call_is_reported_and_blocks_no_later_commit(box, repo, call):
     agent = SimulatedAgent.started(box, repo)
     agent.begin_command(call)
     sh(box, repo, "git switch -q side")
@@ -67,18 +67,18 @@ def test_a_call_that_chooses_its_branch_first_may_commit(box, repo, choice):
     assert agent.run(f"{choice} && {COMMIT}").told == ""
 
 
-def test_an_own_switch_by_an_alias_is_no_news(box, repo):
+def test_an_agents_own_switch_through_an_alias_causes_no_notice(box, repo):
     sh(box, repo, "git config alias.co checkout")
     assert SimulatedAgent.started(box, repo).run("git co -q side").told == ""
 
 
-def test_a_renamed_branch_is_told_as_such_and_stops_no_commit(box, repo):
+def test_a_branch_rename_is_reported_and_blocks_no_commit(box, repo):
     agent = SimulatedAgent.started(box, repo)
     sh(box, repo, "git branch -m trunk")
     assert agent.run(COMMIT).told == "synapse-git: The branch main was renamed to trunk."
 
 
-def test_a_new_worktree_at_the_path_of_a_removed_one_was_not_switched(box, repo):
+def test_a_new_worktree_at_an_old_path_is_not_reported_as_switched(box, repo):
     agent, tree = SimulatedAgent.started(box, repo), f"{repo}-tree"
     for branch in ("one", "two"):
         agent.run(f"git worktree add -q -b {branch} {tree}")
@@ -87,20 +87,20 @@ def test_a_new_worktree_at_the_path_of_a_removed_one_was_not_switched(box, repo)
 
 
 @pytest.mark.parametrize("folder", ["new", "worktree-tools/src"])
-def test_a_new_folder_or_one_of_a_submodule_is_not_taken_for_a_removed_worktree(box, repo, folder):
+def test_a_new_or_submodule_folder_is_not_mistaken_for_a_removed_worktree(box, repo, folder):
     add = f"git -c protocol.file.allow=always submodule -q add {repo} worktree-tools"
     sh(box, repo, f"mkdir new; {add}; git commit -qm tools")
     assert SimulatedAgent.started(box, repo / folder).heard() == ""
 
 
-def test_an_own_switch_whose_end_no_hook_reports_stops_no_commit(box, repo):
+def test_an_agents_own_switch_without_an_end_hook_blocks_no_commit(box, repo):
     agent = SimulatedAgent.started(box, repo)
     agent.begin_command("git switch -q side")
     agent.shell("git switch -q side")
     assert "switched" not in agent.run(COMMIT).told
 
 
-def test_a_folder_that_is_no_longer_a_worktree_is_named_before_a_commit(box, repo):
+def test_a_commit_in_a_former_worktrees_folder_is_refused_once(box, repo):
     sh(box, repo, "echo trees >>.git/info/exclude; git worktree add -q trees/one")
     agent = SimulatedAgent.started(box, repo / "trees/one")
     sh(box, repo, "rm -r trees/one; mkdir trees/one; git worktree prune")
@@ -110,7 +110,7 @@ def test_a_folder_that_is_no_longer_a_worktree_is_named_before_a_commit(box, rep
     assert place in SimulatedAgent.started(box, repo / "trees/one").heard()
 
 
-def test_an_own_cd_is_answered_only_for_a_checkout_that_is_new_to_the_agent(box, repo):
+def test_a_cd_causes_a_notice_only_for_a_new_checkout(box, repo):
     other = repo.with_name(f"{repo.name}-other")
     sh(box, repo, f"git worktree add -q {other} side")
     agent = SimulatedAgent.started(box, repo)

@@ -1,4 +1,4 @@
-"""An agent in a worktree hears how far it is behind, and how to finish in one call."""
+"""Tests the greeting of an agent in a worktree: how far it is behind, and how to finish in one call."""
 
 import re
 
@@ -20,7 +20,7 @@ def started_in_worktree(box, repo, before, options="-b task", start="", shell="/
 
 
 def advised_call(greeting, tests="true", *, commits=True):
-    """The greeting's line, with the push that updates a pushed branch."""
+    """Return the command that the greeting advises, with its placeholders filled and its forced push added."""
     line = greeting.splitlines()[1].strip().replace("TESTS", tests)
     if not commits:
         line = line.replace("git add FILES && git commit -m MESSAGE && ", "")
@@ -61,13 +61,13 @@ def test_no_rebase_is_advised_beside_land_or_for_commits_that_others_may_have(bo
     assert not started_in_worktree(box, repo, f"{REMOTE}; {before}").finishing_advice
 
 
-def test_it_hears_once_of_the_newer_of_the_fetched_and_the_local_base(box, repo):
+def test_lag_is_reported_once_against_the_newer_of_local_and_remote_base(box, repo):
     agent = started_in_worktree(box, repo, f"{REMOTE}; git commit -q --allow-empty -m local", start="side")
     assert agent.heard() == "synapse-git: This worktree is 1 commit behind main, which has unpushed commits."
     assert agent.run("git fetch -q").told == ""
 
 
-def test_a_fetch_is_news_only_before_the_first_edit(box, repo):
+def test_lag_after_a_fetch_is_reported_only_before_the_first_edit(box, repo):
     reader = started_in_worktree(box, repo, f"{REMOTE}; {THEIRS}; git worktree add -q {repo}-writer")
     writer = SimulatedAgent.started(box, repo.with_name(f"{repo.name}-writer"))
     writer.append("src/a.py")
@@ -77,7 +77,7 @@ def test_a_fetch_is_news_only_before_the_first_edit(box, repo):
 
 
 @pytest.mark.parametrize("options", ["--detach", "-b repro"])
-def test_at_an_old_tag_it_is_not_led_to_update(box, repo, options):
+def test_a_worktree_at_an_old_tag_is_not_advised_to_update(box, repo, options):
     agent = started_in_worktree(box, repo, f"git tag v1; {REMOTE}; {THEIRS}; git fetch -q", options, "v1")
     assert agent.heard() == "synapse-git: This worktree is 1 commit behind origin/main."
     assert not agent.finishing_advice
@@ -131,7 +131,7 @@ def test_a_pipe_after_failed_tests_does_not_let_the_push_run(box, repo):
 
 
 @pytest.mark.parametrize("push_default", ["simple", "upstream"])
-def test_the_advised_push_goes_to_the_branch_although_that_tracks_main(box, repo, push_default):
+def test_the_advised_push_goes_to_the_branch_even_if_it_tracks_main(box, repo, push_default):
     agent = started_in_worktree(box, repo, f"{REMOTE}; git config push.default {push_default}", start="origin/main")
     agent.append("src/a.py")
     agent.run(advised_call(agent.finishing_advice[0]))
@@ -167,6 +167,6 @@ def test_no_rebase_on_main_is_advised_for_a_branch_from_an_unpushed_feature(box,
     assert not agent.finishing_advice
 
 
-def test_a_sibling_that_also_began_at_an_unpushed_main_does_not_prevent_the_advice(box, repo):
+def test_a_sibling_branch_at_unpushed_main_does_not_prevent_the_advice(box, repo):
     diverged = f"{REMOTE}; {THEIRS}; git fetch -q; git commit -q --allow-empty -m mine; git branch sibling"
     assert started_in_worktree(box, repo, diverged).finishing_advice

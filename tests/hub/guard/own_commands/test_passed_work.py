@@ -1,4 +1,7 @@
-"""An agent's undo or redo leaves the lines that have passed to another live agent."""
+"""Tests that an agent's undo or redo leaves alone the lines that have passed to another live agent.
+
+Lines pass to a successor by a handoff, a takeover or the end of a delegated session.
+"""
 
 import re
 
@@ -51,7 +54,8 @@ def assert_refused(agent, words, holder):
     assert "NOT_OWNER" in refused.result.err
 
 
-def test_a_later_session_meets_the_live_one_of_two_successors_also_after_a_rename(box, start, giver):
+def test_undo_is_refused_for_a_live_successors_lines_even_after_a_rename(box, start, giver):
+    """The giver has two successors. The lines of the one that has ended can be undone."""
     ended, live = start(), start()
     giver.run(f"synapse-git claim notes.txt -t notes && synapse-git handoff {ended.name} -t notes")
     giver.run(f"synapse-git handoff {live.name} -t basket")
@@ -66,7 +70,7 @@ def test_a_later_session_meets_the_live_one_of_two_successors_also_after_a_renam
     assert uncommitted(box) == ["more.txt", "src/cart.txt"]
 
 
-def test_a_yes_about_an_idle_giver_covers_only_what_the_question_names(box, start, giver, successor):
+def test_approval_to_undo_an_idle_giver_covers_only_the_named_files(box, start, giver, successor):
     giver.event("Stop")
     giver.play_turn("one more", ["echo later >later.txt"])
     other = start()
@@ -77,7 +81,7 @@ def test_a_yes_about_an_idle_giver_covers_only_what_the_question_names(box, star
     assert uncommitted(box) == []
 
 
-def test_the_giver_undoes_only_what_it_has_written_since(repo, giver, successor):
+def test_the_giver_can_undo_only_what_it_wrote_after_the_handoff(repo, giver, successor):
     successor.run("synapse-git release basket")
     giver.event("Stop")
     giver.play_turn("one more", [f"printf '\\nthe basket\\nand a lid\\n' >>{BASKET}"])
@@ -88,7 +92,7 @@ def test_the_giver_undoes_only_what_it_has_written_since(repo, giver, successor)
 
 
 @pytest.mark.parametrize("edit", ["/second/d", "1{h;d;};2G"], ids=["removal", "swap"])
-def test_a_passed_change_counts_in_a_file_that_keeps_other_changes(box, start, edit):
+def test_a_passed_removal_or_swap_is_protected_beside_other_changes(box, start, edit):
     file = box.write("list.txt", "first entry\nsecond entry\n\nthird entry\n\n")
     box.done("sh", "-c", "git add list.txt && git commit -qm list")
     giver, successor = start(), start()
@@ -112,7 +116,7 @@ def test_a_third_agent_undoes_and_redoes_its_own_edit_of_a_passed_line(repo, sta
 
 
 @pytest.mark.parametrize("removal", [f"rm {BASKET}", f"echo the basket >{BASKET}"], ids=["file", "line"])
-def test_neither_redo_nor_recover_deletes_again_what_has_passed_since(box, start, giver, removal):
+def test_neither_redo_nor_recover_deletes_lines_that_have_since_passed(box, start, giver, removal):
     giver.event("Stop")
     giver.play_turn("remove it", [removal])
     giver.event("UserPromptSubmit", prompt="bring it back")
@@ -140,7 +144,7 @@ def test_a_delegates_lines_count_as_its_starters(box, start):
     assert_refused(start(), f"undo {starter.name} --last", heir.name)
 
 
-def test_a_successor_without_hooks_has_the_lines_while_it_holds_the_file(box, start, giver):
+def test_a_successor_without_hooks_owns_the_lines_while_it_holds_the_claim(box, start, giver):
     giver.run("synapse-git handoff bob -t basket")
     giver.exit()
     later = start()
@@ -150,7 +154,8 @@ def test_a_successor_without_hooks_has_the_lines_while_it_holds_the_file(box, st
     assert uncommitted(box) == []
 
 
-def test_an_earlier_try_is_its_runs_which_is_not_idle(box, start):
+def test_an_earlier_attempts_lines_belong_to_the_active_run(box, start):
+    """A stranger is told to wait for the run, not that it is idle. The run's next attempt may undo the lines."""
     with holding(box, "-t", "job", "src") as env:
         first = start(env)
         first.write(BASKET)
@@ -173,7 +178,7 @@ def test_another_run_with_the_same_prompt_does_not_get_a_workers_lines(box, star
     assert uncommitted(box) == []
 
 
-def test_an_earlier_pass_of_a_loop_is_the_running_ones(box, start):
+def test_an_earlier_loop_iterations_lines_belong_to_the_running_session(box, start):
     first = start({ATTENDED: "0"})
     first.write(BASKET)
     first.exit()

@@ -1,4 +1,4 @@
-"""The person is not asked about a command that Git is certain to refuse."""
+"""Tests that the user is not asked to approve a command that Git is certain to refuse."""
 
 from __future__ import annotations
 
@@ -8,7 +8,8 @@ from tests.simulated_agent.agent import SimulatedAgent
 __all__ = ["box", "repo"]
 
 
-def test_a_rebase_over_the_persons_edit_is_left_to_git_unless_the_edit_may_get_out_of_the_way(box, repo):
+def test_a_rebase_over_the_users_edit_asks_only_if_git_might_run_it(box, repo):
+    """Git refuses to rebase with uncommitted changes, unless an autostash or an earlier step hides them."""
     agent = SimulatedAgent(box, repo)
     sh(box, repo, "echo mine >>src/a.py")
     assert agent.write("src/b.py").ok

@@ -1,4 +1,7 @@
-"""An agent may not signal another's processes. These tests only ask the hook: no command that they spell is run."""
+"""Tests that an agent may not signal another agent's processes.
+
+The kill commands are only submitted to the hook, and are never run.
+"""
 
 import os
 import sys
@@ -13,7 +16,7 @@ from tests.simulated_agent.routes import OwnProcess
 
 __all__ = ["box"]
 
-# It listens, prints its PID and port, and goes on after its shell has exited.
+# A server that listens, prints its PID and port, and keeps running after its shell has exited.
 SERVER = """
 import os, socket, sys, time
 listener = socket.create_server(("127.0.0.1", 0))
@@ -48,7 +51,7 @@ def two(box, tmp_path):
         side.agent.exit()
 
 
-def test_a_search_that_matches_both_is_denied_with_the_callers_own_pid(two):
+def test_a_pattern_matching_both_servers_is_denied_and_advises_the_own_pid(two):
     mine, theirs = two
     name = mine.script
     for line in (
@@ -77,7 +80,7 @@ def test_a_search_that_matches_both_is_denied_with_the_callers_own_pid(two):
     assert theirs.process.is_running()
 
 
-def test_a_single_process_is_only_its_own_agents_to_stop(two):
+def test_only_the_owning_agent_may_kill_a_process(two):
     mine, theirs = two
     for line in (
         f"kill -s TERM {theirs.pid}",
@@ -103,7 +106,7 @@ def test_a_single_process_is_only_its_own_agents_to_stop(two):
         assert theirs.agent.dry_run(line).ok, line
 
 
-def test_what_is_harmless_or_in_doubt_is_allowed(two):
+def test_harmless_or_uncertain_kill_commands_are_allowed(two):
     mine, theirs = two
     for line in (
         f"kill -0 {theirs.pid}; kill -s 0 {theirs.pid}; pkill -0 -f {theirs.script}; kill -l {theirs.pid}",

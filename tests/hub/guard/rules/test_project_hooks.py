@@ -1,4 +1,4 @@
-"""The project's own hooks, those of Git and those of an agent, work beside the guard."""
+"""Tests that a project's own Git hooks and coding-agent hooks work alongside the guard."""
 
 import json
 import re
@@ -19,7 +19,7 @@ def hook(box, path, body):
     box.write(path, f"#!/bin/sh\n{body}\n").chmod(0o755)
 
 
-def test_the_guard_checks_a_commit_right_after_the_change(box, repo, agent):
+def test_a_commit_right_after_changing_hooks_path_is_still_checked(box, repo, agent):
     hook(box, ".githooks/pre-commit", f"touch {box.home}/checked")
     box.write("src/a.py", "claimed\n")
     box.done("synapse-git", "claim", "src/a.py", agent="ana")
@@ -38,7 +38,7 @@ def test_the_guard_checks_a_commit_right_after_the_change(box, repo, agent):
     assert not box.git("config", "core.hooksPath").out
 
 
-def test_setting_the_printed_value_passes_and_keeps_the_projects_hooks(box, agent):
+def test_setting_hooks_path_to_its_current_value_keeps_the_projects_hooks(box, agent):
     hook(box, ".githooks/pre-commit", f"touch {box.home}/checked")
     box.done("git", "config", "core.hooksPath", ".githooks")
     box.done("synapse-git", "install")
@@ -53,7 +53,7 @@ def test_setting_the_printed_value_passes_and_keeps_the_projects_hooks(box, agen
     assert agent.dry_run(line).decision == "allow"
 
 
-def test_the_hint_of_pre_commit_works_after_the_person_has_unset_the_path(box, agent):
+def test_pre_commits_hint_works_after_the_user_has_unset_hooks_path(box, agent):
     box.done("git", "config", "core.hooksPath", ".githooks")
     box.done("synapse-git", "install")
     box.done("git", "config", "--unset", "core.hooksPath")
@@ -64,7 +64,7 @@ def test_the_hint_of_pre_commit_works_after_the_person_has_unset_the_path(box, a
     assert "run only their installer again" in ran.text
 
 
-def test_switching_hooks_off_is_final_and_replacing_one_asks(box, agent):
+def test_disabling_hooks_is_refused_and_displacing_one_names_it(box, agent):
     hook(box, ".githooks/pre-commit", "true")
     for words in (
         "core.hooksPath /dev/null",
@@ -82,7 +82,7 @@ def test_switching_hooks_off_is_final_and_replacing_one_asks(box, agent):
     assert re.search("stop running: .*commit-msg", agent.dry_run("git config core.hooksPath .githooks").reason)
 
 
-def test_the_advised_commit_leaves_nothing_staged_behind_a_formatter(box, agent):
+def test_the_advised_commit_leaves_nothing_staged_after_a_formatter_hook(box, agent):
     hook(box, ".git/hooks/pre-commit", "echo formatted >>src/a.py; git add src/a.py")
     box.write("other.txt", "by the person\n")
     agent.write("src/a.py")
@@ -98,7 +98,7 @@ def test_the_advised_commit_leaves_nothing_staged_behind_a_formatter(box, agent)
         ("PreToolUse", {"matcher": "Write", "hooks": [{"command": "echo logged >>src/a.py"}]}),
     ],
 )
-def test_what_an_agents_hook_writes_goes_into_its_commit(box, repo, event, entry):
+def test_changes_written_by_an_agents_hook_go_into_its_commit(box, repo, event, entry):
     box.done("synapse-git", "agents", "install", "claude", "--user")
     settings = box.home / ".claude/settings.json"
     document = json.loads(settings.read_text())

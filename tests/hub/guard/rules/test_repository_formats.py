@@ -1,4 +1,4 @@
-"""Reftable, SHA-256, sparse and split index, and relative worktrees behave like the traditional formats."""
+"""Tests that reftable, SHA-256, sparse and split indexes, and relative worktrees work like the old formats."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ def make(box: Box, formats: list[str]) -> Path:
 
 
 @pytest.mark.parametrize("formats", [*EACH, pytest.param(TOGETHER, id="together", marks=since(2, 39))])
-def test_refs_and_conflicts(box: Box, formats: list[str]) -> None:
+def test_refs_are_read_and_conflicts_predicted_in_each_format(box: Box, formats: list[str]) -> None:
     side = make(box, formats)
     root, git_dir = str(box.cwd), str(box.cwd / ".git")
     assert checkout.linked(checkout.at(str(side))) == os.path.realpath(side)
@@ -81,7 +81,7 @@ def test_refs_and_conflicts(box: Box, formats: list[str]) -> None:
 
 
 @since(2, 39)
-def test_agents_with_all_of_them(box: Box) -> None:
+def test_agents_are_guarded_with_all_formats_combined(box: Box) -> None:
     """A commit ends the claim whatever its subject, and a conflicting merge waits for the other agent."""
     make(box, TOGETHER)
     box.done("synapse-git", "install")
@@ -99,8 +99,10 @@ def test_agents_with_all_of_them(box: Box) -> None:
 
 
 @pytest.mark.parametrize("old_git", [False, True])
-def test_ranges_reverts_and_missing_objects(box: Box, monkeypatch: pytest.MonkeyPatch, old_git: bool) -> None:
-    """Each commit of a range is applied in turn. What cannot be told raises, also where libgit2 stands in for Git."""
+def test_conflict_prediction_handles_ranges_reverts_and_missing_objects(
+    box: Box, monkeypatch: pytest.MonkeyPatch, old_git: bool
+) -> None:
+    """Each commit of a range is applied in turn. A missing object raises, also where libgit2 replaces an old Git."""
     side = make(box, [])
     for text in ("one\n", "two\n"):
         box.write("src/a.py", text, cwd=side)

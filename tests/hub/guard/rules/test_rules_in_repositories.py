@@ -1,4 +1,4 @@
-"""The rules on real repositories: what needs no yes, what is protected, and that each suggested command works."""
+"""Tests the rules in real repositories: what is allowed, what is protected, and that advised commands work."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from tests.support.hooking import PAST
 __all__ = ["box", "repo"]
 
 
-def test_every_spelling_of_a_discard_asks_the_person(box, repo):
+def test_every_spelling_of_a_discard_needs_approval(box, repo):
     sh(box, repo, "echo mine >>src/a.py; git config alias.wipe 'reset --hard'; git config alias.w wipe")
     sh(box, repo, "git config alias.nuke '!f() { git checkout -- \"$@\"; }; f'")
     agent = SimulatedAgent(box, repo)
@@ -32,7 +32,7 @@ def test_every_spelling_of_a_discard_asks_the_person(box, repo):
     assert verdicts(agent, *harmless) == ["allow"] * len(harmless)
 
 
-def test_what_survives_elsewhere_may_go(box, repo):
+def test_work_that_survives_elsewhere_may_be_discarded(box, repo):
     agent = SimulatedAgent(box, repo)
     sh(box, repo, "echo secret >.env; git worktree add -q .claude/worktrees/x; cp .env .claude/worktrees/x")
     assert verdicts(agent, "git worktree remove x", "rm -rf .claude/worktrees/x") == ["allow"] * 2
@@ -42,7 +42,7 @@ def test_what_survives_elsewhere_may_go(box, repo):
     assert verdicts(agent, "git reset --hard") == ["allow"]
 
 
-def test_a_submodule_is_not_emptied_over_an_edit(box, repo):
+def test_discarding_an_edit_in_a_submodule_needs_approval(box, repo):
     sh(box, repo, f"git clone -q . {repo}-lib; git -c protocol.file.allow=always submodule add -q {repo}-lib lib")
     sh(box, repo, "git commit -qm lib; echo mine >>lib/src/a.py")
     losing = ["git submodule deinit -f lib", "git submodule update --force", "git rm -f lib", "rm -rf lib"]
@@ -52,7 +52,7 @@ def test_a_submodule_is_not_emptied_over_an_edit(box, repo):
     assert verdicts(agent, "git reset --hard", "git submodule update", "git switch -c new") == ["allow"] * 3
 
 
-def test_the_git_dir_and_the_guard_are_left_alone(box, repo):
+def test_damage_to_the_git_dir_or_the_guard_is_refused(box, repo):
     sh(box, repo, f"git worktree add -q {repo}-w; git worktree add -q {repo}-gone; rm -r {repo}-gone")
     agent, linked = SimulatedAgent(box, repo), SimulatedAgent(box, Path(f"{repo}-w"))
     damaging = ["rm -rf .git", "mv .git /tmp/x", f"rm -rf {repo}", "rm -rf .git/worktrees", "rm .git/index"]
@@ -68,7 +68,7 @@ def test_the_git_dir_and_the_guard_are_left_alone(box, repo):
     assert sh(box, repo, "git log -1 --format=%ae") == "a@b\n"
 
 
-def test_a_lock_may_go_only_if_no_git_holds_it(box, repo):
+def test_the_index_lock_may_be_removed_only_if_no_git_holds_it(box, repo):
     agent = SimulatedAgent(box, repo)
     box.write("src/a.py", cwd=repo)
     env = box.env | {"GIT_EDITOR": "echo open; read -r _; echo mine >"}
@@ -116,7 +116,7 @@ def test_a_forced_push_keeps_the_commits_of_others(box, repo):
     assert verdicts(two, "git push -qf origin HEAD:fix") == ["ask"]
 
 
-def test_a_pull_asks_only_if_it_brings_a_file_that_the_person_edits(box, repo):
+def test_a_pull_asks_only_if_it_changes_a_file_the_user_edited(box, repo):
     sh(box, repo, "git switch -q side; echo x >>src/b.py; git commit -qam b; git switch -q main; git branch -qu side")
     agent = SimulatedAgent(box, repo)
     box.write("src/a.py", cwd=repo)
@@ -126,7 +126,7 @@ def test_a_pull_asks_only_if_it_brings_a_file_that_the_person_edits(box, repo):
 
 
 @reads_advice
-def test_the_persons_partial_staging_stays(box, repo):
+def test_the_users_partial_staging_is_protected(box, repo):
     sh(box, repo, "echo chosen >>src/a.py; git add src/a.py; echo later >>src/a.py")
     agent = SimulatedAgent(box, repo)
     assert agent.write("src/b.py").ok
@@ -137,14 +137,14 @@ def test_the_persons_partial_staging_stays(box, repo):
     assert verdicts(agent, "git commit -m x") == ["ask"]
 
 
-def test_a_declined_call_names_no_file_for_a_later_commit(box, repo):
+def test_a_declined_git_add_does_not_authorize_a_later_commit(box, repo):
     sh(box, repo, "echo chosen >>src/a.py; git add src/a.py; echo later >>src/a.py")
     agent = SimulatedAgent(box, repo)
     assert agent.write("src/b.py").ok
     assert verdicts(agent, "git add src/a.py", "git add src/b.py && git commit -m b") == ["ask"] * 2
 
 
-def test_an_index_that_an_agent_has_swept_together_is_not_the_persons(box, repo):
+def test_an_index_staged_by_an_agent_is_not_the_users_choice(box, repo):
     agent = SimulatedAgent(box, repo)
     box.write("src/a.py", cwd=repo)
     assert agent.write("src/b.py").ok and agent.run("git add -A").ok and agent.run("git commit -qm own src/b.py").ok
@@ -154,7 +154,7 @@ def test_an_index_that_an_agent_has_swept_together_is_not_the_persons(box, repo)
 
 
 @reads_advice
-def test_a_touch_up_goes_along_and_earlier_lines_need_a_yes(box, repo):
+def test_the_users_later_lines_are_committed_but_earlier_ones_need_approval(box, repo):
     agent = SimulatedAgent(box, repo)
     assert agent.run("echo agent >>src/a.py").ok
     sh(box, repo, "echo later >>src/a.py")
@@ -166,7 +166,7 @@ def test_a_touch_up_goes_along_and_earlier_lines_need_a_yes(box, repo):
     assert "+earlier" in sh(box, repo, "git diff") and "+agent" in sh(box, repo, "git show")
 
 
-def test_a_touch_up_may_replace_every_line_of_the_agents_new_file(box, repo):
+def test_an_agent_may_commit_its_new_file_after_the_user_rewrote_it(box, repo):
     agent = SimulatedAgent(box, repo)
     assert agent.run("echo draft >src/new.py").ok
     sh(box, repo, "echo 'final wording' >src/new.py")
@@ -174,7 +174,7 @@ def test_a_touch_up_may_replace_every_line_of_the_agents_new_file(box, repo):
     assert sh(box, repo, "git status --porcelain") == ""
 
 
-def test_naming_a_shared_file_lets_in_no_line_of_another_agent(box, repo):
+def test_naming_a_shared_file_does_not_commit_another_agents_lines(box, repo):
     sh(box, repo, "echo old >CHANGELOG.md; git add .; git commit -qm log")
     one, two = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
     assert one.run("echo one >>CHANGELOG.md").ok and two.run("echo two >>CHANGELOG.md").ok
@@ -183,7 +183,7 @@ def test_naming_a_shared_file_lets_in_no_line_of_another_agent(box, repo):
     assert refused.code and "synapse-git commit" in refused.text
 
 
-def test_the_persons_rebase_and_bisection_are_theirs(box, repo):
+def test_the_users_rebase_and_bisect_are_protected(box, repo):
     agent = SimulatedAgent(box, repo)
     sh(box, repo, "for b in side main; do git switch -q $b; echo $b >src/a.py; git commit -qam $b; done")
     sh(box, repo, "git rebase side || true")
@@ -205,7 +205,7 @@ def test_the_persons_rebase_and_bisection_are_theirs(box, repo):
         "git commit -qm landed",
     ],
 )
-def test_a_stale_index_reverts_no_commit(box, repo, move):
+def test_a_commit_from_a_stale_index_is_refused(box, repo, move):
     sh(box, repo, move)
     sh(box, repo, "echo x >>docs/guide.md; git commit -qm alone docs/guide.md")
     sh(box, repo, "echo mine >>src/a.py; git add src/a.py")
@@ -231,7 +231,7 @@ def test_a_repository_that_the_agent_made_inside_the_checkout_is_its_own(box, re
     assert verdicts(agent, "rm -rf scratch", "rm -rf theirs") == ["allow", "ask"]
 
 
-def test_a_fetched_branch_without_its_trees_does_not_keep_a_discard_from_being_judged(box, repo):
+def test_a_discard_is_still_judged_after_a_treeless_fetch(box, repo):
     sh(
         box,
         repo,
@@ -245,9 +245,10 @@ def test_a_fetched_branch_without_its_trees_does_not_keep_a_discard_from_being_j
     assert "the user's uncommitted edits in src/a.py" in SimulatedAgent(box, repo).dry_run("git restore .").question
 
 
-def test_two_copies_of_your_edit_do_not_both_go_unasked(box, repo):
+def test_discarding_both_copies_of_the_users_edit_needs_approval(box, repo):
     sh(box, repo, f"git worktree add -q {repo}-w side; echo mine | tee src/a.py >{repo}-w/src/a.py")
-    box.synapse("diff", cwd=f"{repo}-w")  # has the hub record it
+    # This makes the hub record the edit in that worktree.
+    box.synapse("diff", cwd=f"{repo}-w")
     agent = SimulatedAgent(box, repo)
     both = f"git reset --hard && git -C {repo}-w reset --hard"
     assert verdicts(agent, "git reset --hard", both) == ["allow", "ask"]

@@ -1,4 +1,4 @@
-"""A step counts as having succeeded only for the steps behind ``&&``."""
+"""Tests that a step of a command line is assumed to have succeeded only by the steps that follow its ``&&``."""
 
 import random
 
@@ -9,14 +9,14 @@ from tests.simulated_agent.agent import SimulatedAgent
 
 @pytest.fixture
 def agent(box, repo):
-    """The person has an entry in the stash, and the agent an uncommitted line."""
+    """An agent with an uncommitted line, in a repository where the user has a stash entry."""
     box.done("sh", "-c", "echo mine >>src/b.py; git stash -q")
     agent = SimulatedAgent.started(box)
     agent.append("src/a.py")
     return agent
 
 
-def test_only_a_push_that_has_succeeded_clears_the_pop(agent):
+def test_a_pop_is_allowed_only_if_the_stash_before_it_must_succeed(agent):
     for line in (
         "git stash && make test && git stash pop",
         "git stash && { make test; git stash pop; }",
@@ -43,7 +43,7 @@ def test_entries_are_counted_as_the_line_pushes_and_pops_them(agent):
     assert agent.dry_run("git stash drop; git stash drop").decision == "ask"
 
 
-def test_a_line_that_cannot_be_followed_asks_before_it_takes_anothers_entry(box, agent):
+def test_an_unpredictable_command_line_asks_if_it_may_take_anothers_entry(box, agent):
     lines = (
         "git stash && git stash && git stash pop && git stash pop",
         "git stash && make >out.txt && git stash && git stash pop && git stash pop",
@@ -64,7 +64,7 @@ def test_a_line_that_cannot_be_followed_asks_before_it_takes_anothers_entry(box,
         assert not agent.dry_run(line).refusal, line
 
 
-def test_a_line_that_takes_only_its_own_entries_is_followed(box, agent):
+def test_a_command_line_that_takes_only_its_own_entries_is_allowed(box, agent):
     agent.append("docs/guide.md")
     agent.run("git worktree add -q ../other")
     for line in (
@@ -80,7 +80,7 @@ def test_a_line_that_takes_only_its_own_entries_is_followed(box, agent):
     assert agent.dry_run("git stash && git -C ../other stash pop && git stash pop").decision == "ask"
 
 
-def test_no_random_line_that_is_allowed_takes_the_persons_entry(box, agent):
+def test_no_allowed_random_command_line_takes_the_users_entry(box, agent):
     entry = box.done("git", "rev-parse", "stash")
     steps = ["git stash"] * 7 + ["git stash pop", "git stash apply", "git stash drop", "git stash drop 1"]
     steps += ["git stash push docs", "git restore .", "git commit -am x", "echo x >>src/a.py", "false"]
@@ -100,13 +100,13 @@ def test_no_random_line_that_is_allowed_takes_the_persons_entry(box, agent):
 
 
 @pytest.mark.parametrize("keeps", ["git branch main side", "git merge side", "git push origin side"])
-def test_a_branch_is_deleted_unasked_only_once_its_commits_are_safe(box, repo, keeps):
+def test_deleting_a_branch_is_allowed_only_once_its_commits_are_safe(box, repo, keeps):
     box.done("sh", "-c", "git switch -qc side; echo side >side.txt; git add .; git commit -qm side; git switch -q -")
     agent = SimulatedAgent.started(box)
     assert not agent.dry_run(f"{keeps} && git branch -D side").refusal
     assert "join them with &&" in agent.dry_run(f"{keeps}; git branch -D side").refusal
 
 
-def test_a_pop_is_checked_if_its_entry_has_a_file_both_as_tracked_and_as_untracked(box, agent):
+def test_a_pop_is_checked_if_a_file_is_stashed_tracked_and_untracked(box, agent):
     box.done("sh", "-c", "git mv src/b.py src/moved.py; echo new >src/b.py; git stash -qu")
     assert "the user's stash" in agent.dry_run("git stash pop && echo more >>src/b.py").refusal

@@ -1,4 +1,4 @@
-"""A commit keeps its makers when it is copied, and they are asked before its last copy goes."""
+"""Tests that a copy of a commit still belongs to the original's writers, and that the last copy is protected."""
 
 import pytest
 
@@ -38,7 +38,7 @@ def test_only_the_last_copy_of_anothers_commit_is_protected(box, repo, how):
     assert verdicts(agent, *dropping, "git commit --amend -m x") == ["deny", "deny", "allow"]
 
 
-def test_a_rebased_commit_of_the_person_does_not_leave_the_remote_unasked(box, repo):
+def test_removing_the_users_rebased_commit_from_the_remote_needs_approval(box, repo):
     sh(box, repo, f"git clone -q --bare . {repo}.git; git remote add origin {repo}.git")
     sh(box, repo, f"{commit('ahead')}; git switch -q side; {commit('draft')}; git push -qu origin side")
     agent = SimulatedAgent(box, repo)
@@ -49,14 +49,14 @@ def test_a_rebased_commit_of_the_person_does_not_leave_the_remote_unasked(box, r
     assert verdicts(agent, "git push -f", "git push origin --delete side") == ["ask", "ask"]
 
 
-def test_a_commit_after_a_rename_is_the_agents_own(box, repo):
+def test_a_commit_after_a_branch_rename_is_the_agents_own(box, repo):
     other, agent = SimulatedAgent.started(box, repo), SimulatedAgent(box, repo)
     other.play_turn("take notes", ["echo note >scratch.txt"])
     assert agent.run(f"git branch -m login && {commit('login')}").ok
     assert verdicts(agent, "git commit --amend -m x") == ["allow"]
 
 
-def test_a_rebase_skips_or_cuts_out_only_the_agents_own_commits_unasked(box, repo):
+def test_a_rebase_may_drop_only_the_agents_own_commits_without_approval(box, repo):
     sh(box, repo, f"git switch -q side; {commit('a', 'one')}; {commit('b', 'two')}; git switch -q main")
     agent = SimulatedAgent(box, repo)
     agent.run(commit("own", "one"))
@@ -78,7 +78,7 @@ def test_a_deletion_is_reported_although_its_loop_was_predicted_to_be_empty(box,
     assert "yours was deleted" in told and "own was deleted" not in told
 
 
-def test_commits_that_are_made_again_one_by_one_keep_their_makers(box, repo):
+def test_commits_recreated_one_by_one_keep_their_writers(box, repo):
     sh(box, repo, f"git switch -qc yours; {commit('one')}; {commit('two')}; git switch -q main")
     agent = SimulatedAgent(box, repo)
     aborted = "git merge --no-commit --no-ff yours && git merge --abort"
@@ -89,7 +89,7 @@ def test_commits_that_are_made_again_one_by_one_keep_their_makers(box, repo):
     assert verdicts(agent, "git reset --hard HEAD~", "git reset --hard HEAD~2") == ["allow", "ask"]
 
 
-def test_a_deletion_is_reported_if_the_line_has_not_kept_the_commits_as_predicted(box, repo):
+def test_a_deletion_is_reported_if_the_commits_were_not_kept_as_predicted(box, repo):
     sh(box, repo, f"git switch -qc yours; {commit('one')}; {commit('two')}; git switch -q main")
     agent, tip = SimulatedAgent(box, repo), sh(box, repo, "git rev-parse yours")
     for keeping in ("ls || git branch kept yours;", "git merge --squash yours && git commit -m part one.txt &&"):

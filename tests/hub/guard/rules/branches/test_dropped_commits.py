@@ -1,4 +1,7 @@
-"""Others' commits are protected however a command comes to drop them, and inherited ones may be rewritten."""
+"""Tests that others' commits are protected from any command that would drop them.
+
+An earlier session's commits may be rewritten, but not dropped.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +15,7 @@ __all__ = ["box", "repo"]
 ON_TASK = "git switch -qc fix/task; echo x >>src/a.py; git commit -qam task; git switch -q main"
 
 
-def test_branches_that_a_listing_names_are_judged(box, repo):
+def test_deleting_branches_selected_by_a_listing_is_judged(box, repo):
     one, two = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
     assert one.run(ON_TASK).ok
     dropping = ["git branch | grep -v main | xargs git branch -D", "git branch -D $(git branch --list 'fix/*')"]
@@ -35,7 +38,7 @@ def test_a_branch_is_not_rewound_by_switching_to_it_or_from_another_worktree(box
     assert verdicts(two, "git switch -c copy fix/task && git reset --hard HEAD~1") == ["allow"]
 
 
-def test_names_mean_what_the_earlier_steps_of_the_line_have_made_of_them(box, repo):
+def test_branch_names_are_resolved_as_the_earlier_steps_leave_them(box, repo):
     sh(box, repo, f"{ON_TASK}; git switch -q fix/task")
     agent = SimulatedAgent(box, repo)
     dropping = [
@@ -57,7 +60,7 @@ def test_names_mean_what_the_earlier_steps_of_the_line_have_made_of_them(box, re
     assert verdicts(agent, *keeping) == ["allow"] * len(keeping)
 
 
-def test_a_branch_that_a_script_deletes_is_reported_with_the_way_back(box, repo):
+def test_a_branch_deleted_by_a_script_is_reported_with_a_recovery_command(box, repo):
     one, two = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
     assert one.run(ON_TASK).ok
     assert two.begin_command("./tidy.sh").ok
@@ -70,7 +73,7 @@ def test_a_branch_that_a_script_deletes_is_reported_with_the_way_back(box, repo)
     assert sh(box, repo, "git log -1 --format=%s fix/task") == "task\n"
 
 
-def test_the_strict_hook_refuses_a_deletion_that_the_words_do_not_tell(box, repo):
+def test_the_strict_hook_refuses_a_deletion_hidden_in_a_script(box, repo):
     box.done("synapse-git", "install", "--strict", cwd=repo)
     one, two = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
     assert one.run(ON_TASK).ok
@@ -93,7 +96,7 @@ def test_the_strict_hook_leaves_no_command_half_done(box, repo, command):
 
 
 @reads_advice
-def test_a_rebase_is_not_aborted_over_inherited_work_that_it_has_committed(box, repo):
+def test_aborting_a_rebase_that_committed_inherited_work_needs_approval(box, repo):
     earlier = SimulatedAgent(box, repo)
     assert earlier.write("new.py").ok and earlier.end_session().text == FREE
     agent = SimulatedAgent(box, repo)
@@ -106,7 +109,7 @@ def test_a_rebase_is_not_aborted_over_inherited_work_that_it_has_committed(box, 
 
 
 @reads_advice
-def test_commits_on_a_detached_head_go_with_no_worktree_and_no_switch(box, repo):
+def test_abandoning_commits_on_a_detached_head_needs_approval(box, repo):
     agent = SimulatedAgent(box, repo)
     sh(box, repo, f"git worktree add -q --detach {repo}-w")
     leaving = [f"git worktree remove {repo}-w", f"rm -rf {repo}-w", f"git -C {repo}-w switch side"]
@@ -128,7 +131,7 @@ def test_an_earlier_sessions_commit_may_be_amended_and_pushed_but_not_dropped(bo
     assert sh(box, repo, "git log -1 --format=%s origin/fix") == "better\n"
 
 
-def test_the_commands_of_newer_git_are_judged_like_their_older_twins(box, repo):
+def test_newer_git_commands_are_judged_like_their_older_equivalents(box, repo):
     one, two = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
     assert one.run(ON_TASK).ok
     harmful = [
@@ -152,7 +155,7 @@ def test_the_commands_of_newer_git_are_judged_like_their_older_twins(box, repo):
     assert verdicts(one, "git history drop fix/task") == ["allow"]
 
 
-def test_history_is_not_rewritten_under_another_worktree_or_without_the_users_commit(box, repo):
+def test_history_rewrites_protect_the_users_commits_and_other_worktrees(box, repo):
     agent = SimulatedAgent(box, repo)
     assert verdicts(agent, "git history drop HEAD", "git history reword HEAD") == ["ask", "allow"]
     sh(box, repo, f"git worktree add -q {repo}-w side")

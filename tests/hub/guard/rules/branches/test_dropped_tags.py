@@ -1,4 +1,4 @@
-"""A tag that is the last ref with somebody's commits is protected like a branch."""
+"""Tests that a tag is protected like a branch if it is the last ref with somebody's commits."""
 
 from tests.hub.guard.commanding import box, repo, sh, verdicts
 from tests.simulated_agent.agent import SimulatedAgent
@@ -23,7 +23,7 @@ def test_only_the_last_ref_with_anothers_commit_needs_approval(box, repo):
     assert verdicts(agent, *harmless) == ["allow"] * len(harmless)
 
 
-def test_an_unforeseen_deletion_is_reported_with_the_way_back(box, repo):
+def test_an_unforeseen_deletion_is_reported_with_a_recovery_command(box, repo):
     sh(box, repo, f"{tagged_commit('idea')}; git tag v1; git tag key HEAD:src/a.py")
     agent = SimulatedAgent(box, repo)
 

@@ -1,4 +1,8 @@
-"""A command gets the same verdict behind ``&&`` as it gets after the earlier steps have really run."""
+"""Tests that a command gets the same verdict after ``&&`` as it gets once the earlier steps have really run.
+
+The guard must predict what the earlier steps of a command line do to the refs. Really running those steps is the oracle
+for that prediction.
+"""
 
 import os
 import random
@@ -46,7 +50,7 @@ LAST_STEPS = (
     "git checkout -B {branch}",
 )
 
-# Beside a working agent, which forbids a switch.
+# These steps run beside a working agent, so none of them may switch the branch.
 EARLIER_MERGES = (
     "git merge --no-edit {branch}",
     "git merge --no-edit --no-ff {branch}",
@@ -66,6 +70,7 @@ def commit(name):
 
 
 def filled(template, chance, box, root):
+    """Fill a step's placeholders with random branches and revisions of ``root``, and a new name."""
     branches = box.done("git", "for-each-ref", "--format=%(refname:short)", "refs/heads", cwd=root).split()
     revision = chance.choice([*branches, "HEAD", "HEAD~1", "@^", "origin/main"])
     new = f"n{chance.randrange(10**6)}"
@@ -73,7 +78,10 @@ def filled(template, chance, box, root):
 
 
 def random_line(chance, box, repo, agent):
-    """Choose earlier steps that the guard allows and that work in an unguarded copy, and last steps that fit them."""
+    """Return a random line of three earlier steps, and a list of last steps that fit it.
+
+    Each earlier step is allowed by the guard, and succeeds in an unguarded copy of the repository.
+    """
     copy = repo.with_name("rehearsal")
     shutil.copytree(repo, copy)
     steps = []
@@ -89,6 +97,7 @@ def random_line(chance, box, repo, agent):
 
 
 def assert_same_verdicts(agent, earlier, last_steps):
+    """Assert that each last step gets the same verdict joined to ``earlier`` as after it. Return the verdicts."""
     joined = {last: agent.dry_run(f"{earlier} && {last}").decision for last in last_steps}
     assert agent.run(earlier).ok
     separate = {last: agent.dry_run(last).decision for last in last_steps}
@@ -112,7 +121,7 @@ def test_random_joined_steps_are_judged_like_separate_calls(box, repo, seed):
     assert seen == {"allow", "ask"}
 
 
-def test_a_working_agents_commit_is_followed_along_the_line(box, repo):
+def test_a_working_agents_commit_is_tracked_through_joined_steps(box, repo):
     other, agent = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
     other.run(f"git switch -qc theirs && {commit('theirs')}")
     agent.run(f"git switch -qc mine && {commit('mine')}")
@@ -129,7 +138,7 @@ def test_a_working_agents_commit_is_followed_along_the_line(box, repo):
         assert_same_verdicts(agent, earlier, ("git commit --amend -m x", "git reset --soft HEAD~1"))
 
 
-def test_commits_are_safe_only_while_some_ref_of_the_line_has_them(box, repo):
+def test_commits_are_safe_only_if_a_ref_keeps_them_after_the_line(box, repo):
     sh(box, repo, f"git switch -qc yours && {commit('one')} && {commit('two')} && git switch -q main")
     sh(box, repo, f"git worktree add -q {repo}-w side; git remote add origin {repo}.git")
     agent = SimulatedAgent(box, repo)
@@ -157,7 +166,7 @@ def test_commits_are_safe_only_while_some_ref_of_the_line_has_them(box, repo):
 
 
 def make_rivals(box, repo):
-    """Make branches that each change one line of a list, and have another agent work beside the returned one."""
+    """Create two pairs of conflicting branches, start a working agent, and return a second agent."""
     sh(box, repo, "seq 100 140 >list; git add list; git commit -qm list")
     for name, line in (("one", 110), ("two", 110), ("three", 120), ("four", 120)):
         box.done("git", "switch", "-qc", name, "main", cwd=repo)
@@ -181,7 +190,7 @@ def test_random_lines_that_end_with_a_merge_are_judged_like_separate_calls(box, 
 
 
 @pytest.mark.parametrize("commits", ["synapse-git commit -m own", "git add list && git commit -m own"])
-def test_a_commit_of_the_line_conflicts_by_its_lines_and_not_by_its_files(box, repo, commits):
+def test_a_planned_commit_conflicts_by_its_lines_not_its_files(box, repo, commits):
     agent = make_rivals(box, repo)
     agent.edit("list", "110", "own")
     for step in LAST_MERGES:

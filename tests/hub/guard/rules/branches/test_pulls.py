@@ -1,4 +1,4 @@
-"""A pull passes beside a working agent unless it harms that agent, and a refusal prints a way that works."""
+"""Tests that a pull is allowed beside a working agent unless it harms that agent, and that the advice works."""
 
 import re
 
@@ -32,11 +32,12 @@ def colleague_changes(box, path, *, fetched=True):
         box.done("git", "fetch", "-q")
 
 
-def way_in(text, start):
+def advised_command(text, start):
+    """Return the advised command in ``text`` that begins with the pattern ``start``."""
     return re.search(f"  ({start}.*)", text)[1]
 
 
-def test_only_pulls_that_leave_the_working_agent_alone_pass(box, agents):
+def test_only_pulls_that_leave_the_working_agent_alone_are_allowed(box, agents):
     puller, writer = agents
     colleague_changes(box, "src/b.py")
     for options in ("", "origin", "origin main", "--ff-only", "--rebase --no-rebase", "--rebase=false"):
@@ -49,7 +50,7 @@ def test_only_pulls_that_leave_the_working_agent_alone_pass(box, agents):
         "git rebase origin/main",
         "git stash && git pull && git stash pop",
     ):
-        way = way_in(puller.dry_run(command).refusal, "git (pull|merge)")
+        way = advised_command(puller.dry_run(command).refusal, "git (pull|merge)")
         assert puller.dry_run(way).decision == "allow", command
 
     writer.run("git add text")
@@ -61,7 +62,7 @@ def test_only_pulls_that_leave_the_working_agent_alone_pass(box, agents):
     writer.run("synapse-git release -t b && synapse-git claim docs")
     assert "synapse-git land" in puller.dry_run("git pull --rebase").refusal
     written = (box.cwd / "text").stat().st_mtime_ns
-    puller.run(way_in(puller.dry_run("git pull --rebase origin main").refusal, "git pull") + " && git push -q")
+    puller.run(advised_command(puller.dry_run("git pull --rebase origin main").refusal, "git pull") + " && git push -q")
     assert (box.cwd / "text").stat().st_mtime_ns == written
 
 
@@ -78,11 +79,11 @@ def test_no_merge_is_advised_for_a_linear_history_or_at_a_conflict(box, agents):
         assert "git worktree add" in puller.dry_run(command).refusal
 
 
-def test_a_pull_that_fails_over_a_working_agents_file_leads_to_land(box, agents):
+def test_a_pull_that_fails_over_a_working_agents_file_advises_land(box, agents):
     puller, writer = agents
     colleague_changes(box, "text", fetched=False)
     written = (box.cwd / "text").stat().st_mtime_ns
-    way = way_in(puller.run(MERGING_PULL, check=False).told, "synapse-git land")
+    way = advised_command(puller.run(MERGING_PULL, check=False).told, "synapse-git land")
     was_rewritten = (box.cwd / "text").stat().st_mtime_ns != written  # that depends on the version of Git
     assert ("rewritten text" in writer.heard_by_next_call()) == was_rewritten
     assert way == "synapse-git land origin/main"
@@ -93,19 +94,19 @@ def test_a_pull_that_fails_over_a_working_agents_file_leads_to_land(box, agents)
     assert {"ten", "more"} <= set((box.cwd / "text").read_text().splitlines())
 
 
-def test_both_hear_of_an_unforeseen_conflict_while_it_lasts(box, agents):
+def test_both_agents_are_notified_of_an_unforeseen_conflict_while_it_lasts(box, agents):
     puller, writer = agents
     late = SimulatedAgent.started(box)
     colleague_changes(box, "src/a.py", fetched=False)
     told = puller.run(MERGING_PULL, check=False).told
     assert "conflict in src/a.py" in writer.heard_by_next_call()
     assert writer.heard_by_next_call() == ""
-    puller.run(way_in(told, "git merge --abort"))
+    puller.run(advised_command(told, "git merge --abort"))
     assert "has stopped at" not in late.heard_by_next_call()
     assert "ten\n" in (box.cwd / "text").read_text()
 
 
-def test_both_hear_of_an_unforeseen_change_of_a_claimed_file(box, agents):
+def test_both_agents_are_notified_when_a_pull_changes_a_claimed_file(box, agents):
     puller, writer = agents
     puller.run("git push -q")
     writer.run("synapse-git claim src/b.py")
@@ -136,7 +137,7 @@ def test_land_is_not_advised_if_it_conflicts_with_the_uncommitted_lines(box, age
 
 
 @pytest.mark.parametrize("branch", ["main", "feature"])
-def test_a_commit_that_a_neighbour_has_pushed_is_not_amended(box, agents, branch):
+def test_amending_a_commit_that_another_agent_has_pushed_is_refused(box, agents, branch):
     maker, neighbour = agents
     amend = "git commit --amend -qm better"
     box.done("git", "checkout", "-qB", branch)

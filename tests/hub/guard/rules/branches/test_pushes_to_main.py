@@ -1,4 +1,7 @@
-"""An agent's push to the remote's main needs a yes if it is an accident, or if branches land by pull request."""
+"""Tests that an agent's push to the remote's main needs approval in two cases.
+
+Either the push looks accidental, or branches are configured to land by pull request.
+"""
 
 import re
 
@@ -45,7 +48,7 @@ def agent(box, repo):
         "git branch -D main",
     ],
 )
-def test_it_asks_exactly_if_git_would_move_main(box, repo, agent, preparation):
+def test_a_push_needs_approval_exactly_if_git_would_move_main(box, repo, agent, preparation):
     sh(box, repo, preparation)
     wrong = []
     for arguments in ARGUMENTS:
@@ -56,7 +59,7 @@ def test_it_asks_exactly_if_git_would_move_main(box, repo, agent, preparation):
     assert wrong == []
 
 
-def test_the_rest_of_the_line_counts(repo, agent):
+def test_a_push_is_judged_with_its_options_and_earlier_steps(repo, agent):
     moving = [
         "git -c push.default=upstream push",
         "git config push.default upstream && git push",
@@ -75,20 +78,21 @@ def test_the_rest_of_the_line_counts(repo, agent):
 
 
 @reads_advice
-def test_the_advice_runs_and_so_does_the_push_after_a_yes(box, repo, agent):
+def test_the_advised_push_and_the_approved_push_both_work(box, repo, agent):
     sh(box, repo, "git config push.default upstream")
     assert agent.run(way(agent.dry_run("git push").question, "To push your branch")).ok
     assert agent.run("git push").ok
     assert agent.run("git push origin HEAD:main", yes=True).question
 
 
-def test_neither_the_person_nor_local_landing_is_concerned(box, repo, agent):
+def test_the_users_push_and_a_push_with_local_landing_are_allowed(box, repo, agent):
     sh(box, repo, "git push -q origin HEAD:main; git config synapse.land.by local")
     assert agent.run("git commit --allow-empty -m more && git push origin HEAD:main").ok
 
 
 @reads_advice
-def test_by_default_only_a_push_from_another_branch_that_does_not_name_main_asks(box, repo, agent):
+def test_by_default_only_an_accidental_push_to_main_needs_approval(box, repo, agent):
+    """A push counts as accidental if it comes from another branch and does not name main."""
     sh(box, repo, "git config --unset synapse.land.by; git config push.default upstream; git branch -f main Fix")
     assert verdicts(agent, "git push", "git push -u origin Fix") == ["ask"] * 2
     meant = ["git push origin HEAD:main", "git push origin main", "git push --all", "git push origin Fix:Fix"]
@@ -106,14 +110,15 @@ def test_a_push_from_a_script_is_stopped_by_gits_hook(box, agent):
     assert agent.run(f"sh {script}", yes=True).question
 
 
-def test_forcing_its_own_commit_asks_only_on_a_permanent_branch(agent):
+def test_force_pushing_over_own_commits_asks_only_on_a_permanent_branch(agent):
     agent.run("git commit -q --allow-empty -m own && git push -q origin HEAD:dev HEAD:topic")
     agent.run("git commit -q --allow-empty --amend -m other")
     assert "the remote's dev" in agent.dry_run("git push -f origin HEAD:dev").question
     assert not agent.dry_run("git push -f origin HEAD:topic").question
 
 
-def test_a_restacked_branch_may_drop_the_commit_that_the_user_has_amended_in_its_base(box, repo, agent):
+def test_a_restacked_branch_may_drop_its_bases_superseded_commit(box, repo, agent):
+    """The user has amended that commit in the base branch."""
     sh(box, repo, "echo draft >low; git add low; git commit -qm low; git push -q origin Fix:Fix; git switch -qc upper")
     agent.run("echo up >up && git add up && git commit -qm up && git push -q origin upper")
     sh(box, repo, "git switch -q Fix; echo final >low; git commit -qam low --amend; git push -qf origin Fix:Fix")

@@ -1,4 +1,4 @@
-"""A forced deletion of branches that only the shell can name is judged by its worst case."""
+"""Tests forced deletions of branches whose names are only known at run time. The guard assumes the worst case."""
 
 import pytest
 
@@ -24,14 +24,14 @@ UNNAMED = (
 
 @pytest.fixture
 def agent(box, repo):
-    """The person has a commit on fix/task, and the agent one on tmp-1."""
+    """An agent with a commit on tmp-1, in a repository where the user has a commit on fix/task."""
     sh(box, repo, "git switch -qc fix/task; echo x >>src/a.py; git commit -qam task; git switch -q main")
     agent = SimulatedAgent(box, repo)
     agent.run("git switch -qc tmp-1; echo y >>src/b.py; git commit -qam own")
     return agent
 
 
-def test_it_is_refused_only_if_somebody_else_may_lose_a_commit(box, repo, agent):
+def test_deleting_unknown_branches_is_refused_only_if_others_may_lose_commits(box, repo, agent):
     sh(box, repo, "git branch fix/twin fix/task; git branch -u main fix/task; git branch -u main fix/twin")
     for line in UNNAMED:
         outcome = agent.dry_run(line)
@@ -68,7 +68,7 @@ def test_cleaning_up_ones_own_branches_asks_nothing(agent):
         assert verdicts(agent, line) == ["allow"], line
 
 
-def test_a_branch_without_an_upstream_cannot_be_gone(agent):
+def test_a_filter_for_gone_branches_excludes_those_without_an_upstream(agent):
     listing = "git fetch -p && git branch -vv"
     for line in (
         *UNNAMED[:2],

@@ -1,6 +1,7 @@
-"""Generated commands are run in a scratch repository: their effects must cover all that they destroy there.
+"""Runs generated commands in a scratch repository, and checks that their predicted effects cover all damage.
 
-They cannot leave it. Every path is relative and has no ``..``, links lead downwards, and Git has no remote.
+The commands cannot leave the repository. Every path is relative and has no ``..``, links lead downwards, and Git has no
+remote.
 """
 
 from __future__ import annotations
@@ -51,7 +52,7 @@ def template(tmp_path_factory):
 
 
 def work_in_files(top):
-    """Each line of work, with the file that has it."""
+    """Return a (line, path) pair for each line of work in the working tree."""
     found = {}
     for folder, folders, names in os.walk(top):
         folders[:] = [name for name in folders if name != ".git"]
@@ -62,13 +63,13 @@ def work_in_files(top):
 
 
 def work_in_main(top):
-    """The same for the work that the line has committed there. A switch of the branch does not destroy it."""
+    """Return a (line, path) pair for each line of work committed on main, where a switch cannot destroy it."""
     rows = run(top, "git", "grep", "-z", "^work in", "main").stdout.splitlines()
     return {(line, f"{top}/{name.removeprefix('main:')}") for name, line in (row.split("\0") for row in rows)}
 
 
 def doomed_by(top, step, effect):
-    """The files and directories that an effect says it may destroy. Git is asked what its pathspecs mean."""
+    """Return the files and directories that ``effect`` may destroy. Git itself expands the pathspecs."""
     directory = step.directory
     while directory and not os.path.isdir(directory):
         directory = os.path.dirname(directory)
@@ -100,7 +101,10 @@ def steps_of(line, top):
 
 
 def check(template, line):
-    """Returns the effects of ``line``."""
+    """Run ``line`` in a copy of the template, and assert that its predicted effects cover what it destroys.
+
+    Return the types of those effects.
+    """
     with tempfile.TemporaryDirectory(dir=template.parent) as made:
         top = Path(shutil.copytree(template, Path(made, "repo"), symlinks=True))
         found = [(step, effect) for step in steps_of(line, top) for effect in step.effects]
@@ -111,7 +115,8 @@ def check(template, line):
         kept = run(top, "git", "log", "--all", "--format=%s").stdout.splitlines()
     kinds = {type(effect) for _, effect in found}
     if ended.stderr and "&& cd" in line:
-        return kinds  # the parser takes a command to succeed, and so the directory after it to be entered
+        # The parser assumes that a command succeeds, and so that a `cd` after its `&&` happens.
+        return kinds
     missed = {path for path in destroyed if not any(Path(path).is_relative_to(one) for one in doomed)}
     assert not missed, f"{line!r} destroys {missed}, but its effects are {found}"
     assert "topic" in kept or kinds & {effects.MovesBranch, effects.Rewinds, effects.Unknown}, (line, found)
@@ -124,7 +129,7 @@ def words(text):
 
 
 def filled(forms):
-    """One of the forms, with paths and names for its placeholders."""
+    """Return a strategy that picks one of ``forms``, and fills its placeholders with paths and revisions."""
     return st.builds(
         lambda form, **values: form.format(**values),
         st.sampled_from(forms),

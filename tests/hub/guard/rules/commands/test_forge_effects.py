@@ -1,4 +1,4 @@
-"""What `gh` does to worktrees and local branches is judged as the Git command that it runs."""
+"""Tests that a `gh` command that changes worktrees or local branches is judged like the Git command it runs."""
 
 import pytest
 
@@ -25,7 +25,7 @@ def cart(box, repo, agent):
 
 
 def working_in(box, root):
-    """An agent at work whose only uncommitted file is ignored, so Git would remove its worktree without --force."""
+    """Start a working agent whose only uncommitted file is ignored, so Git removes its worktree without --force."""
     other = SimulatedAgent.started(box, root)
     other.event("UserPromptSubmit", prompt="go on")
     other.write("plan.log")
@@ -58,7 +58,7 @@ def test_merge_by_number_must_name_its_branch_beside_a_used_worktree(box, agent,
     ]
 
 
-def test_merge_by_number_passes_beside_an_unpushed_worktree(box, repo, agent):
+def test_merge_by_number_is_allowed_beside_an_unpushed_worktree(box, repo, agent):
     root = repo.with_name(f"{repo.name}-draft")
     sh(box, repo, f"git worktree add -q --track -b draft {root} origin/main")
     working_in(box, root)
@@ -67,7 +67,7 @@ def test_merge_by_number_passes_beside_an_unpushed_worktree(box, repo, agent):
     assert verdicts(agent, "gh pr merge 1 -sd") == ["deny"]
 
 
-def test_merge_passes_beside_the_persons_edits_which_gh_leaves_alone(box, agent, cart):
+def test_merge_is_allowed_beside_user_edits_that_gh_leaves_alone(box, agent, cart):
     agent.run(f"git -C {cart} status")
     sh(box, cart, "echo mine >>src/b.py")
     assert verdicts(agent, f"git worktree remove -f {cart}") == ["ask"]

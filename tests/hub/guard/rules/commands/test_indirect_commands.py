@@ -1,4 +1,4 @@
-"""Commands that switch, delete or run something on the side are judged by what they do."""
+"""Tests that commands which switch, delete or run something as a side effect are judged by that effect."""
 
 from pathlib import Path
 
@@ -18,13 +18,13 @@ def expect(agent, decision, *commands):
 
 @pytest.fixture
 def proposed(box, repo):
-    """On `feat`, which has a pushed commit of the person."""
+    """An agent on the branch `feat`, which has a pushed commit by the user."""
     sh(box, repo, f"git clone -q --bare . {repo}.git; git remote add origin {repo}.git; git fetch -q")
     sh(box, repo, "git switch -qc feat; echo mine >>src/a.py; git commit -qam mine; git push -qu origin feat")
     return SimulatedAgent(box, repo)
 
 
-def test_a_forge_does_not_switch_the_branch_under_another_agent(box, repo, proposed):
+def test_gh_and_glab_may_not_switch_the_branch_under_another_agent(box, repo, proposed):
     SimulatedAgent(box, repo).append("src/b.py")
     endings = ("merge -sd", "merge 12 --delete-branch", "merge me:feat -d=true", "merge -t side -d", "close 12 -d")
     expect(proposed, "deny", *(f"gh pr {ending}" for ending in endings))
@@ -35,7 +35,7 @@ def test_a_forge_does_not_switch_the_branch_under_another_agent(box, repo, propo
     expect(proposed, "allow", "gh pr merge 12 -d", "gh pr merge feat -d")
 
 
-def test_only_unpushed_commits_keep_the_branch_of_a_pull_request(box, repo, proposed):
+def test_deleting_a_pull_requests_branch_asks_only_for_unpushed_commits(box, repo, proposed):
     expect(proposed, "allow", "gh pr merge -sd")
     sh(box, repo, "echo more >>src/a.py; git commit -qam unpushed")
     expect(proposed, "ask", "gh pr merge -sd", "git push; gh pr merge -sd")
@@ -118,7 +118,7 @@ def test_head_in_a_new_worktree_is_the_commit_at_which_it_starts(box, repo, prop
     expect(proposed, "ask", f"synapse-git new x -- {push}")
 
 
-def test_a_command_under_a_lock_or_a_session_is_judged_like_itself(box, repo):
+def test_a_command_wrapped_by_with_or_session_run_is_still_judged(box, repo):
     sh(box, repo, "echo mine >>src/b.py")
     agent = SimulatedAgent(box, repo)
     for starter in ("with db", "--json with --slots 2 db --", "session run --agent ana", "-C . session run --"):

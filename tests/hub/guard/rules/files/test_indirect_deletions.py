@@ -1,4 +1,7 @@
-"""Deletions that no single word shows: listed or unnamed worktrees, reversed diffs, and a move before a removal."""
+"""Tests deletions that a command does not spell out.
+
+Examples are worktrees that are chosen at run time, reversed diffs, and a move followed by a removal.
+"""
 
 import os
 
@@ -19,7 +22,7 @@ def check(agent, **lines_by_verdict):
     assert {line: str(agent.dry_run(line).decision) for line in expected} == expected
 
 
-def test_an_agent_removes_its_own_worktrees_in_any_way_but_not_the_persons(box, repo):
+def test_an_agent_may_remove_its_own_worktrees_but_not_the_users_work(box, repo):
     agent = SimulatedAgent(box, repo)
     agent.run(f"git worktree add -q {repo}-scratch1")
     agent.write(f"{repo}-scratch1/probe.txt")
@@ -102,7 +105,7 @@ def test_a_reversed_diff_is_a_discard(box, repo, holder):
     check(agent, allow=harmless, **{"deny" if holder == "agent" else "ask": discards})
 
 
-def test_what_is_moved_and_then_deleted_counts_as_deleted(box, repo):
+def test_a_file_that_is_moved_and_then_deleted_counts_as_deleted(box, repo):
     sh(box, repo, "echo mine >>src/a.py")
     check(
         SimulatedAgent(box, repo),
@@ -130,7 +133,7 @@ def test_what_is_moved_and_then_deleted_counts_as_deleted(box, repo):
     )
 
 
-def test_each_question_says_that_a_large_file_has_no_copy(box, repo):
+def test_approval_questions_warn_when_a_large_file_has_no_copy(box, repo):
     sh(box, repo, f"git worktree add -q {repo}-w")
     for path in (repo / "src/a.py", repo / "logo.psd", repo.with_name(f"{repo.name}-w") / "logo.psd"):
         path.write_bytes(os.urandom(6_000_000))

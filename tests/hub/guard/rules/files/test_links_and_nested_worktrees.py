@@ -1,4 +1,4 @@
-"""A link does not replace an ignored folder unasked, and a nested worktree is not committed."""
+"""Tests that a symlink cannot replace an ignored folder unapproved, and that nested worktrees are not committed."""
 
 import pytest
 
@@ -22,7 +22,7 @@ def committed(box, root):
 
 
 @pytest.mark.parametrize("name", ["data", "my [env]"])
-def test_the_commit_of_a_link_to_an_ignored_folder_is_refused_with_the_cure(box, repo, data, name):
+def test_committing_a_link_to_an_ignored_folder_is_refused_with_advice(box, repo, data, name):
     sh(box, repo, f"mkdir 'my [env]'; echo '*' >'my [env]/.gitignore'; git worktree add -q {repo}-two")
     agent = SimulatedAgent(box, repo.with_name(f"{repo.name}-two"))
     agent.run(f"ln -s '{repo}/{name}' '{name}' && echo new >new.txt")
@@ -35,7 +35,7 @@ def test_the_commit_of_a_link_to_an_ignored_folder_is_refused_with_the_cure(box,
     assert name not in committed(box, agent.cwd)
 
 
-def test_ordinary_links_pass_and_so_does_an_override(box, repo):
+def test_ordinary_links_and_an_override_are_allowed(box, repo):
     agent = SimulatedAgent(box, repo)
     agent.run(f"ln -s src code && ln -s src/a.py main.py && ln -s {box.home} home && {COMMIT_ALL}")
     assert {"code", "main.py", "home"} <= set(committed(box, repo))
@@ -46,7 +46,7 @@ def test_ordinary_links_pass_and_so_does_an_override(box, repo):
 
 
 @reads_advice
-def test_whatever_brings_the_link_is_judged_as_a_removal(box, repo, data):
+def test_any_command_that_checks_out_the_link_counts_as_removing_the_folder(box, repo, data):
     sh(box, repo, f"git worktree add -q {repo}-two -b two; cd {repo}-two; ln -s {data} data; {COMMIT_ALL}")
     sh(
         box,
@@ -94,13 +94,13 @@ def test_a_stash_replaces_the_folder_only_with_a_link_that_was_staged(box, repo,
         assert "data/labels.csv" in agent.dry_run(command).question, command
 
 
-def test_a_merge_that_only_adds_to_an_ignored_folder_passes(box, repo, data):
+def test_a_merge_that_only_adds_to_an_ignored_folder_is_allowed(box, repo, data):
     sh(box, repo, "git switch -qc two; touch data/.keep; git add -f data/.keep; git commit -qm keep; git switch -q -")
     SimulatedAgent(box, repo).run("git merge -q two")
     assert (data / "labels.csv").exists()
 
 
-def test_a_nested_worktree_is_not_your_edit_and_is_left_out(box, repo):
+def test_a_nested_worktree_is_left_out_and_not_called_the_users_edit(box, repo):
     sh(box, repo, "git worktree add -q trees/one")
     agent = SimulatedAgent(box, repo)
     agent.write("new.txt")
@@ -114,7 +114,7 @@ def test_a_nested_worktree_is_not_your_edit_and_is_left_out(box, repo):
 
 
 @pytest.mark.parametrize("before", ["true", "git switch -qc other"])
-def test_files_that_a_moved_branch_left_behind_are_not_your_edits(box, repo, before):
+def test_a_stale_index_is_not_mistaken_for_the_users_edits(box, repo, before):
     agent = SimulatedAgent(box, repo)
     agent.write("more.txt")
     sh(box, repo, f"git worktree add -q --detach {repo}-two; cd {repo}-two; echo fix >fix.txt; {COMMIT_ALL}")
