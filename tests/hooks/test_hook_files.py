@@ -55,7 +55,7 @@ def test_a_link_is_never_ours(tmp_path: Path) -> None:
 
 
 def test_every_hook_that_git_documents_is_known() -> None:
-    """Where core.hooksPath leads to us, all hooks of githooks(5) must be passed on."""
+    """When core.hooksPath points to our directory, we must forward every hook in githooks(5)."""
     documented = """applypatch-msg commit-msg p4-changelist p4-post-changelist p4-pre-submit p4-prepare-changelist
         post-applypatch post-checkout post-commit post-index-change post-merge post-receive post-rewrite post-update
         pre-applypatch pre-auto-gc pre-commit pre-merge-commit pre-push pre-rebase pre-receive prepare-commit-msg
