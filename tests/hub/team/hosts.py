@@ -1,4 +1,4 @@
-"""Several machines in one: boxes with clones of one repository, each with a hub of its own."""
+"""Simulates several machines on one computer. Each is a `Box` with its own hub and its own clone."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ PROMPTLY_S = 10.0
 
 
 class Host(Box):
-    """``name``: what its hub is called in the team; ``repo``: its clone, with the guard installed."""
+    """One machine of a team. ``name`` is its hub's name, and ``repo`` is its clone, with the guard installed."""
 
     def __init__(self, root: Path, name: str) -> None:
         super().__init__(root / name)
@@ -29,14 +29,14 @@ class Host(Box):
         self.repo = self.cwd
 
     def clone(self, origin: Path) -> None:
-        """Commands run in a fresh clone of ``origin`` from now on."""
+        """Clone ``origin``, install the guard there, and run all later commands in that clone."""
         self.repo = self.cwd / "api"
         self.done("git", "clone", "-q", origin, self.repo)
         self.cwd = self.repo
         self.done("synapse-git", "install")
 
     def clear(self) -> None:
-        """Give back whatever its agents hold, and put the clone back to its first commit."""
+        """Release the claims of this host's agents, and reset the clone to origin/HEAD."""
         for claim in self.synapse("status", "--json").json()["claims"]:
             if "/" not in claim["owner"]:
                 self.done("synapse-git", "release", "-t", claim["task_id"], agent=claim["owner"])
@@ -44,7 +44,7 @@ class Host(Box):
         self.done("git", "clean", "-ffdq")
 
     def ask(self, target: str, body: dict[str, Any], *, key: str) -> dict[str, Any]:
-        """The hub's answer to a request under a key."""
+        """Post ``body`` to the hub with the idempotency key ``key``, and return the JSON answer."""
         now = time.monotonic()
         headers = [("Content-Type", "application/json"), ("Idempotency-Key", key)]
         with hub_client.connect(self.env, deadline=now + 10, start_deadline=now + 10) as line:
@@ -59,7 +59,7 @@ class Host(Box):
 
 
 def origin(box: Box) -> Path:
-    """A bare repository with one commit, that hosts clone."""
+    """Create a bare repository with one commit for the hosts to clone."""
     made = box.init("origin")
     bare = made.parent / "api.git"
     box.done("git", "clone", "-q", "--bare", made, bare)
@@ -67,14 +67,14 @@ def origin(box: Box) -> Path:
 
 
 def free_port() -> int:
-    """One that nobody listens at."""
+    """Return a port on which nothing is listening."""
     with socket.create_server(("127.0.0.1", 0)) as listener:
         port: int = listener.getsockname()[1]
         return port
 
 
 def start_team(owner: Host, *options: str, at: str = "127.0.0.1") -> tuple[str, str]:
-    """Have ``owner`` own the namespace, listening ``at`` an address: its url and a token."""
+    """Make ``owner`` the team's owner, listening on the address ``at``. Return its URL and a token for joining."""
     told = owner.synapse("team", "init", NAMESPACE, "--listen", f"{at}:0", "--name", owner.name, "--json", *options)
     assert told.code == 0, told.text
     document = told.json()
@@ -88,7 +88,7 @@ def join(host: Host, url: str, token: str, *options: str) -> Result:
 
 @contextmanager
 def pair(box: Box, root: Path, *init_options: str) -> Iterator[tuple[Host, Host]]:
-    """Host a, whose hub owns the namespace, and host b, which has joined; each with a clone of one repository."""
+    """Yield host a, whose hub owns the namespace, and host b, a member. Both have a clone of one repository."""
     upstream = origin(box)
     with Host(root, "a") as a, Host(root, "b") as b:
         a.clone(upstream)
@@ -99,12 +99,12 @@ def pair(box: Box, root: Path, *init_options: str) -> Iterator[tuple[Host, Host]
 
 
 def heard(host: Host) -> None:
-    """Have the host's hub read its file again, and ask its peers now."""
+    """Make the host's hub reload hub.toml and contact its peers at once, by sending it SIGHUP."""
     os.kill(host.hub_pid(), signal.SIGHUP)
 
 
 def switch(owner: Host, edits: str) -> None:
-    """Have the team warn or lock. Members follow a moment later."""
+    """Change the team's setting ``edits`` to "warn" or "lock". Members follow a moment later."""
     owner.done("synapse-git", "team", "init", NAMESPACE, "--edits", edits)
 
 
@@ -115,6 +115,6 @@ def edits_of(host: Host) -> str:
 
 
 def invite(owner: Host, *options: str) -> tuple[str, str]:
-    """The url and the token of a new invitation."""
+    """Create an invitation, and return its URL and token."""
     document = json.loads(owner.done("synapse-git", "team", "invite", "--json", *options))
     return document["url"], document["token"]

@@ -1,6 +1,6 @@
-"""Machines with a network of their own: hosts in network namespaces, and a router between them that obeys.
+"""A virtual network for partition tests: hosts in network namespaces, and a router that the test controls.
 
-Made without privileges, in a user namespace around them all. Linux only.
+One user namespace encloses them all, so no privileges are needed. Linux only.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ _TABLE = "table inet faults { chain way { type filter hook forward priority 0; }
 
 
 def missing() -> str:
-    """Why there are no such networks here, '' if there are."""
+    """Return why such a network cannot be built on this machine, or '' if it can."""
     if absent := [name for name in _PROGRAMS if not shutil.which(name, path=_path())]:
         return f"{' and '.join(absent)} not installed"
     with Network() as made:
@@ -28,12 +28,15 @@ def missing() -> str:
 
 
 def _path() -> str:
-    # Users' paths often leave out where these two lie.
+    # `ip` and `nft` are often in an sbin directory, which an ordinary user's PATH may lack.
     return f"{os.environ.get('PATH', os.defpath)}:/usr/sbin:/sbin"
 
 
-class _Room:
-    """Namespaces that last as long as this process; ``inside``: what stands before a command that is to run there."""
+class _Namespaces:
+    """Linux namespaces that a `cat` process keeps alive until `close`, or until this process ends.
+
+    ``inside`` is the prefix that runs a command in them.
+    """
 
     def __init__(self, *command: str) -> None:
         self._keeper = subprocess.Popen(
@@ -63,11 +66,14 @@ class _Room:
 
 
 class Network:
-    """Use it as a context manager, with hosts left before it is. ``broken``: why it does not work, '' if it does."""
+    """A router and its hosts, as a context manager. Exit the hosts' contexts before this one.
+
+    ``broken`` says why the network does not work, and is '' if it does.
+    """
 
     def __init__(self) -> None:
-        self._router = _Room("unshare", "-Urn")
-        self._rooms: dict[str, _Room] = {}
+        self._router = _Namespaces("unshare", "-Urn")
+        self._namespaces: dict[str, _Namespaces] = {}
         self.broken = "" if self._router.ready else "network namespaces cannot be made here"
         try:
             if self._router.ready:
@@ -80,13 +86,13 @@ class Network:
         return self
 
     def __exit__(self, *_: object) -> None:
-        for room in (*self._rooms.values(), self._router):
+        for room in (*self._namespaces.values(), self._router):
             room.close()
 
     def host(self, root: Path, name: str) -> Host:
-        """A machine that is joined to the others; all that it runs, it runs there."""
-        room = self._rooms[name] = _Room(*self._router.inside, "unshare", "-n")
-        near, far = self.address(name), self._gate(name)
+        """Add a host that is connected to the router. All its commands run in its own network namespace."""
+        room = self._namespaces[name] = _Namespaces(*self._router.inside, "unshare", "-n")
+        near, far = self.address(name), self._gateway(name)
         self._router.run("ip", "link", "add", "name", name, "type", "veth", "peer", "name", "way", "netns", room.pid)
         self._router.run("ip", "address", "add", f"{far}/24", "dev", name)
         self._router.run("ip", "link", "set", "dev", name, "up")
@@ -98,42 +104,42 @@ class Network:
         return made
 
     def address(self, name: str) -> str:
-        return f"10.9.{list(self._rooms).index(name)}.2"
+        return f"10.9.{list(self._namespaces).index(name)}.2"
 
-    def _gate(self, name: str) -> str:
-        return f"10.9.{list(self._rooms).index(name)}.1"
+    def _gateway(self, name: str) -> str:
+        return f"10.9.{list(self._namespaces).index(name)}.1"
 
-    def _join(self, room: _Room, name: str) -> None:
+    def _join(self, room: _Namespaces, name: str) -> None:
         room.run("ip", "link", "set", "dev", "way", "up")
-        room.run("ip", "route", "replace", "default", "via", self._gate(name))
+        room.run("ip", "route", "replace", "default", "via", self._gateway(name))
         # Linux reports a new link as running up to a second late. Until then a hub does not offer its address.
         until(lambda: "state UP" in room.run("ip", "link", "show", "dev", "way"))
 
-    # ---- what happens to it ----
+    # ---- faults ----
 
     def unplug(self, name: str) -> None:
-        """Nothing reaches the host or leaves it, and nobody is told."""
+        """Disconnect the host, so that no packet reaches it or leaves it. No hub is notified."""
         self._router.run("ip", "link", "set", "dev", name, "down")
 
     def plug(self, name: str) -> None:
         self._router.run("ip", "link", "set", "dev", name, "up")
 
     def renumber(self, name: str) -> str:
-        """Give the host another address in place of its first, and return that."""
-        room, new = self._rooms[name], self.address(name) + "0"
+        """Replace the host's address with another one, and return the new address."""
+        room, new = self._namespaces[name], self.address(name) + "0"
         room.run("ip", "address", "flush", "dev", "way")
         room.run("ip", "address", "add", f"{new}/24", "dev", "way")
         self._join(room, name)
         return new
 
     def drop(self, *which: str) -> None:
-        """Packets that match any of ``which``, as nft says it, get lost from now on; all others pass."""
+        """Drop the packets that match any of the nft expressions ``which``. This replaces the earlier rules."""
         rules = "".join(f"add rule inet faults way {one} drop\n" for one in which)
         self._router.run("nft", "-f", "-", stdin=f"flush chain inet faults way\n{rules}")
 
 
 class Wired(NamedTuple):
-    """``hosts``: the owner first, by name in the ``net``."""
+    """A network and its hosts. The owner comes first, and ``net`` knows each host by its name."""
 
     net: Network
     hosts: tuple[Host, ...]

@@ -7,7 +7,7 @@ from synapse_hub.team.signatures import Signer
 
 
 class _NoJournal:
-    """Such a member remembers no position of its owner's journal."""
+    """A stub for a member that does not remember how far it has seen its owner's journal."""
 
     def heard_of(self, peer):
         return ""
@@ -19,6 +19,9 @@ class _NoJournal:
 
 
 def client_of(state, owner, name=""):
-    """``name``: another member that the owner knows by the same key."""
+    """Return a client for the peer ``owner`` that signs with the key in the state directory ``state``.
+
+    With ``name``, it signs as that member, which the owner must know by the same key.
+    """
     file = hub_config.read(str(state))
     return PeerClient(Signer(name or file.id, load_identity(str(state)).key), owner, file.peers[owner], _NoJournal())

@@ -1,4 +1,4 @@
-"""A way between two hosts that misbehaves as told: bytes pass, are swallowed, or the way is closed."""
+"""A TCP proxy between two hosts, with which a test delays, drops or cuts their traffic."""
 
 from __future__ import annotations
 
@@ -13,14 +13,18 @@ from typing import Self
 
 
 class Proxy:
-    """Listens on the port ``at``, or a free one, and passes on to ``port``. Use it as a context manager.
+    """A context manager that listens on the port ``at``, or on a free one, and forwards to ``port``.
 
-    ``swallow``: how many more connections that ask from now on get no answer, and are closed when the other side has
-    answered; one that only listens is no such connection;
-    ``closed``: whether nobody is let in; ``delay_s``: how long at most each piece of a request is held up, so that
-    those of several connections overtake each other; ``silent``: whether nothing gets through, as if a cable were cut;
-    ``ignore``: how many more new connections stay open while nothing passes on them; ``round_trip_s``: the
-    latency; ``deaf``, ``mute``: as ``silent``, but only for answers, or only for requests.
+    Attributes:
+        swallow: How many answers to lose. The connection is closed when the answer arrives at the proxy. This affects
+            only connections that send something after the attribute is set, and not one that only listens.
+        closed: Close each new connection at once.
+        delay_s: The longest random delay for each piece of a request, so that connections overtake each other.
+        silent: Hold back all traffic, as if a cable were cut.
+        deaf: Like ``silent``, but only for answers.
+        mute: Like ``silent``, but only for requests.
+        ignore: How many more new connections stay open without anything being forwarded.
+        round_trip_s: The latency.
     """
 
     def __init__(self, port: int, at: int = 0) -> None:
@@ -61,7 +65,7 @@ class Proxy:
         self.heal()
 
     def cut(self) -> None:
-        """End what is open."""
+        """Close all open connections."""
         for line in self._lines:
             with suppress(OSError):
                 line.shutdown(socket.SHUT_RDWR)
@@ -69,7 +73,7 @@ class Proxy:
         self._lines.clear()
 
     def heal(self) -> None:
-        """Deliver what was held up, and pass everything at once from now on."""
+        """Deliver the data that was held back, and end ``silent``, ``deaf``, ``mute`` and the latency."""
         self.silent = self.deaf = self.mute = False
         self.round_trip_s = 0.0
 
@@ -78,7 +82,7 @@ class Proxy:
         self._forgotten.update(self._lines)
 
     def _received(self, line: socket.socket) -> Iterator[bytes]:
-        """What ``line`` sends, each piece half a round trip late. Raises: OSError."""
+        """Yield the data from the socket ``line``, each piece half a round trip late. Raises: OSError."""
         pieces = queue.SimpleQueue()
 
         def read() -> None:
@@ -115,7 +119,7 @@ class Proxy:
                 continue
             try:
                 far = socket.create_connection(("127.0.0.1", self._target))
-            except OSError:  # the hub behind is down, which who asks is to hear as well
+            except OSError:  # the target hub is down, and the client must notice that too
                 near.close()
                 continue
             self._lines += [near, far]
@@ -136,7 +140,7 @@ class Proxy:
     def _answer(self, near: socket.socket, far: socket.socket) -> None:
         with suppress(OSError):
             for data in self._received(far):
-                # A record of application data: the connection is kept, its handshake is over.
+                # 0x17 begins a TLS record of application data, so the handshake of this connection is over.
                 if self._swallow and near in self._asked and data[:1] == b"\x17":
                     self._swallow -= 1
                     break

@@ -1,4 +1,4 @@
-"""What is asked of the owner through another hub is answered as at the owner itself, however odd the words."""
+"""A request that a member forwards gets the same answer as one made at the owner, even with odd values."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from synapse_git.base.constants import HUB_AGENT
 from synapse_hub.hub_config import Namespace
 from tests.hub.team.two_hubs import NAMESPACE, Pair, Side, pair
 
-# Owned by a as well, and asked of by its own agents only: what those hold is in nobody's way.
+# A second namespace that hub a owns. Only a's own agents use it, so their claims never conflict with forwarded ones.
 AT_HOME = "acme/home"
 VOLATILE = ("seq", "now", "granted_at", "lease_expires_at", "epoch", "namespace", "hub_id", "instance")
 
@@ -57,7 +57,7 @@ def team(tmp_path: Path) -> Iterator[Pair]:
 
 
 def said(answer: httpx.Response) -> Any:
-    """Of an answer, what does not depend on when and where."""
+    """Return the answer's status and body, without the fields that depend on the time or the hub."""
     document = answer.json()
     told = {name: value for name, value in document.items() if name not in VOLATILE}
     for one in told.get("conflicts", ()):
@@ -66,7 +66,7 @@ def said(answer: httpx.Response) -> Any:
 
 
 async def alike(team: Pair, verb: str, body: dict[str, Any], **headers: str) -> int:
-    """Ask at the owner and through the other hub; the status, which both have in common."""
+    """Send the request to the owner and through the member. Assert that the answers match, and return the status."""
 
     async def ask(side: Side, namespace: str) -> Any:
         whole = {"agent": "ann", "namespace": namespace, **body}
@@ -85,8 +85,8 @@ def play(team: Pair, asked: list[tuple[str, dict[str, Any]]]) -> set[int]:
     return asyncio.run(turn())
 
 
-def test_odd_tasks_and_agents(team: Pair) -> None:
-    """Taken, renewed, refused to another, updated, kept, handed over and given back under any name."""
+def test_odd_task_and_agent_names_get_the_same_answers(team: Pair) -> None:
+    """With each name, a claim is taken, renewed, contested, updated, checkpointed, handed off and released."""
     asked: list[tuple[str, dict[str, Any]]] = []
     for number, name in enumerate(NAMES):
         paths = [f"p{number}"]
@@ -109,8 +109,8 @@ def test_odd_tasks_and_agents(team: Pair) -> None:
     assert {200, 400, 403, 409} <= play(team, asked)
 
 
-def test_odd_scopes_and_times(team: Pair) -> None:
-    """Any path that Git can store, limits on both sides of their edge, and lifetimes that are none."""
+def test_odd_paths_and_durations_get_the_same_answers(team: Pair) -> None:
+    """The cases include unusual paths that Git can store, values on both sides of a limit, and invalid lifetimes."""
     asked: list[tuple[str, dict[str, Any]]] = []
     for number, paths in enumerate(PATHS):
         asked += [
@@ -134,8 +134,8 @@ def test_odd_scopes_and_times(team: Pair) -> None:
     assert {200, 400} <= play(team, asked)
 
 
-def test_odd_versions_checkpoints_and_reasons(team: Pair) -> None:
-    """And verbs on what nobody holds, with members that do not exist."""
+def test_odd_versions_checkpoints_and_reasons_get_the_same_answers(team: Pair) -> None:
+    """The cases also include tasks that nobody holds, and unknown fields."""
     hold = ("claim", {"task_id": "t", "paths": ["src"]})
     asked: list[tuple[str, dict[str, Any]]] = [hold]
     asked += [("checkpoint", {"task_id": "t", "data": data}) for data in DATA]
@@ -153,8 +153,8 @@ def test_odd_versions_checkpoints_and_reasons(team: Pair) -> None:
 
 
 @pytest.mark.parametrize("key", KEYS)
-def test_inv_cr_1_any_key_counts_once_through_another_hub_too(team: Pair, key: str) -> None:
-    """Headers between hubs are signed and hold no letters but plain ones; the key counts all the same."""
+def test_inv_cr_1_any_idempotency_key_works_through_a_member(team: Pair, key: str) -> None:
+    """The signed headers between hubs allow only plain characters. A key with other characters must still work."""
 
     async def turn() -> None:
         body = {"task_id": "t", "paths": ["src"]}
@@ -168,8 +168,8 @@ def test_inv_cr_1_any_key_counts_once_through_another_hub_too(team: Pair, key: s
     asyncio.run(turn())
 
 
-def test_a_name_spelled_as_others_do_is_known_at_home(team: Pair) -> None:
-    """On a, a/ann is ann, and on b, b/ben is ben: for claims handed over as for messages."""
+def test_a_hub_recognizes_its_own_agents_by_their_qualified_names(team: Pair) -> None:
+    """On hub a, "a/bea" means bea, and so does "b/bea" on hub b. This holds for handoffs and for messages."""
 
     async def turn() -> None:
         for side, namespace in ((team.a, AT_HOME), (team.b, NAMESPACE)):
@@ -184,8 +184,8 @@ def test_a_name_spelled_as_others_do_is_known_at_home(team: Pair) -> None:
     asyncio.run(turn())
 
 
-def test_every_answer_about_a_claim_says_whose_word_it_is(team: Pair) -> None:
-    """Cached leases of one hub are told by it from another's: whatever it was asked for."""
+def test_every_answer_about_a_claim_names_the_granting_hub(team: Pair) -> None:
+    """The field ``hub_id`` distinguishes the cached leases of different hubs."""
 
     async def turn() -> None:
         whose = team.a.rig.hub.hub_id

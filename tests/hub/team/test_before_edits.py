@@ -1,4 +1,7 @@
-"""Teams with release 0.5.0, which knows neither `edits` nor invitations. It runs with its real code."""
+"""Teams that include release 0.5.0, which has neither the setting `edits` nor invitations.
+
+The tests run that release's real code.
+"""
 
 import pytest
 
@@ -65,7 +68,7 @@ def test_an_old_member_joins_by_invitation_and_learns_edits_when_it_is_upgraded(
     until(lambda: edits_of(b) == "warn", PROMPTLY_S)
 
 
-def test_an_old_owner_admits_a_machine_of_its_own_name_and_trades_places_with_it(hosts):
+def test_an_old_owner_admits_a_namesake_and_can_transfer_the_team_to_it(hosts):
     a, b = hosts
     install_old_release(a)
     url, token = start_team(a)

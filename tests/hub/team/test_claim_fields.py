@@ -1,7 +1,7 @@
 """Every field of a claim survives forwarding, the lease cache, a move to a team and a restart.
 
-A new field fails here until it is in `CLAIM`, and then wherever it gets lost. Each test names the fields that its way
-is meant to change. CONTRIBUTING.md has the recipe.
+When you add a field, a test fails until you set it in `CLAIM`. Then the tests fail wherever the field gets lost. Each
+test names the fields that are meant to change on its path. CONTRIBUTING.md has the recipe.
 """
 
 import asyncio
@@ -69,7 +69,7 @@ def grant(rig, claim):
 
 
 def grant_to_member(team):
-    """The owner has the member's agents under the member's name."""
+    """Grant `CLAIM` to an agent of the member. The owner stores such names with the prefix "b/"."""
     grant(team.a.rig, replace(CLAIM.renamed(lambda name: f"b/{name}"), principal="b/uid:1"))
 
 
@@ -86,12 +86,12 @@ def changed_fields(claim):
 
 
 def test_the_example_sets_every_field():
-    """A revoked claim is its holder's no more, so it is neither renewed nor moved."""
+    """Only ``revoked`` is left unset, because a revoked claim is neither renewed nor moved."""
     unset = {field.name for field in msgspec.structs.fields(Claim) if getattr(CLAIM, field.name) == field.default}
     assert unset == {"revoked"}
 
 
-def test_the_commands_type_has_every_key_of_the_document():
+def test_the_clients_claim_type_has_every_key_of_the_document():
     assert CLAIM.document().keys() == claim_document.Claim.__annotations__.keys() - {"host", "unconfirmed_by"}
 
 
@@ -143,13 +143,13 @@ def test_a_move_to_a_team_keeps_every_field_on_its_owner(team):
 
 
 def test_a_move_to_a_team_keeps_every_field_that_a_member_can_send(team):
-    """Only a handoff makes a giver, so no request can name one."""
+    """``givers`` is lost: only a handoff sets it, and no request can."""
     move_to_team(team.b)
     assert changed_fields(at_owner(team)) == OF_EACH_HUB | OF_EACH_GRANT | OF_THE_GRANTER | {"givers"}
 
 
 def test_a_claim_moves_without_an_optional_field_that_the_owner_rejects(team):
-    """As one of an earlier release does. Here the field is too long."""
+    """An owner of an earlier release rejects fields that it does not know. Here the field is too long instead."""
     grant(team.b.rig, replace(CLAIM, namespace="local:1", origin="wt:" + "1" * 100))
     repository = LocalRepository(namespace="local:1", configured=NAMESPACE)
     assert asyncio.run(convert(team.b.services, [repository], NAMESPACE)) == [CLAIM.task_id]

@@ -3,8 +3,8 @@
 from tests.hub.team.hosts import NAMESPACE, Host, join, origin, start_team
 
 
-def test_convert_moves_all_claims_or_nobody_joins(box, tmp_path):
-    """Typed outside the repositories, whose claims would otherwise follow only with their next command."""
+def test_convert_moves_all_claims_or_the_join_fails(box, tmp_path):
+    """The commands run outside the repositories. Without --convert, a repository's claims move at its next command."""
     upstream = origin(box)
     with Host(tmp_path, "a") as a, Host(tmp_path, "b") as b:
         for host in (a, b):

@@ -1,4 +1,8 @@
-"""In either kind of team, on its owner and on a member, claims begin and end as they do on a lone machine."""
+"""In a team, claims begin and end as they do on a single machine.
+
+The tests run on the owner and on a member, in teams whose edits lock and in teams whose edits warn. A "hold" is the
+automatic claim that an edit takes.
+"""
 
 import os
 import re
@@ -22,6 +26,7 @@ LAST_RELEASE_THAT_ONLY_LOCKS = "324ec93"
 
 
 def on(*places):
+    """Parametrize a test with these settings of the fixture `machines`. A short run uses only the first."""
     return pytest.mark.parametrize("machines", variants(places, short=places[:1]), indirect=True)
 
 
@@ -71,7 +76,7 @@ def stopped(host):
 
 
 @on(*PLACES, "lock-member-worktree", "warn-member-worktree")
-def test_each_end_of_the_work_ends_its_claim(machines):
+def test_every_way_of_finishing_work_releases_its_claim(machines):
     here, _ = machines
     agent = SimulatedAgent.started(here, route=OwnProcess)
     for path in "ABCDEF":
@@ -113,7 +118,7 @@ def test_claims_belong_to_their_worktree_also_after_a_restart(machines):
 
 @on("lock-member")
 @pytest.mark.parametrize("away", variants([stopped, frozen], short=[stopped]))
-def test_the_owner_hears_later_what_began_and_ended_while_it_was_away(machines, away):
+def test_the_owner_catches_up_on_claims_after_being_unreachable(machines, away):
     here, owner = machines
     agent = SimulatedAgent.started(here, route=OwnProcess)
     agent.write("src/a.py")
@@ -130,7 +135,7 @@ def test_the_owner_hears_later_what_began_and_ended_while_it_was_away(machines, 
 
 
 @on(*PLACES)
-def test_a_file_passes_from_a_subagent_to_its_session_and_on_to_whoever_has_lines_there(machines):
+def test_a_claim_moves_from_a_subagent_to_its_session_and_then_to_another_writer(machines):
     here, _ = machines
     first, second = SimulatedAgent.started(here), SimulatedAgent.started(here)
     first.in_every_payload = {"agent_id": "helper"}
@@ -144,7 +149,7 @@ def test_a_file_passes_from_a_subagent_to_its_session_and_on_to_whoever_has_line
 
 
 @on("warn-member", "warn-owner", "warn-member-worktree", "warn-owner-worktree", "lock-member")
-def test_inv_me_2_claims_checks_and_commits_meet_the_holds_in_their_checkout(machines):
+def test_inv_me_2_a_hold_blocks_claims_checks_and_commits_in_its_checkout(machines):
     here, _ = machines
     here.done("git", "config", "synapse.guard.share", "false")
     agent = SimulatedAgent.started(here)
@@ -161,7 +166,7 @@ def test_inv_me_2_claims_checks_and_commits_meet_the_holds_in_their_checkout(mac
 
 
 @on("warn-owner", "warn-member")
-def test_a_handoff_takes_along_the_holds_in_its_paths(machines):
+def test_a_handoff_includes_the_holds_within_its_paths(machines):
     here, _ = machines
     giver = SimulatedAgent.started(here)
     giver.write("src/a.py")
@@ -221,7 +226,7 @@ def test_a_hold_counts_as_a_claim_where_unclaimed_changes_are_refused(machines):
 
 
 @on("warn-member", "warn-owner")
-def test_the_person_outranks_the_explicit_claims_of_their_own_agents_only(machines):
+def test_the_user_overrides_only_their_own_agents_explicit_claims(machines):
     here, there = machines
     SimulatedAgent.started(here, route=OwnProcess).run("synapse-git claim src")
     SimulatedAgent.started(there).run("synapse-git claim docs")
@@ -231,7 +236,7 @@ def test_the_person_outranks_the_explicit_claims_of_their_own_agents_only(machin
 
 
 @on("lock-member", "lock-owner", "lock-member-worktree")
-def test_the_claims_of_edits_follow_a_switch(machines):
+def test_automatic_claims_follow_a_switch_between_warn_and_lock(machines):
     here, _ = machines
     owner = min(machines, key=lambda host: host.name)
     agent = SimulatedAgent.started(here)
@@ -245,7 +250,7 @@ def test_the_claims_of_edits_follow_a_switch(machines):
 
 
 @on("lock-member", "lock-owner")
-def test_a_refusal_names_a_wait_that_reserves_the_file_until_its_commit(machines):
+def test_the_advised_claim_command_reserves_the_file_until_its_commit(machines):
     here, there = machines
     holder, agent = SimulatedAgent.started(there), SimulatedAgent.started(here)
     holder.write("A file")
@@ -260,7 +265,7 @@ def test_a_refusal_names_a_wait_that_reserves_the_file_until_its_commit(machines
 
 
 @on("warn-member", "lock-owner")
-def test_a_name_is_the_whole_teams_until_its_command_is_killed(machines):
+def test_a_named_lock_is_held_team_wide_until_its_command_is_killed(machines):
     here, there = machines
     command = [PROGRAMS / "synapse-git", "with", "database", "--", "sleep", "60"]
     with subprocess.Popen(command, cwd=here.repo, env=here.env, start_new_session=True) as running:
@@ -273,7 +278,7 @@ def test_a_name_is_the_whole_teams_until_its_command_is_killed(machines):
 
 
 @on("warn-member", "lock-member")
-def test_a_landing_needs_no_owner_but_respects_explicit_claims(machines):
+def test_landing_works_without_the_owner_but_respects_explicit_claims(machines):
     here, owner = machines
     here.done("git", "config", "synapse.land.test", "true")
     for name in "ab":
@@ -314,7 +319,7 @@ def test_a_hub_of_an_earlier_release_goes_on_locking(box, tmp_path, old_role):
 
 
 @on("lock-member", "warn-member")
-def test_an_agents_undo_of_a_commit_stays_out_of_a_colleagues_claim(machines):
+def test_undoing_a_commit_is_refused_in_a_file_that_a_colleague_holds(machines):
     here, there = machines
     agent = SimulatedAgent.started(here)
     agent.append("src/a.py")

@@ -9,7 +9,7 @@ from tests.support.waiting import until
 pytestmark = pytest.mark.hub
 
 
-def test_members_follow_a_change_also_after_having_been_away(team):
+def test_members_follow_a_change_even_after_being_offline(team):
     a, b = team
     assert edits_of(a) == edits_of(b) == ""
     switch(a, "warn")
@@ -23,7 +23,7 @@ def test_members_follow_a_change_also_after_having_been_away(team):
     assert "owned by a" in b.synapse("team", "init", NAMESPACE, "--edits", "warn").err
 
 
-def test_a_member_has_it_at_joining_and_keeps_it_as_the_next_owner(tmp_path):
+def test_a_member_gets_the_setting_on_joining_and_keeps_it_as_owner(tmp_path):
     with Host(tmp_path, "a") as a, Host(tmp_path, "b") as b:
         assert join(b, *start_team(a, "--edits", "warn"), "--listen", "127.0.0.1:0").code == 0
         assert edits_of(b) == "warn"
@@ -33,7 +33,7 @@ def test_a_member_has_it_at_joining_and_keeps_it_as_the_next_owner(tmp_path):
         until(lambda: edits_of(a) == "lock", PROMPTLY_S)
 
 
-def test_repeating_init_changes_nothing_that_it_does_not_name(tmp_path):
+def test_repeating_init_without_options_keeps_the_settings(tmp_path):
     with Host(tmp_path, "a") as a:
         start_team(a, "--edits", "warn", "--exclusion", "worktree", "--remote", "https://example.invalid/api")
         before = hub_config.read(a.state)
@@ -43,5 +43,5 @@ def test_repeating_init_changes_nothing_that_it_does_not_name(tmp_path):
         assert hub_config.read(a.state) == before
 
 
-def test_a_value_of_a_later_release_counts_as_not_chosen():
+def test_an_unknown_value_from_a_later_release_counts_as_unset():
     assert hub_config.edits_from_peer("ask") == ""

@@ -5,7 +5,7 @@ from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import InstalledHooks
 
 
-def test_no_discarding_command_is_allowed_while_the_owner_is_away(team):
+def test_no_discarding_command_is_allowed_while_the_owner_is_unreachable(team):
     owner, member = team
     member.done("synapse-git", "agents", "install", "claude", "--user")
     member.write("src/a.py", "by hand\n")

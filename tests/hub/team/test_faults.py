@@ -1,4 +1,7 @@
-"""A team whose network, processes and keys fail: each verb applies once, and nobody works on another's path."""
+"""A team whose network, processes and keys fail.
+
+Each request must still take effect only once, and no agent may work on a path that another agent holds.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +30,7 @@ from tests.support.waiting import until
 
 @pytest.fixture
 def between(box: Box, tmp_path: Path) -> Iterator[tuple[Host, Host, Proxy]]:
-    """Hosts a and b, and the way from b to a."""
+    """The owner a, the member b, and the proxy through which b reaches a."""
     upstream = origin(box)
     with Host(tmp_path, "a") as a, Host(tmp_path, "b") as b:
         a.clone(upstream)
@@ -42,13 +45,14 @@ def between(box: Box, tmp_path: Path) -> Iterator[tuple[Host, Host, Proxy]]:
 
 
 def granted(host: Host, task: str) -> list[int]:
+    """Return the epochs of the claims that ``host`` lists for ``task``."""
     return [claim["epoch"] for claim in host.synapse("status", "--json").json()["claims"] if claim["task_id"] == task]
 
 
-def test_inv_cr_1_an_answer_that_is_lost_after_the_commit_takes_effect_once(
+def test_inv_cr_1_a_claim_whose_answer_is_lost_is_granted_once(
     between: tuple[Host, Host, Proxy],
 ) -> None:
-    """The owner has granted, the edge hears nothing, asks again under the same key, and is told the same."""
+    """The member retries with the same idempotency key, and the owner replays its answer."""
     a, b, proxy = between
     before = granted(a, "warm")
     proxy.swallow = 1
@@ -59,8 +63,8 @@ def test_inv_cr_1_an_answer_that_is_lost_after_the_commit_takes_effect_once(
     until(lambda: granted(b, "login") == granted(a, "login"), PROMPTLY_S)
 
 
-def test_inv_mh_2_what_was_granted_once_is_not_taken_to_be_held_still(between: tuple[Host, Host, Proxy]) -> None:
-    """Asked again under the same key after it was given back, the owner repeats itself: that covers no commit."""
+def test_inv_mh_2_a_replayed_grant_does_not_allow_a_commit(between: tuple[Host, Host, Proxy]) -> None:
+    """The claim was released in between, but the owner still replays its answer for the same idempotency key."""
     a, b, _ = between
     body = {"task_id": "login", "agent": "ben", "namespace": NAMESPACE, "paths": ["src/a.py"]}
     for replayed in (None, True):
@@ -72,8 +76,8 @@ def test_inv_mh_2_what_was_granted_once_is_not_taken_to_be_held_still(between: t
     assert refused.code == 1 and "SCOPE_CONFLICT" in refused.text
 
 
-def test_an_answer_that_never_comes_is_settled_by_the_owners_list(between: tuple[Host, Host, Proxy]) -> None:
-    """The claim may have been granted: the agent is told so, and may give it back though nobody here knows of it."""
+def test_a_claim_that_was_never_answered_can_still_be_released(between: tuple[Host, Host, Proxy]) -> None:
+    """The agent is warned that the claim may have been granted. Its release works although the member got no answer."""
     a, b, proxy = between
     proxy.swallow = 10
     lost = b.synapse("claim", "src/a.py", "-t", "login", "--json", agent="ben")
@@ -92,8 +96,8 @@ def test_an_answer_that_never_comes_is_settled_by_the_owners_list(between: tuple
     assert a.synapse("claim", "src/a.py", agent="ana").code == 1
 
 
-def test_a_way_that_is_closed_and_opens_again(between: tuple[Host, Host, Proxy]) -> None:
-    """Partitioned, the edge grants nothing and lets through what a cached lease covers; healed, it goes on."""
+def test_a_partitioned_member_grants_nothing_and_recovers_afterwards(between: tuple[Host, Host, Proxy]) -> None:
+    """During the partition it still allows a commit that a cached lease covers."""
     a, b, proxy = between
     b.done("git", "config", "synapse.guard.ownerDown", "refuse")
     proxy.closed = True
@@ -108,8 +112,7 @@ def test_a_way_that_is_closed_and_opens_again(between: tuple[Host, Host, Proxy])
 
 
 @pytest.mark.parametrize("killed", ["owner", "edge"])
-def test_a_hub_that_is_killed_comes_back_with_what_it_knew(between: tuple[Host, Host, Proxy], killed: str) -> None:
-    """Either side: the claim stands, its holder goes on, and others are refused."""
+def test_claims_survive_when_the_owner_or_the_member_is_killed(between: tuple[Host, Host, Proxy], killed: str) -> None:
     a, b, _ = between
     assert b.synapse("claim", "src/a.py", "-t", "login", agent="ben").code == 0
     victim = a if killed == "owner" else b
@@ -122,8 +125,8 @@ def test_a_hub_that_is_killed_comes_back_with_what_it_knew(between: tuple[Host, 
     assert a.synapse("claim", "src/a.py", agent="ana").code == 0
 
 
-def recorded(host: Host, task: str) -> SignedRequest:
-    """A claim as the host's hub signs it."""
+def signed_claim(host: Host, task: str) -> SignedRequest:
+    """Return a claim request, signed as the host's hub would sign it."""
     body = {"task_id": task, "agent": "ben", "namespace": NAMESPACE, "paths": ["src"]}
     headers = {"content-type": "application/json", "synapse-principal": "uid:1"}
     request = SignedRequest("POST", "/v2/claim", headers, json.dumps(body).encode())
@@ -131,8 +134,8 @@ def recorded(host: Host, task: str) -> SignedRequest:
     return request
 
 
-def told(host: Host, request: SignedRequest) -> str:
-    """The reason why the owner, as the host knows it, refuses it; '' if it does not."""
+def refusal_reason(host: Host, request: SignedRequest) -> str:
+    """Send ``request`` to the host's owner. Return the reason for its refusal, or '' if it is accepted."""
 
     file = hub_config.read(str(host.state))
     assert file is not None
@@ -143,25 +146,27 @@ def told(host: Host, request: SignedRequest) -> str:
 
 
 @long_only
-def test_inv_ck_2_what_was_recorded_or_altered_is_worth_nothing(between: tuple[Host, Host, Proxy]) -> None:
-    """Over TLS to a real owner: again, with another body, and after a restart that forgot what was here before."""
+def test_inv_ck_2_replayed_and_altered_requests_are_refused(between: tuple[Host, Host, Proxy]) -> None:
+    """A real owner gets them over TLS. A replay is also refused after a restart has erased the memory of requests."""
     a, b, _ = between
-    request = recorded(b, "login")
-    assert told(b, request) == ""
+    request = signed_claim(b, "login")
+    assert refusal_reason(b, request) == ""
     before = granted(a, "login")
-    assert told(b, request) == "NOT_AUTHORISED"
-    altered = recorded(b, "other")
+    assert refusal_reason(b, request) == "NOT_AUTHORISED"
+    altered = signed_claim(b, "other")
     altered.body = altered.body.replace(b"src", b"doc")
-    assert told(b, altered) == "NOT_AUTHORISED"
+    assert refusal_reason(b, altered) == "NOT_AUTHORISED"
     os.kill(a.hub_pid(), signal.SIGKILL)
     a.done("synapse-git", "hub", "start")
-    assert told(b, request) == "EXPIRED"
+    assert refusal_reason(b, request) == "EXPIRED"
     assert granted(a, "login") == before and not granted(a, "other")
 
 
 @long_only
-def test_inv_mh_1_an_owner_from_a_plain_copy_grants_nothing_twice(between: tuple[Host, Host, Proxy]) -> None:
-    """Its agents are refused what it has forgotten that another holds, until a person says how to go on."""
+def test_inv_mh_1_an_owner_restored_from_a_copy_grants_nothing_until_imported(
+    between: tuple[Host, Host, Proxy],
+) -> None:
+    """The copy lacks a member's later claim. The owner refuses claims until the user runs `hub import`."""
     a, b, _ = between
     a.stop_hub()
     shutil.copytree(a.state, a.home / "copy", ignore=shutil.ignore_patterns("pipes"))
@@ -187,8 +192,7 @@ def test_inv_mh_1_an_owner_from_a_plain_copy_grants_nothing_twice(between: tuple
     )
 
 
-def test_another_certificate_is_not_the_owner(between: tuple[Host, Host, Proxy]) -> None:
-    """Whoever answers at the owner's address under another key is asked nothing; the owner itself is joined anew."""
+def test_an_owner_with_a_new_certificate_is_not_trusted_until_rejoined(between: tuple[Host, Host, Proxy]) -> None:
     a, b, _ = between
     a.stop_hub()
     for name in ("identity.pem", "certificate.pem"):
@@ -200,8 +204,8 @@ def test_another_certificate_is_not_the_owner(between: tuple[Host, Host, Proxy])
     assert join(b, *start_team(a)).code == 0 and b.synapse("claim", "src", agent="ben").code == 0
 
 
-def test_another_key_is_not_the_peer(between: tuple[Host, Host, Proxy]) -> None:
-    """A hub that lost its key is nobody's peer; once the one of before was put out, it joins anew under its name."""
+def test_a_member_with_a_new_key_is_refused_until_it_rejoins(between: tuple[Host, Host, Proxy]) -> None:
+    """It can join under its old name only after the owner has removed the old member."""
     a, b, _ = between
     b.stop_hub()
     for name in ("identity.pem", "certificate.pem"):
@@ -219,7 +223,7 @@ def test_another_key_is_not_the_peer(between: tuple[Host, Host, Proxy]) -> None:
 def test_inv_cr_4_two_owners_of_one_namespace_grant_nothing_until_one_gives_way(
     between: tuple[Host, Host, Proxy],
 ) -> None:
-    """Heard of, refused on both, over a restart, healed by the word of the one that gives way."""
+    """Both hubs refuse claims, also after a restart, until one of them reports that it no longer owns the namespace."""
     a, b, _ = between
     file = b.state / "hub.toml"
     before = file.read_text()

@@ -1,4 +1,4 @@
-"""What a peer is told: what concerns it, without a gap, and nothing else."""
+"""The feed is the owner's stream of changes. It sends a peer all that concerns that peer, and nothing else."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ SHARED = "acme/api"
 
 
 class Teller:
-    """Hub a in a team with b, and b's connection to its feed."""
+    """The owner a, and its member b's connection to the feed."""
 
     def __init__(self, rig: Rig) -> None:
         self.rig = rig
@@ -43,10 +43,11 @@ class Teller:
         self.team.file = HubFile(id="a", peers={"b": Peer(key="k"), "c": Peer(key="k")}, namespaces=entries)
 
     def held(self, task_id: str, namespace: str = SHARED, **more: Any) -> None:
+        """Take a claim at the owner, and publish it."""
         self.does(take(task_id, paths=(f"src/{task_id}",), namespace=namespace, worktree="", **more))
 
     def does(self, command: Any) -> None:
-        """Have the hub do something, and publish it."""
+        """Apply ``command`` to the owner's hub, and publish its events."""
         before = self.rig.hub.state.seq
         self.rig.answer(command)
         state = self.rig.hub.state
@@ -55,13 +56,14 @@ class Teller:
         self.feed.publish(events, state)
 
     def hears(self) -> list[AnyLine]:
-        """The next batch, as it is read by b."""
+        """Let b read the next batch, and return its lines."""
         lines = list(map(decode_line, self.feed.batch("b", self.listener)))
         for line in lines:
             self.reader.take(line)
         return lines
 
     def known(self) -> dict[str, str]:
+        """Return the holder of each task in b's cache."""
         found = (cached.claim for cached in self.claims.all(self.rig.clock.at))
         return {claim.task_id: claim.owner for claim in found if claim}
 
@@ -72,8 +74,8 @@ def teller(tmp_path: Path) -> Iterator[Teller]:
         yield Teller(rig)
 
 
-def test_a_peer_is_told_of_shared_namespaces_only_and_never_of_principals_or_checkpoints(teller: Teller) -> None:
-    """Neither in the snapshot nor afterwards; a checkpoint goes to the hub of the agent that left it."""
+def test_the_feed_omits_unshared_namespaces_principals_and_others_checkpoints(teller: Teller) -> None:
+    """Both in the snapshot and later. A checkpoint goes only to the hub of the agent that saved it."""
     for turn in ("early", "late"):
         teller.held(f"{turn}-shared", principal="uid:4093817265")
         teller.held(f"{turn}-private", "local:1")
@@ -89,8 +91,7 @@ def test_a_peer_is_told_of_shared_namespaces_only_and_never_of_principals_or_che
     assert isinstance(claimed, Claimed) and (claimed.host, claimed.claim.checkpoint) == ("b", "mine")
 
 
-def test_after_the_snapshot_a_peer_is_told_what_has_changed(teller: Teller) -> None:
-    """Each task once, however often it changed."""
+def test_after_the_snapshot_each_changed_task_is_sent_once(teller: Teller) -> None:
     teller.held("one")
     teller.held("two")
     assert [type(line) for line in teller.hears()] == [FeedStart, Claimed, Claimed, UpTo]
@@ -104,8 +105,8 @@ def test_after_the_snapshot_a_peer_is_told_what_has_changed(teller: Teller) -> N
     assert [type(line) for line in teller.hears()] == [UpTo]
 
 
-def test_what_does_not_begin_with_a_snapshot_is_not_believed(teller: Teller) -> None:
-    """Nothing would say by which clock its times are."""
+def test_a_feed_that_does_not_begin_with_a_snapshot_is_rejected(teller: Teller) -> None:
+    """Without the snapshot, the reader cannot relate the feed's times to its own clock."""
     teller.hears()
     teller.held("one")
     (changed, end) = map(decode_line, teller.feed.batch("b", teller.listener))
@@ -117,8 +118,8 @@ def test_what_does_not_begin_with_a_snapshot_is_not_believed(teller: Teller) -> 
 
 
 @pytest.mark.parametrize("cause", ["missed", "another share"])
-def test_where_something_may_be_missing_everything_is_told_anew(teller: Teller, cause: str) -> None:
-    """Events that were not published, as after a journal was recovered, or more is shared than before."""
+def test_a_new_snapshot_is_sent_when_the_peer_may_lack_something(teller: Teller, cause: str) -> None:
+    """Either events were not published, as after the recovery of a journal, or another namespace is now shared."""
     teller.held("one")
     teller.held("elsewhere", "acme/web")
     teller.hears()
@@ -131,8 +132,7 @@ def test_where_something_may_be_missing_everything_is_told_anew(teller: Teller, 
     assert set(teller.known()) == (set() if cause == "missed" else {"one", "elsewhere"})
 
 
-def test_what_is_told_was_so_at_the_time_that_is_told(teller: Teller) -> None:
-    """Where the hub knows more already, the last event that is told dates it."""
+def test_a_batch_is_dated_by_its_last_event_while_newer_ones_are_unpublished(teller: Teller) -> None:
     teller.held("one")
     teller.hears()
     teller.rig.clock.at += 30
@@ -144,14 +144,14 @@ def test_what_is_told_was_so_at_the_time_that_is_told(teller: Teller) -> None:
     assert isinstance(end, UpTo) and end.now == teller.rig.clock.at
 
 
-def test_inv_cr_4_what_the_hub_owns_is_told_with_each_batch(teller: Teller) -> None:
-    """So that two that own the same find out."""
+def test_inv_cr_4_each_batch_lists_the_namespaces_that_the_hub_owns(teller: Teller) -> None:
+    """This is how two hubs find out that both own the same namespace."""
     end = teller.hears()[-1]
     assert isinstance(end, UpTo) and end.owns == (SHARED,)
 
 
-def test_letters_for_agents_of_the_peer_are_told_until_they_are_acknowledged(teller: Teller) -> None:
-    """Nobody else's, in the snapshot as afterwards."""
+def test_messages_for_the_peers_agents_are_sent_until_acknowledged(teller: Teller) -> None:
+    """Messages for anybody else are sent neither in the snapshot nor later."""
     for turn in ("first", "second"):
         for to in ("b/ben", "ben", "c/cy", "bb/ben", None):
             teller.does(SendMessage(agent="ana", to=to, body=f"{turn} for {to}"))
@@ -163,7 +163,7 @@ def test_letters_for_agents_of_the_peer_are_told_until_they_are_acknowledged(tel
 
 
 def test_the_feed_goes_on_until_its_listener_leaves_the_team(teller: Teller) -> None:
-    """At once where something happens."""
+    """Waking the feed makes it send the next page at once."""
 
     async def play() -> list[bytes]:
         heard = []

@@ -1,4 +1,7 @@
-"""What one hub asks of another, with both in this process: each verb once, and every refusal names its reason."""
+"""A member forwards requests to the owner, with both hubs in this process.
+
+Each request must take effect only once, and every refusal must name its reason.
+"""
 
 from __future__ import annotations
 
@@ -28,18 +31,18 @@ def team(tmp_path: Path) -> Iterator[Pair]:
 
 
 def held(team: Pair) -> dict[str, list[Any]]:
-    """At the owner: the paths of each agent."""
+    """Return the paths that each agent holds, according to the owner."""
     claims = team.a.rig.hub.state.claims.values()
     return {claim.owner: list(claim.paths) for claim in claims if claim.live(team.a.rig.clock.at)}
 
 
 def cached(team: Pair) -> list[str]:
-    """At the member: the tasks that its agents hold, as far as it knows."""
+    """Return the tasks of the member's own agents, according to the member's cache."""
     return [claim.task_id for _, claim in team.b.services.leases.own(team.b.rig.clock.at)]
 
 
 def waiting(team: Pair) -> int:
-    """At the member: requests that may still reach the owner."""
+    """Return the number of the member's requests that may still reach the owner."""
     return team.b.services.leases.of("a").waiting()
 
 
@@ -49,7 +52,7 @@ def asking(body: dict[str, Any], target: str = "/v2/claim") -> SignedRequest:
 
 
 async def told(team: Pair, request: SignedRequest, *, signer: Signer | None = None, nonce: str = "n") -> str:
-    """The reason why the owner refuses a request that b signed, '' if it does not."""
+    """Sign ``request``, as b by default, and deliver it. Return the owner's reason for refusing it, or ''."""
     (signer or Signer("b", team.b.identity.key)).sign(request, "a", now=WALL, nonce=nonce)
     answer = await team.way.deliver(request)
     return str(answer.json().get("reason", ""))
@@ -58,8 +61,8 @@ async def told(team: Pair, request: SignedRequest, *, signer: Signer | None = No
 CLAIM = {"task_id": "t", "agent": "ben", "namespace": NAMESPACE, "paths": ["src"]}
 
 
-def test_what_is_cached_is_not_asked_about_and_counts_no_longer_than_it_should(team: Pair) -> None:
-    """One request for the claim, none for a commit of it, one for a commit once the owner's word has run out."""
+def test_a_cached_lease_covers_commits_until_it_expires(team: Pair) -> None:
+    """The claim needs one request to the owner. A commit needs one only after the cached lease has expired."""
 
     async def play() -> None:
         assert (await team.b.claim("t", "src"))["owner"] == "ben"
@@ -72,8 +75,8 @@ def test_what_is_cached_is_not_asked_about_and_counts_no_longer_than_it_should(t
     asyncio.run(play())
 
 
-def test_inv_cr_1_an_answer_that_is_lost_takes_effect_once_and_is_not_cached(team: Pair) -> None:
-    """What is answered again tells what was granted then; the feed tells what is held."""
+def test_inv_cr_1_a_claim_whose_answer_is_lost_is_granted_once_and_not_cached(team: Pair) -> None:
+    """A replayed answer says only what was granted earlier. The member learns from the feed what is held now."""
 
     async def play() -> None:
         team.way.lose = 1
@@ -86,8 +89,8 @@ def test_inv_cr_1_an_answer_that_is_lost_takes_effect_once_and_is_not_cached(tea
     asyncio.run(play())
 
 
-def test_a_refusal_of_one_of_two_copies_settles_neither(team: Pair) -> None:
-    """The other may be granted when it arrives at last."""
+def test_a_request_stays_pending_when_only_its_retry_is_refused(team: Pair) -> None:
+    """The first copy may still arrive late and be granted."""
 
     async def play() -> None:
         await team.a.claim("mine", "src", agent="ana")
@@ -114,8 +117,8 @@ def test_inv_mh_2_a_replay_after_a_release_covers_nothing(team: Pair) -> None:
     asyncio.run(play())
 
 
-def test_an_owner_that_does_not_answer_leaves_nothing_covered(team: Pair) -> None:
-    """Whether the release was done is not known: the cached lease does not count, and the agent is told so."""
+def test_an_unanswered_release_invalidates_the_cached_lease(team: Pair) -> None:
+    """The member cannot know whether the owner has released the claim, and says so to the agent."""
 
     async def play() -> None:
         await team.b.claim("t", "src")
@@ -129,8 +132,8 @@ def test_an_owner_that_does_not_answer_leaves_nothing_covered(team: Pair) -> Non
     asyncio.run(play())
 
 
-def test_what_cannot_be_sent_again_leaves_what_was_sent_open(team: Pair) -> None:
-    """A release without an answer may have been done, though a second attempt never left."""
+def test_a_retry_that_cannot_be_sent_leaves_the_first_attempt_pending(team: Pair) -> None:
+    """An unanswered release may have been carried out, even though its retry never left the member."""
 
     async def play() -> None:
         await team.b.claim("t", "src")
@@ -147,8 +150,8 @@ def test_what_cannot_be_sent_again_leaves_what_was_sent_open(team: Pair) -> None
     asyncio.run(play())
 
 
-def test_inv_mh_2_nothing_is_covered_from_before_a_request_leaves_until_it_is_answered(team: Pair) -> None:
-    """It may be a release that the owner has carried out."""
+def test_inv_mh_2_a_request_is_pending_from_before_it_is_sent_until_its_answer(team: Pair) -> None:
+    """The cached lease must not count meanwhile: the request may be a release that the owner has carried out."""
     found: list[int] = []
 
     async def play() -> None:
@@ -159,8 +162,7 @@ def test_inv_mh_2_nothing_is_covered_from_before_a_request_leaves_until_it_is_an
     asyncio.run(play())
 
 
-def test_inv_ck_2_a_request_that_comes_again_does_nothing(team: Pair) -> None:
-    """Byte for byte what was sent before."""
+def test_inv_ck_2_an_exact_copy_of_a_request_is_refused(team: Pair) -> None:
 
     async def play() -> None:
         await team.b.claim("t", "src")
@@ -183,8 +185,7 @@ def test_inv_ck_2_a_request_that_comes_again_does_nothing(team: Pair) -> None:
     ],
     ids=["body", "target", "principal", "a header more", "unsigned"],
 )
-def test_inv_ck_2_what_was_altered_on_the_way_is_not_done(team: Pair, alter: Callable[[SignedRequest], None]) -> None:
-    """The agent hears why."""
+def test_inv_ck_2_a_request_altered_in_transit_is_refused(team: Pair, alter: Callable[[SignedRequest], None]) -> None:
 
     async def play() -> None:
         team.way.alter = alter
@@ -195,8 +196,8 @@ def test_inv_ck_2_what_was_altered_on_the_way_is_not_done(team: Pair, alter: Cal
 
 
 @pytest.mark.parametrize(("apart_s", "what"), [(-11.0, "11.2 s ago"), (2.0, "ahead")])
-def test_inv_ck_2_clocks_that_are_apart_are_named(team: Pair, apart_s: float, what: str) -> None:
-    """Ten seconds late or one early is too much; the agent is told by how much, and to set the clocks."""
+def test_inv_ck_2_a_refusal_for_clock_skew_explains_the_skew(team: Pair, apart_s: float, what: str) -> None:
+    """More than ten seconds behind or one second ahead is too much. The advice is to set the clocks."""
 
     async def play() -> None:
         team.b.wall_s = apart_s
@@ -210,7 +211,7 @@ def test_inv_ck_2_clocks_that_are_apart_are_named(team: Pair, apart_s: float, wh
 
 @pytest.mark.parametrize("verb", ["claim", "commit"])
 def test_an_owner_that_has_just_started_is_asked_again(team: Pair, verb: str) -> None:
-    """Nobody at the other hub takes notice, though its clock is a little behind."""
+    """The member's clock is a little behind, so its first request predates the start. The agent sees no error."""
     waited: list[bool] = []
 
     def later(_: SignedRequest) -> None:
@@ -229,8 +230,8 @@ def test_an_owner_that_has_just_started_is_asked_again(team: Pair, verb: str) ->
     asyncio.run(play())
 
 
-def test_inv_mh_3_only_members_are_served_and_only_where_this_hub_owns(team: Pair) -> None:
-    """One hop: what a third hub owns is not carried on, whoever asks."""
+def test_inv_mh_3_a_hub_serves_only_members_and_only_namespaces_that_it_owns(team: Pair) -> None:
+    """A request makes only one hop. It is never forwarded to a third hub that owns the namespace."""
     third = HubFile(
         id="a",
         peers={"b": team.b.peer(), "c": team.b.peer("https://c:1")},
@@ -248,8 +249,8 @@ def test_inv_mh_3_only_members_are_served_and_only_where_this_hub_owns(team: Pai
     asyncio.run(play())
 
 
-def test_strangers_and_what_hubs_do_not_ask_are_turned_away(team: Pair) -> None:
-    """Another key under a known name, an unknown name, a route for people, no principal, words without a number."""
+def test_unknown_signers_and_invalid_peer_requests_are_refused(team: Pair) -> None:
+    """The cases: a wrong key, an unknown hub, a message without a number, a route not for peers, and no principal."""
 
     async def play() -> None:
         strangers = [Signer("b", team.a.identity.key), Signer("z", team.b.identity.key)]
@@ -266,8 +267,8 @@ def test_strangers_and_what_hubs_do_not_ask_are_turned_away(team: Pair) -> None:
     asyncio.run(play())
 
 
-def test_inv_me_5_a_peers_principals_are_its_own(team: Pair) -> None:
-    """Charged by the hub they came through, whatever it says; agents are called after it."""
+def test_inv_me_5_a_members_agents_and_principals_get_its_name_as_a_prefix(team: Pair) -> None:
+    """Quotas are thus charged to the hub that sent the request. The owner's agents cannot use such a name."""
 
     async def play() -> None:
         await team.b.claim("t", "src")
@@ -305,8 +306,8 @@ def test_inv_cr_4_a_contested_namespace_is_refused_to_members_too(team: Pair) ->
     asyncio.run(play())
 
 
-def test_inv_cr_4_of_two_owners_the_one_that_leaves_gives_way(team: Pair) -> None:
-    """The other hears of it before it is a stranger, and grants from then on; leaving is no word about other teams."""
+def test_inv_cr_4_a_contest_ends_when_one_of_two_owners_leaves(team: Pair) -> None:
+    """The leaving hub notifies the other one while they are still peers. The other one then grants claims again."""
     claimed = HubFile(
         id="b", peers={"a": team.a.peer("https://a:1")}, namespaces={NAMESPACE: Namespace(owner="b", members=("a",))}
     )
@@ -325,8 +326,8 @@ def test_inv_cr_4_of_two_owners_the_one_that_leaves_gives_way(team: Pair) -> Non
     asyncio.run(play())
 
 
-def test_what_is_taken_away_is_given_back_once_it_covers_nothing(team: Pair) -> None:
-    """The member hears of it by the feed, counts on it no more, and only then says so."""
+def test_a_revoked_claim_becomes_free_once_the_member_has_dropped_it(team: Pair) -> None:
+    """The member learns of the revocation from the feed, drops its cached lease, and only then confirms it."""
 
     async def play() -> None:
         await team.b.claim("t", "src")
@@ -339,8 +340,8 @@ def test_what_is_taken_away_is_given_back_once_it_covers_nothing(team: Pair) -> 
     asyncio.run(play())
 
 
-def test_what_was_acknowledged_last_stands_whatever_lay_in_a_stalled_owner(team: Pair) -> None:
-    """A claim and a release that were given up arrive after what was asked instead: they count no more."""
+def test_a_stalled_request_cannot_undo_a_later_one(team: Pair) -> None:
+    """A claim or a release that the member gave up on reaches the owner after a newer request for the same task."""
 
     async def play() -> None:
         way, task = team.way, {"task_id": "t1", "agent": "ben", "namespace": NAMESPACE}
@@ -384,8 +385,8 @@ def test_a_waiting_claim_that_was_overtaken_is_sent_again(team: Pair) -> None:
     asyncio.run(play())
 
 
-def test_the_order_of_requests_is_known_for_as_long_as_they_can_arrive() -> None:
-    """Each hub and task for itself; the same one twice is a copy, which its key tells."""
+def test_overtaken_requests_are_refused_for_as_long_as_they_can_arrive() -> None:
+    """The order is kept per hub and task. A repeated number is a retry, which the idempotency key handles."""
     order = RequestOrder()
     asked = [("b", "t1", 5, 0.0), ("b", "t1", 4, 1.0), ("c", "t1", 4, 1.0), ("b", "t2", 4, 1.0), ("b", "t1", 5, 2.0)]
     found = [order.check(hub, (NAMESPACE, task), str(number), now) for hub, task, number, now in asked]
@@ -393,16 +394,16 @@ def test_the_order_of_requests_is_known_for_as_long_as_they_can_arrive() -> None
     assert order.check("b", (NAMESPACE, "t1"), "1", 2.0 + IN_FLIGHT_SECONDS) is None
 
 
-def test_an_owner_that_cannot_write_its_journal_is_named() -> None:
-    """Else whoever hears of it would look at the disk of the wrong machine."""
+def test_a_journal_error_names_the_owners_machine() -> None:
+    """Otherwise the reader would check the disk of the wrong machine."""
     refused = {"reason": "JOURNAL_UNAVAILABLE", "detail": "the disk is full", "fix": "Free it"}
     release = ReleaseClaim(agent="ben", namespace=NAMESPACE, task_id="t")
     told = {"detail": "a says: the disk is full", "fix": "On a: Free it"}
     assert refusals.of_claim("a", release, refused) == refusals.of_change("a", "ben", "commit", refused) == told
 
 
-def test_the_hub_that_leads_is_found_wherever_it_is(team: Pair) -> None:
-    """An address where nobody is, or the answer is lost, is left for the next, and the one that answers is kept."""
+def test_the_client_tries_each_address_and_keeps_the_one_that_answers(team: Pair) -> None:
+    """The first address is closed, and the second one loses the answer."""
     away, lossy = Way(None), Way(team.a.door)
     away.closed, lossy.lose = True, 1
     client = team.b.client_of(team.a, away, lossy, team.way)

@@ -22,7 +22,7 @@ CLEAN = 'id = "a"\nlisten = "127.0.0.1:8731"\n\n[namespaces."acme/äpi"]\nowner 
         ("\ufeff", ""),
     ],
 )
-def test_a_file_as_editors_save_it_reads_like_a_clean_one(tmp_path, saved, clean):
+def test_a_byte_order_mark_crlf_and_comments_do_not_change_the_settings(tmp_path, saved, clean):
     """A rewrite keeps a file with comments as hub.toml.before, byte for byte."""
     (tmp_path / "hub.toml").write_bytes(saved.encode())
     found = hub_config.read(str(tmp_path))
@@ -49,7 +49,7 @@ TEAM = 'id = "a"\n[namespaces."acme/api"]\nowner = "a"\n'
         ('peers = ["b"]', "peers in the top of the file must be a table for each peer"),
     ],
 )
-def test_a_wrong_entry_is_named_with_its_team_or_peer_and_its_form(text, said):
+def test_an_error_names_the_entry_its_section_and_the_expected_form(text, said):
     with pytest.raises(ValueError, match=re.escape(said)):
         hub_config.parse(text)
 

@@ -1,4 +1,4 @@
-"""A team begins in the midst of work: what was claimed before and what is claimed afterwards meet on one tree."""
+"""`team init` while agents are at work. Claims from before the team must conflict with the members' claims."""
 
 from __future__ import annotations
 
@@ -53,8 +53,8 @@ def play(turn: Coroutine[Any, Any, None]) -> None:
     asyncio.run(turn)
 
 
-def test_inv_mh_2_what_was_held_under_the_name_before_is_held_against_its_members(beginner: Beginner) -> None:
-    """Before there was any team, it was granted in one checkout. When that registers, the claim is everybody's."""
+def test_inv_mh_2_a_claim_from_before_the_team_blocks_members(beginner: Beginner) -> None:
+    """The claim was granted for one checkout. It moves to the team when that checkout registers again."""
 
     async def turn() -> None:
         a = beginner.a
@@ -71,8 +71,8 @@ def test_inv_mh_2_what_was_held_under_the_name_before_is_held_against_its_member
     play(turn())
 
 
-def test_a_hub_is_renamed_as_long_as_nobody_knows_it_and_by_a_name_only(beginner: Beginner) -> None:
-    """After a beginning that failed, say; what is no name is refused before anything happens."""
+def test_a_hub_can_be_renamed_only_while_no_peer_knows_it(beginner: Beginner) -> None:
+    """That is useful after a failed `team init`. An invalid name is refused before anything changes."""
 
     async def turn() -> None:
         assert "cannot be the name of a hub" in (await beginner.init(name="b ad"))["detail"]
@@ -84,8 +84,8 @@ def test_a_hub_is_renamed_as_long_as_nobody_knows_it_and_by_a_name_only(beginner
     play(turn())
 
 
-def test_where_nobody_can_listen_no_team_has_begun(beginner: Beginner) -> None:
-    """The next try may name another place."""
+def test_init_creates_no_team_if_the_hub_cannot_listen(beginner: Beginner) -> None:
+    """The next attempt can use another address."""
 
     async def fails() -> ListenAddress:
         raise Rejected("INVALID_REQUEST", "peers cannot be listened for: the port is taken")

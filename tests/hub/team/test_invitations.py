@@ -1,4 +1,4 @@
-"""Whom a token admits, and for how long."""
+"""Invitation tokens: which machines they admit, how often, and for how long."""
 
 import json
 from concurrent.futures import ThreadPoolExecutor

@@ -1,4 +1,4 @@
-"""Joining a team while agents hold something: nothing of it is forgotten, and nothing is held twice."""
+"""A machine joins a team while its agents hold claims. No claim is lost, and no path is held twice."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from tests.support.box import Box
 
 @pytest.fixture
 def strangers(box: Box, tmp_path: Path) -> Iterator[tuple[Host, Host, str, str]]:
-    """Host a, which owns the namespace, host b, which has not joined yet, and how to join."""
+    """The owner a, host b, which has not joined yet, and the URL and token for joining."""
     upstream = origin(box)
     with Host(tmp_path, "a") as a, Host(tmp_path, "b") as b:
         a.clone(upstream)
@@ -23,13 +23,13 @@ def strangers(box: Box, tmp_path: Path) -> Iterator[tuple[Host, Host, str, str]]
 
 
 def held(host: Host) -> list[tuple[str, str, str, str]]:
-    """What is live on a host: namespace, task, owner, tree."""
+    """Return the namespace, task, holder and worktree of each claim that ``host`` lists."""
     claims = host.synapse("status", "--all", "--json").json()["claims"]
     return [(one["namespace"], one["task_id"], one["owner"], one["worktree"]) for one in claims]
 
 
-def test_what_agents_hold_goes_along_when_their_machine_joins(strangers: tuple[Host, Host, str, str]) -> None:
-    """With note and checkpoint, and held against everybody from then on; what belongs elsewhere stays."""
+def test_claims_move_to_the_team_when_their_machine_joins(strangers: tuple[Host, Host, str, str]) -> None:
+    """They keep their note and checkpoint, and block the whole team. Claims in other repositories stay local."""
     a, b, url, token = strangers
     elsewhere = b.init("elsewhere")
     assert b.synapse("claim", "docs", "-t", "other", agent="ben", cwd=elsewhere).code == 0
@@ -45,8 +45,8 @@ def test_what_agents_hold_goes_along_when_their_machine_joins(strangers: tuple[H
     assert b.commit("src/a.py", "ben").code == 0
 
 
-def test_what_somebody_holds_in_the_team_already_stays_and_is_named(strangers: tuple[Host, Host, str, str]) -> None:
-    """What is in nobody's way goes along."""
+def test_a_claim_that_conflicts_with_the_team_is_reported_and_not_moved(strangers: tuple[Host, Host, str, str]) -> None:
+    """The other claims still move."""
     a, b, url, token = strangers
     assert a.synapse("claim", "docs", "-t", "theirs", "--shared", agent="ana").code == 0
     assert b.synapse("claim", "src/a.py", "-t", "login", agent="ben").code == 0
@@ -56,10 +56,10 @@ def test_what_somebody_holds_in_the_team_already_stays_and_is_named(strangers: t
     assert [one[1] for one in held(a)] == ["login", "theirs"]
 
 
-def test_who_cannot_tell_the_team_of_a_repository_hears_it_and_has_joined(
+def test_joining_succeeds_with_a_warning_if_a_repository_matches_two_teams(
     strangers: tuple[Host, Host, str, str],
 ) -> None:
-    """Its remotes belong to two; and a token is not for the hub that made it."""
+    """The repository has a remote of each team. Also, a hub cannot join with a token that it has issued itself."""
     a, b, url, token = strangers
     assert "lets another one in" in join(a, url, token).text
     assert join(b, url, token).code == 0

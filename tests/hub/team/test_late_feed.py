@@ -11,7 +11,7 @@ from tests.support.waiting import until
 
 @pytest.fixture
 def team(box, tmp_path):
-    """The owner, a member whose agent holds ``src`` in another letter case, and the way between them."""
+    """The owner, a stopped member whose agent holds ``src`` (spelled ``Src``), and the proxy between them."""
     upstream = origin(box)
     with Host(tmp_path, "a") as owner, Host(tmp_path, "b") as member:
         owner.clone(upstream)
@@ -31,7 +31,7 @@ def start_without_feed(member, way):
     until(lambda: not way.ignore)
 
 
-def test_the_person_outranks_only_their_own_agents(team):
+def test_the_user_overrides_only_their_own_agents_claims(team):
     owner, member, way = team
     owner.done("synapse-git", "claim", "docs", agent="ana")
     start_without_feed(member, way)
@@ -40,7 +40,7 @@ def test_the_person_outranks_only_their_own_agents(team):
     assert "SCOPE_CONFLICT" in member.commit("docs/guide.md", "").text
 
 
-def test_a_claim_that_was_taken_away_meanwhile_does_not_count_where_one_is_required(team):
+def test_a_revoked_claim_does_not_satisfy_the_requirement_for_a_claim(team):
     owner, member, way = team
     member.done("git", "config", "synapse.guard.unclaimed", "refuse")
     owner.done("synapse-git", "release", "-t", "login", "--force", "--reason", "urgent")

@@ -1,4 +1,7 @@
-"""What a member knows of claims that another hub grants, and for how long that counts. Clocks are arguments."""
+"""A member's cache of the claims that the owner has granted, and how long an entry can be relied on.
+
+The tests pass all clock readings as arguments.
+"""
 
 from __future__ import annotations
 
@@ -29,12 +32,12 @@ from tests.hub.services import FakeClock, running, take
 NOW = 1_000_000.0
 KEY = ("acme/api", "t1")
 PATIENCE_S = 5.0
-# What the owner's clock shows meanwhile.
+# What the owner's clock shows when the member's clock shows `NOW`.
 THERE = 5_000.0
 
 
 def document(left: float = 3600.0, paths: tuple[str, ...] = ("src",)) -> dict[str, Any]:
-    """A claim as an owner whose clock stands at `THERE` answers with it."""
+    """Return a claim as in the owner's answer. It expires ``left`` seconds after `THERE`."""
     return {
         "task_id": "t1", "namespace": "acme/api", "owner": "ben", "worktree": "", "paths": list(paths),
         "status": "claimed", "note": "", "epoch": 3, "version": 0, "granted_at": THERE,
@@ -43,17 +46,17 @@ def document(left: float = 3600.0, paths: tuple[str, ...] = ("src",)) -> dict[st
 
 
 class Member:
-    """Hub b, started long ago, and what the owner says to it."""
+    """The cache of hub b, which started long ago, with methods that simulate the owner's answers and feed."""
 
     def __init__(self) -> None:
         self.claims = OwnerClaims("b", ClockReading(0.0, 0.0))
 
     def answered(self, seq: int = 7, sent: float = NOW, **more: Any) -> None:
-        """An agent holds the task, by the answer to a request that left at ``sent``."""
+        """Cache the owner's grant of the task, as the answer to a request that was sent at ``sent``."""
         self.claims.answer(KEY, claim_of(document(**more)), seq, OwnerClock(ClockReading(sent, sent), THERE))
 
     def told(self, seq: int, at: float, *claims: Claim, host: str = "b") -> list[Claim]:
-        """The feed brings a snapshot."""
+        """Deliver a snapshot of ``claims`` by the feed."""
         index = ClaimIndex("b")
         for claim in claims:
             index.put(CachedClaim(claim.key, claim, host))
@@ -72,27 +75,27 @@ def member() -> Member:
 
 
 def claim(**more: Any) -> Claim:
-    """The same claim with its times by this hub's clock."""
+    """Return the claim of `document`, with its times converted to the member's clock."""
     return OwnerClock(ClockReading(NOW, NOW), THERE).translated(claim_of(document(**more)))
 
 
-def test_inv_mh_2_what_the_owner_said_counts_for_a_minute_from_before_it_was_asked(member: Member) -> None:
-    """By whichever of the two clocks leaves less."""
+def test_inv_mh_2_a_cached_lease_expires_a_minute_after_the_request_was_sent(member: Member) -> None:
+    """It expires as soon as either the lease clock or the wall clock reaches that time."""
     last = NOW + LEASE_CACHE_SECONDS
     assert member.covers() and member.covers(last - 0.001)
     assert not member.covers(last, NOW) and not member.covers(NOW, last)
 
 
-def test_inv_mh_2_a_lease_that_ends_sooner_counts_no_longer() -> None:
-    """The owner's clock may stand anywhere, and its answer may take any time."""
+def test_inv_mh_2_a_cached_lease_expires_no_later_than_the_claim() -> None:
+    """The owner's clock may show any time, and its answer may take arbitrarily long."""
     member = Member()
     member.answered(left=30.0)
     ends = NOW + 30 * (1 - CLOCK_DRIFT_SHARE)
     assert member.covers(ends - 0.001) and not member.covers(ends, NOW) and not member.covers(NOW, ends)
 
 
-def test_inv_mh_2_after_a_start_nothing_counts_while_an_older_request_may_arrive() -> None:
-    """What the owner says once it cannot arrive any more counts."""
+def test_inv_mh_2_the_cache_is_not_trusted_right_after_a_start() -> None:
+    """A request from before the start may still reach the owner. Only reports from after that period count."""
     member = Member()
     member.claims = OwnerClaims("b", ClockReading(NOW, NOW))
     member.answered(sent=NOW + IN_FLIGHT_SECONDS - 1)
@@ -104,16 +107,16 @@ def test_inv_mh_2_after_a_start_nothing_counts_while_an_older_request_may_arrive
 @pytest.mark.parametrize(
     ("path", "covered"), [("src", True), ("SRC/A.py", True), ("src/deep/b", True), ("srcs", False), ("docs", False)]
 )
-def test_a_claim_covers_what_lies_at_its_paths_and_beneath(member: Member, path: str, covered: bool) -> None:
-    """As a shared tree compares paths; for its holder only."""
+def test_a_cached_claim_covers_its_paths_and_everything_below(member: Member, path: str, covered: bool) -> None:
+    """Letter case is ignored. The claim covers paths only for its holder and in its namespace."""
     assert member.covers(path=path) is covered
     assert bool(member.claims.covering(KEY[0], "wt:1", path, NOW)) is covered
     assert not member.claims.covers("cy", KEY[0], "wt:1", path, ClockReading(NOW, NOW))
     assert not member.claims.covering("other", "wt:1", path, NOW)
 
 
-def test_a_command_in_flight_covers_nothing_until_it_has_its_answer(member: Member) -> None:
-    """It may be a release that the owner has carried out. Of two the second is still open."""
+def test_a_cached_lease_covers_nothing_while_a_request_is_in_flight(member: Member) -> None:
+    """The request may be a release that the owner has carried out. With two requests, both must be answered."""
     now = ClockReading(NOW, NOW)
     assert member.claims.begin(KEY, "first", now, PATIENCE_S) and member.claims.begin(KEY, "second", now, PATIENCE_S)
     assert not member.claims.begin(KEY, "first", now, PATIENCE_S)
@@ -123,8 +126,8 @@ def test_a_command_in_flight_covers_nothing_until_it_has_its_answer(member: Memb
     assert member.covers()
 
 
-def test_what_never_had_an_answer_is_waited_for_as_long_as_it_can_arrive(member: Member) -> None:
-    """It may reach the owner after the feed has told of the claim."""
+def test_an_unanswered_request_suspends_the_lease_while_it_can_still_arrive(member: Member) -> None:
+    """The request may reach the owner after the feed has reported the claim."""
     member.claims.begin(KEY, "k", ClockReading(NOW, NOW), PATIENCE_S)
     over = NOW + PATIENCE_S + IN_FLIGHT_SECONDS
     member.told(8, over - 0.001, claim())
@@ -133,7 +136,7 @@ def test_what_never_had_an_answer_is_waited_for_as_long_as_it_can_arrive(member:
     assert member.covers(over)
 
 
-def test_the_later_event_of_the_owner_counts_whoever_tells_it(member: Member) -> None:
+def test_the_owners_later_event_wins_between_an_answer_and_the_feed(member: Member) -> None:
     """An answer and the feed may overtake each other."""
     member.told(6, NOW)
     assert member.covers(), "the snapshot is older than the answer"
@@ -147,8 +150,8 @@ def test_the_later_event_of_the_owner_counts_whoever_tells_it(member: Member) ->
     assert member.covers()
 
 
-def test_what_is_not_held_any_more_is_returned_for_its_holder_to_hear(member: Member) -> None:
-    """And what was taken away, for the owner to hear that it was heard of."""
+def test_the_cache_returns_revoked_and_vanished_claims(member: Member) -> None:
+    """The member needs them to notify the holder, and to confirm a revocation to the owner."""
     member.told(7, NOW, claim())
     taken = msgspec.structs.replace(claim(), revoked=True)
     assert member.told(8, NOW, taken) == [taken] and not member.covers()
@@ -156,15 +159,15 @@ def test_what_is_not_held_any_more_is_returned_for_its_holder_to_hear(member: Me
     assert [one.key for one in member.claims.replace(ClaimIndex("b"), 10, "h")] == [KEY]
 
 
-def test_what_others_hold_is_known_and_covers_nothing(member: Member) -> None:
-    """INV-MH-2: it is shown, and no more."""
+def test_other_machines_claims_are_listed_but_cover_nothing(member: Member) -> None:
+    """INV-MH-2: such a claim is only displayed."""
     member.told(7, NOW, claim(), host="c")
     assert not member.covers() and list(member.claims.own(NOW)) == []
     assert [cached.host for cached in member.claims.all(NOW)] == ["c"]
 
 
-def test_there_is_room_for_so_many_claims(monkeypatch: pytest.MonkeyPatch) -> None:
-    """An owner that tells without end takes no more memory; what was known already is kept up."""
+def test_the_number_of_cached_claims_is_limited(monkeypatch: pytest.MonkeyPatch) -> None:
+    """An owner cannot exhaust the member's memory. Claims that are already cached are still updated."""
     monkeypatch.setattr(lease_cache, "MAX_CACHED_CLAIMS", 2)
     member = Member()
     changes = [CachedClaim((KEY[0], task), msgspec.structs.replace(claim(), task_id=task)) for task in "abca"]
@@ -172,7 +175,7 @@ def test_there_is_room_for_so_many_claims(monkeypatch: pytest.MonkeyPatch) -> No
     assert len(member.claims) == 2
 
 
-def test_what_is_no_claim_is_not_taken_for_one() -> None:
+def test_a_claim_document_without_an_epoch_is_rejected() -> None:
     told = document()
     del told["epoch"]
     with pytest.raises(ValueError, match="no claim"):
@@ -183,7 +186,7 @@ def test_what_is_no_claim_is_not_taken_for_one() -> None:
 
 
 class Core:
-    """A state and the commands that made it."""
+    """A hub's state, to which `do` applies commands without a journal."""
 
     def __init__(self) -> None:
         self.state = State()
@@ -205,16 +208,16 @@ def says(by: str, *, owns: bool) -> RecordEvent:
     return RecordEvent((OwnershipContested if owns else OwnershipSettled)(at=0.0, namespace=KEY[0], by=by))
 
 
-def test_inv_mh_1_a_hub_grants_nothing_where_another_one_owns() -> None:
-    """Whatever reaches its core."""
+def test_inv_mh_1_a_hub_grants_nothing_in_another_hubs_namespace() -> None:
+    """The core itself refuses, even if a request gets that far."""
     core = Core()
     core.do(govern(mine=False))
     outcome = core.do(take("t2", namespace=KEY[0], worktree=""))
     assert isinstance(outcome, Refusal) and outcome.reason == "UNGOVERNED"
 
 
-def test_inv_cr_4_a_contested_namespace_grants_nothing_until_whoever_contests_it_says_otherwise() -> None:
-    """Over restarts; the word of the owner itself, or of anyone else, heals nothing."""
+def test_inv_cr_4_a_contested_namespace_grants_nothing_until_the_rival_withdraws() -> None:
+    """The contest survives restarts. Neither the owner itself nor a third hub can end it."""
     core, wanted = Core(), take("t2", namespace=KEY[0], worktree="")
     core.do(govern(mine=True))
     assert isinstance(core.do(wanted), Decided)
@@ -231,21 +234,22 @@ def test_inv_cr_4_a_contested_namespace_grants_nothing_until_whoever_contests_it
 # ---- at the owner ----
 
 
-def peers(task_id: str, paths: tuple[str, ...] = ("src",), number: int = 1) -> TakeClaim:
+def member_claim(task_id: str, paths: tuple[str, ...] = ("src",), number: int = 1) -> TakeClaim:
+    """Return a claim request of b's agent ben, with the user id ``number``."""
     return take(task_id, "b/ben", paths, namespace=KEY[0], worktree="", principal=f"b/uid:{number}")
 
 
-def test_what_is_taken_from_a_member_is_free_once_its_hub_knows_or_cannot_count_on_it(tmp_path: Path) -> None:
-    """In one step for the holder, who is fenced out at once; others wait."""
+def test_a_members_revoked_claim_is_free_after_confirmation_or_a_timeout(tmp_path: Path) -> None:
+    """The holder is refused at once. Others must wait until the member can no longer rely on its cached lease."""
     clock = FakeClock(NOW)
     with running(tmp_path, clock) as rig:
         for task_id, by in (("one", "given back"), ("two", "run out")):
-            rig.answer(peers(task_id, (by,)))
+            rig.answer(member_claim(task_id, (by,)))
             force = ReleaseClaim(agent="ana", namespace=KEY[0], task_id=task_id, force=True, reason_text="urgent")
             assert rig.answer(force)["status"] == "revoked"
             wanted = take(f"{task_id}b", "ana", (by,), namespace=KEY[0], worktree="")
             assert rig.reason(wanted) == "SCOPE_CONFLICT"
-            assert rig.reason(peers(task_id, (by,))) == "NOT_HELD"
+            assert rig.reason(member_claim(task_id, (by,))) == "NOT_HELD"
             if by == "given back":
                 rig.answer(ReleaseClaim(agent="b/ben", namespace=KEY[0], task_id=task_id))
             else:
@@ -253,8 +257,8 @@ def test_what_is_taken_from_a_member_is_free_once_its_hub_knows_or_cannot_count_
             rig.answer(wanted)
 
 
-def test_a_local_claim_is_taken_away_in_one_step(tmp_path: Path) -> None:
-    """Nobody counts on it anywhere else."""
+def test_a_local_claim_is_free_at_once_after_a_forced_release(tmp_path: Path) -> None:
+    """No other hub has cached it."""
     with running(tmp_path, FakeClock(NOW)) as rig:
         rig.answer(take("one", "ben"))
         force = ReleaseClaim(agent="ana", namespace="", task_id="one", force=True, reason_text="urgent")
@@ -262,13 +266,13 @@ def test_a_local_claim_is_taken_away_in_one_step(tmp_path: Path) -> None:
         rig.answer(take("two", "ana"))
 
 
-def test_principals_of_a_peer_have_a_bound_together() -> None:
-    """However many users a peer says it has."""
+def test_all_users_of_a_peer_share_one_quota() -> None:
+    """A peer cannot get more claims by reporting more users."""
     core = Core()
     for number in range(MAX_CLAIMS_PER_PEER):
-        assert isinstance(core.do(peers(f"t{number}", (f"d{number}",), number)), Decided)
-    outcome = core.do(peers("more", ("more",), MAX_CLAIMS_PER_PEER))
+        assert isinstance(core.do(member_claim(f"t{number}", (f"d{number}",), number)), Decided)
+    outcome = core.do(member_claim("more", ("more",), MAX_CLAIMS_PER_PEER))
     assert isinstance(outcome, Refusal) and outcome.reason == "QUOTA_EXCEEDED" and "agents of b" in outcome.detail
     assert isinstance(core.do(take("mine", "ana", ("mine",), namespace=KEY[0], worktree="")), Decided)
-    other = msgspec.structs.replace(peers("more", ("more",)), agent="c/ben", principal="c/uid:1")
+    other = msgspec.structs.replace(member_claim("more", ("more",)), agent="c/ben", principal="c/uid:1")
     assert isinstance(core.do(other), Decided)

@@ -1,4 +1,4 @@
-"""A hub that leaves a team, and one that is put out of it."""
+"""A hub leaves its team, or the owner removes it."""
 
 from __future__ import annotations
 
@@ -8,8 +8,8 @@ from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, heard, invite, joi
 from tests.support.waiting import until
 
 
-def test_who_leaves_is_no_member_and_holds_nothing(team: tuple[Host, Host]) -> None:
-    """The owner is told, and does not wait for leases of a hub that is gone."""
+def test_leaving_ends_the_membership_and_the_claims(team: tuple[Host, Host]) -> None:
+    """The owner is notified, and revokes the claims without waiting for their leases to expire."""
     a, b = team
     assert b.synapse("claim", "src/a.py", "-t", "login", agent="ben").code == 0
     left = b.synapse("team", "leave")
@@ -27,8 +27,8 @@ def test_who_leaves_is_no_member_and_holds_nothing(team: tuple[Host, Host]) -> N
     assert f"(docs) was taken away from you, since a left the team of {NAMESPACE}" in told
 
 
-def test_who_is_removed_may_ask_no_more(team: tuple[Host, Host]) -> None:
-    """Its claims end, as their holders hear, and its requests are refused; and so is a name that is no member's."""
+def test_a_removed_member_loses_its_claims_and_its_requests_are_refused(team: tuple[Host, Host]) -> None:
+    """The holders are notified. Removing a name that is not a member is refused."""
     a, b = team
     assert b.synapse("claim", "src/a.py", "-t", "login", agent="ben").code == 0
     assert "team status" in a.synapse("team", "remove", NAMESPACE, "nobody").text
@@ -43,8 +43,8 @@ def test_who_is_removed_may_ask_no_more(team: tuple[Host, Host]) -> None:
     assert "team leave" in refused["fix"]
 
 
-def test_an_owner_that_is_away_is_left_all_the_same(team: tuple[Host, Host]) -> None:
-    """And who leaves is told what the owner still believes."""
+def test_a_member_can_leave_while_the_owner_is_unreachable(team: tuple[Host, Host]) -> None:
+    """The output names the command that removes the member on the owner's side."""
     a, b = team
     a.stop_hub()
     left = b.synapse("team", "leave", NAMESPACE)
@@ -54,7 +54,7 @@ def test_an_owner_that_is_away_is_left_all_the_same(team: tuple[Host, Host]) -> 
 
 
 @pytest.mark.parametrize("is_restarted", [False, True])
-def test_no_change_of_the_team_overwrites_a_broken_file(team: tuple[Host, Host], is_restarted: bool) -> None:
+def test_team_commands_do_not_overwrite_a_broken_hub_toml(team: tuple[Host, Host], is_restarted: bool) -> None:
     a, b = team
     url, token = invite(a)
     changes = {b: [("leave",)], a: [("leave",), ("remove", NAMESPACE, "b"), ("init", NAMESPACE, "--edits", "warn")]}
@@ -77,7 +77,9 @@ def test_no_change_of_the_team_overwrites_a_broken_file(team: tuple[Host, Host],
 
 
 @pytest.mark.parametrize("has_second_team", [False, True])
-def test_who_is_removed_while_off_holds_nothing_and_is_told(team: tuple[Host, Host], has_second_team: bool) -> None:
+def test_a_member_removed_while_offline_loses_its_claims_and_is_notified(
+    team: tuple[Host, Host], has_second_team: bool
+) -> None:
     a, b = team
     if has_second_team:
         a.done("synapse-git", "team", "init", "acme/web", "--remote", "https://example.org/web")

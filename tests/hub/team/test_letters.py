@@ -1,4 +1,4 @@
-"""What waits at one hub for an agent of another's comes there once, however often it is told."""
+"""A message for an agent on another hub arrives there once, however often the feed repeats it."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ def waiting(team: Pair) -> list[str]:
 
 
 async def told(team: Pair, letter: FeedMessage) -> None:
-    """The owner tells b of a letter."""
+    """Deliver ``letter`` to b by the owner's feed."""
 
     async def lines() -> AsyncIterator[str]:
         for line in (FeedStart("h", 1, 1.0), letter, UpTo(1, 1.0)):
@@ -30,9 +30,10 @@ async def told(team: Pair, letter: FeedMessage) -> None:
     await team.b.services.peer_feeds.follower("a").read(lines(), team.b.services.moment())
 
 
-def test_a_letter_that_was_read_does_not_come_again(tmp_path: Path) -> None:
-    """Its acknowledgement may have been lost on the way back, with the hub in between. The next one comes, and one of a
-    hub that counts anew.
+def test_an_acknowledged_message_is_not_delivered_again(tmp_path: Path) -> None:
+    """The acknowledgement may be lost, or the member may restart, so the feed can repeat a message.
+
+    The next message still arrives. So does one with an old number from an owner that has a new key and counts afresh.
     """
 
     async def turn(team: Pair) -> None:
@@ -57,9 +58,9 @@ def test_a_letter_that_was_read_does_not_come_again(tmp_path: Path) -> None:
         asyncio.run(turn(team))
 
 
-def test_a_name_that_nobody_has_is_told_with_those_that_may_be_meant(tmp_path: Path, monkeypatch) -> None:
-    """At home, at the owner, and by a member, each as it calls them; and with a claim that is handed to nobody."""
-    # The person's name is suggested too, if it is similar.
+def test_an_unknown_recipient_gets_suggestions_of_similar_names(tmp_path: Path, monkeypatch) -> None:
+    """This works on the owner and on a member, with names as the asking hub spells them, and also for a handoff."""
+    # The user's name would be suggested too, if it were similar.
     monkeypatch.setattr("synapse_git.agents.agent_names.person", lambda *_: "user@host")
 
     async def play(team: Pair) -> None:

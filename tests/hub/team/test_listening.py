@@ -1,4 +1,4 @@
-"""The door for other hubs, where it cannot be opened at once."""
+"""What a hub does when it cannot open the port on which it listens for other hubs."""
 
 from __future__ import annotations
 
@@ -20,16 +20,16 @@ from synapse_hub.team.membership import Membership
 from tests.hub.services import FakeClock, Rig, running
 
 
-def desk_of(rig: Rig, directory: Path, port: int) -> Services:
-    """Of a hub that is to listen at ``port``."""
+def services_for(rig: Rig, directory: Path, port: int) -> Services:
+    """Return the services of a hub that is configured to listen on ``port``."""
     hub_config.write(str(directory), HubFile(id="a", listen=ListenAddress("127.0.0.1", port)))
     team = Membership(rig.hub, str(directory))
     team.load()
     return Services(rig.hub, team=team)
 
 
-async def opened(services: Services, directory: Path, taken: socket.socket) -> None:
-    """Opens the listeners while ``taken`` is in the way, and a while after it went."""
+async def open_before_and_after_freeing(services: Services, directory: Path, taken: socket.socket) -> None:
+    """Try twice to open the listeners while ``taken`` occupies the port, and again after closing it."""
     app = make_app(services)
     server = uvicorn.Server(uvicorn.Config(app, log_config=None))
     server.servers = []
@@ -53,16 +53,17 @@ def test_an_address_that_the_machine_lacks_gets_advice_about_nat(tmp_path, monke
 
     monkeypatch.setattr("synapse_hub.api.listeners.bind", bind)
     with running(tmp_path, FakeClock()) as rig:
-        services = desk_of(rig, tmp_path, 0)
+        services = services_for(rig, tmp_path, 0)
         listening = Listening(str(tmp_path), make_app(services), services, None)
         with pytest.raises(Rejected) as refused:
             asyncio.run(listening.open_for_peers())
     assert "Behind NAT, listen at the private address" in refused.value.refusal.fix
 
 
-def test_a_door_that_is_shut_at_first_opens_as_soon_as_it_can(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
-    """Another process has the port, or the network is not up: that is told, once in the log, and ends by itself."""
+def test_a_busy_port_is_logged_once_and_opened_when_it_is_free(
+    tmp_path: Path, caplog: pytest.LogCaptureFixture
+) -> None:
     with running(tmp_path, FakeClock()) as rig, socket.create_server(("127.0.0.1", 0)) as taken:
-        services = desk_of(rig, tmp_path, taken.getsockname()[1])
-        asyncio.run(opened(services, tmp_path, taken))
+        services = services_for(rig, tmp_path, taken.getsockname()[1])
+        asyncio.run(open_before_and_after_freeing(services, tmp_path, taken))
     assert len([one for one in caplog.records if "cannot be opened" in one.message]) == 1

@@ -1,4 +1,4 @@
-"""`send --to MACHINE` reaches the person there."""
+"""`send --to MACHINE` reaches the user of that machine."""
 
 import pytest
 
@@ -12,7 +12,7 @@ def bodies(host, agent=""):
     return [message["body"] for message in host.synapse("inbox", "--json", agent=agent).json()["messages"]]
 
 
-def test_every_machine_reaches_the_person_of_every_other_once(tmp_path):
+def test_each_machine_reaches_the_user_of_every_other_exactly_once(tmp_path):
     """The owner, a member that listens and one that does not, in a team that sends no outlines."""
     with Host(tmp_path, "a") as a, Host(tmp_path, "b") as b, Host(tmp_path, "c") as c:
         assert join(b, *start_team(a)).code == 0
@@ -29,7 +29,8 @@ def test_every_machine_reaches_the_person_of_every_other_once(tmp_path):
         assert "2 messages for" in b.synapse("status").err
 
 
-def test_a_message_waits_for_a_machine_that_is_off_and_leaves_its_namesake_agent_alone(team):
+def test_a_message_waits_for_an_offline_machine_and_goes_to_its_user(team):
+    """An agent that has the same name as its machine gets only its own messages."""
     a, b = team
     b.stop_hub()
     a.done("synapse-git", "send", "--to", "b", "for the person")
@@ -37,7 +38,8 @@ def test_a_message_waits_for_a_machine_that_is_off_and_leaves_its_namesake_agent
     until(lambda: (bodies(b), bodies(b, "b")) == (["for the person"], ["for the agent"]), PROMPTLY_S)
 
 
-def test_a_message_for_a_removed_machine_is_not_called_sent_and_waits_for_an_agent_of_that_name(tmp_path):
+def test_a_message_to_a_removed_machine_is_kept_locally(tmp_path):
+    """The output does not call it sent. It waits for a local agent of that name."""
     with Host(tmp_path, "a") as a, Host(tmp_path, "b") as b, Host(tmp_path, "c") as c:
         assert join(b, *start_team(a)).code == 0 and join(c, *start_team(a)).code == 0
         assert b.synapse("send", "--to", "a", "hello", agent="ben").out == "sent to a\n"
