@@ -1,4 +1,4 @@
-"""A checkout changes project between two steps of taking a claim, or its hub rejects a field."""
+"""Tests for taking a claim while the checkout's namespace changes, or when an older hub rejects a field."""
 
 import time
 from types import SimpleNamespace
@@ -12,7 +12,11 @@ from tests.hub.team.hosts import NAMESPACE
 
 
 class Bob(Context):
-    """Claims src for the task `job`. Each of ``steps`` runs just before one of its requests, in order."""
+    """A client that claims src for the task `job`.
+
+    Each of ``steps`` runs just before one of its requests to the hub, in order. None means that nothing runs before
+    that request.
+    """
 
     def __init__(self, box, *steps):
         super().__init__(box.env)
@@ -43,7 +47,8 @@ def with_remote(box, repo):
     box.done("git", "remote", "add", "origin", repo.parent / "api.git")
 
 
-def test_a_request_that_a_new_team_overtakes_meets_the_moved_claim(box):
+def test_a_request_that_races_with_team_init_still_conflicts(box):
+    """`team init` moves Ana's claim to the team's namespace just before Bob's request is sent."""
     box.done("synapse-git", "claim", "--shared", "src", agent="ana")
     with pytest.raises(Refused, match="ana"):
         Bob(box, lambda: start_team(box)).take(0)
@@ -80,7 +85,7 @@ def test_withdrawing_an_outdated_grant_spares_the_tasks_next_holder(box):
     assert held(box) == [("bob", "second"), ("cy", "first")]
 
 
-def test_a_waiter_outlasts_a_refusal_that_comes_just_before_the_new_project(box, monkeypatch):
+def test_a_waiter_survives_a_refusal_just_before_the_namespace_changes(box, monkeypatch):
     def refuse_like_a_former_owner():
         raise Refused({"reason": "NOT_AUTHORISED", "detail": "this machine is no member"})
 
@@ -94,7 +99,7 @@ def test_a_waiter_outlasts_a_refusal_that_comes_just_before_the_new_project(box,
     assert held(box) == [("bob", "second")]
 
 
-def test_an_earlier_owner_gets_the_request_without_only_the_fields_that_it_rejects(box):
+def test_a_request_is_resent_without_the_field_an_older_hub_rejects(box):
     sent = []
 
     class ToEarlierOwner(Bob):

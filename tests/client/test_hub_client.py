@@ -1,4 +1,4 @@
-"""The client against hubs that answer badly, late or not at all: real sockets, scripted answers."""
+"""Tests for the client when a hub answers badly, late or not at all. They use real sockets and scripted answers."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def _http(status: int, body: object, kind: str = "application/json") -> bytes:
 
 
 class ScriptedHub:
-    """Answers one connection after another with what the script says; None hangs up without a word."""
+    """A fake hub that answers each connection with the script's next entry. None closes it without an answer."""
 
     def __init__(self, path: str, script: list[Answer]) -> None:
         self.requests: list[bytes] = []
@@ -71,7 +71,7 @@ Start = Callable[..., tuple[dict[str, str], ScriptedHub]]
 
 @pytest.fixture
 def start(tmp_path: Path) -> Iterator[Start]:
-    """Start a scripted hub; gives the environment that leads there."""
+    """A function that starts a scripted hub, and returns the client's environment and the hub."""
     hubs: list[ScriptedHub] = []
     with tempfile.TemporaryDirectory(dir="/tmp") as short:
 
@@ -86,8 +86,8 @@ def start(tmp_path: Path) -> Iterator[Start]:
             hub.close()
 
 
-def test_a_success_is_given_as_it_came(start: Start) -> None:
-    """The document is read, and its bytes are kept for --json."""
+def test_a_successful_answer_is_returned_parsed_and_raw(start: Start) -> None:
+    """The raw bytes are needed for --json."""
     env, hub = start(_http(200, {"task_id": "t", "epoch": 4}))
     reply = hub_client.command(env, "/v2/claim", {"task_id": "t", "ttl_s": 30.0, "paths": ["ü"]})
     assert reply.document == {"task_id": "t", "epoch": 4}
@@ -96,8 +96,8 @@ def test_a_success_is_given_as_it_came(start: Start) -> None:
     assert json.loads(hub.requests[0].partition(b"\r\n\r\n")[2]) == {"task_id": "t", "ttl_s": 30.0, "paths": ["ü"]}
 
 
-def test_a_lost_answer_is_asked_for_again_with_the_same_key(start: Start) -> None:
-    """A connection that breaks after the request left costs one retry, under one idempotency key (INV-CR-1)."""
+def test_a_lost_answer_is_retried_with_the_same_idempotency_key(start: Start) -> None:
+    """The connection breaks after the request has been sent (INV-CR-1)."""
     env, hub = start(None, _http(200, {"replayed": True}))
     assert hub_client.command(env, "/v2/claim", {}).document == {"replayed": True}
     keys = {hub.header(number, "Idempotency-Key") for number in (0, 1)}
@@ -105,8 +105,8 @@ def test_a_lost_answer_is_asked_for_again_with_the_same_key(start: Start) -> Non
     assert all(len(key) == 32 for key in keys)
 
 
-def test_a_hub_that_ends_late_is_asked_again(start, monkeypatch):
-    """On a slow machine the deadline passes while a hub starts. If that hub then ends, the next one is asked."""
+def test_a_broken_connection_is_retried_even_after_the_deadline(start, monkeypatch):
+    """On a slow machine the deadline can pass while a hub starts. If that hub then exits, the next one is asked."""
     env, hub = start(None, _http(200, {"claims": []}))
     monkeypatch.setattr(
         hub_client, "time", SimpleNamespace(monotonic=lambda: time.monotonic() + 60 * len(hub.requests))
@@ -114,38 +114,36 @@ def test_a_hub_that_ends_late_is_asked_again(start, monkeypatch):
     assert hub_client.query(env, "/v2/claims").document == {"claims": []}
 
 
-def test_each_command_has_a_key_of_its_own(start: Start) -> None:
-    """Two commands are never taken for one."""
+def test_each_command_has_its_own_idempotency_key(start: Start) -> None:
     env, hub = start(_http(200, {}), _http(200, {}))
     hub_client.command(env, "/v2/claim", {})
     hub_client.command(env, "/v2/claim", {})
     assert hub.header(0, "Idempotency-Key") != hub.header(1, "Idempotency-Key")
 
 
-def test_an_answer_that_stays_lost_is_unknown_and_says_so(start: Start) -> None:
-    """After the last broken connection the caller learns that it may have been done."""
+def test_an_unanswered_command_warns_that_it_may_have_been_applied(start: Start) -> None:
     env, _ = start(None, None, None, None)
     with pytest.raises(HubUnreachable, match="may have been done anyway"):
         hub_client.command(env, "/v2/claim", {})
 
 
-def test_a_query_that_stays_lost_claims_no_such_thing(start: Start) -> None:
-    """A question changes nothing, so nothing may have been done."""
+def test_an_unanswered_query_does_not_warn_that_it_was_applied(start: Start) -> None:
+    """A query changes nothing."""
     env, _ = start(None, None, None, None)
     with pytest.raises(HubUnreachable, match=r"^(?!.*may have been done)"):
         hub_client.query(env, "/v2/claims")
 
 
 def test_a_problem_document_is_a_refusal(start: Start) -> None:
-    """The reason code and its members are carried, the exit status follows from the code."""
+    """The exception has the reason code, which also determines the exit status."""
     env, _ = start(_http(409, {"reason": "SCOPE_CONFLICT", "detail": "held"}, "application/problem+json"))
     with pytest.raises(Refused, match="held") as refused:
         hub_client.command(env, "/v2/claim", {})
     assert (refused.value.reason, refused.value.exit_status) == ("SCOPE_CONFLICT", 1)
 
 
-def test_a_hub_that_cannot_write_is_exit_3(start: Start) -> None:
-    """JOURNAL_UNAVAILABLE is a refusal whose exit status says that no hub could grant."""
+def test_an_unavailable_journal_gives_exit_status_3(start: Start) -> None:
+    """JOURNAL_UNAVAILABLE is a refusal, but has the exit status of an unreachable hub."""
     env, _ = start(_http(503, {"reason": "JOURNAL_UNAVAILABLE", "detail": "disk"}, "application/problem+json"))
     with pytest.raises(Refused) as refused:
         hub_client.command(env, "/v2/claim", {})
@@ -153,28 +151,26 @@ def test_a_hub_that_cannot_write_is_exit_3(start: Start) -> None:
 
 
 @pytest.mark.parametrize("body", [b"Internal Server Error", b"[1]", b'{"detail": "odd"}', b'{"reason": "NEVER_HEARD"}'])
-def test_any_other_answer_names_status_and_log(start: Start, body: bytes) -> None:
-    """What is neither success nor a known refusal is a hub that failed: its log is named."""
+def test_an_unexpected_answer_is_reported_with_status_and_log_file(start: Start, body: bytes) -> None:
+    """An answer that is neither a success nor a known refusal means that the hub has failed."""
     env, _ = start(_http(500, body))
     with pytest.raises(HubUnreachable, match=r"answered 500.*hub\.log"):
         hub_client.command(env, "/v2/claim", {})
 
 
-def test_no_hub_where_synapse_hub_points_says_so(tmp_path: Path) -> None:
-    """A configured hub is never started for the caller; the message names the variable."""
+def test_a_missing_configured_hub_is_reported_with_the_variables_name(tmp_path: Path) -> None:
+    """A hub that SYNAPSE_HUB names is never started automatically."""
     with pytest.raises(HubUnreachable, match="SYNAPSE_HUB"):
         hub_client.query({"HOME": str(tmp_path), "SYNAPSE_HUB": str(tmp_path / "none")}, "/v2/claims")
 
 
 def test_filters_are_percent_encoded_and_empty_ones_left_out(start: Start) -> None:
-    """Names with any characters arrive as they are."""
     env, hub = start(_http(200, {"claims": [], "next": None}))
     hub_client.claims(env, agent="a&b ü", task_id="")
     assert hub.requests[0].startswith(b"GET /v2/claims?agent=a%26b%20%C3%BC HTTP/1.1\r\n")
 
 
 def test_all_pages_are_fetched(start: Start) -> None:
-    """A listing goes on while the hub names a next page."""
     env, hub = start(
         _http(200, {"claims": [{"n": 1}, {"n": 2}], "next": "abc="}), _http(200, {"claims": [{"n": 3}], "next": None})
     )
@@ -182,8 +178,8 @@ def test_all_pages_are_fetched(start: Start) -> None:
     assert b"after=abc%3D&agent=a" in hub.requests[1]
 
 
-def test_paths_to_judge_travel_as_bytes(start: Start) -> None:
-    """Any name, any number: each ended by a NUL in the body, the rest percent-encoded in headers."""
+def test_judge_sends_the_paths_as_nul_terminated_bytes(start: Start) -> None:
+    """That allows any file name and any number of paths. The other arguments are percent-encoded headers."""
     env, hub = start(_http(200, {"verdict": "allow"}))
     hub_client.judge(env, "änn", "acme/api", "wt:1", ["a", "b/\udcff"])
     assert hub.requests[0].endswith(b"\r\n\r\na\0b/\xff\0")
@@ -198,8 +194,8 @@ def _chunks(*parts: bytes) -> bytes:
     return head + b"".join(b"%x\r\n%s\r\n" % (len(part), part) for part in (*parts, b""))
 
 
-def test_events_are_put_together_from_whatever_chunks_come(start: Start) -> None:
-    """An event may be split anywhere; comments are passed over."""
+def test_events_are_reassembled_from_arbitrary_chunks(start: Start) -> None:
+    """Comment lines are skipped."""
     env, hub = start(
         _chunks(
             b": hello\n\nid: 1:5\nevent: claim_gra", b'nted\ndata: {"at": 1}\n', b"\nid: 1:6\nevent: x\ndata: {}\n\n"
@@ -211,7 +207,7 @@ def test_events_are_put_together_from_whatever_chunks_come(start: Start) -> None
 
 
 def test_a_stream_that_breaks_off_is_an_error(start: Start) -> None:
-    """A hub that goes away in the middle is not taken for the end."""
+    """A truncated stream is not mistaken for a complete one."""
     env, _ = start(_chunks(b"id: 1:5\nevent: x\ndata: {}\n\n")[:-5])
     with pytest.raises(HubUnreachable, match="broke off"):
         list(hub_client.stream(env, "/v2/events"))

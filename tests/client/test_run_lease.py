@@ -1,4 +1,4 @@
-"""A run extends its lease although nothing says that it is lost."""
+"""Tests for how `run` extends the lease of its claim."""
 
 import time
 from types import SimpleNamespace
@@ -34,7 +34,9 @@ def test_a_lease_that_is_due_is_extended(tmp_path, monkeypatch):
     assert requests[0] == ("/v2/claim", task | {"agent": "ana"})
 
 
-def test_a_grant_that_may_have_expired_unread_starts_no_command():
+def test_no_command_starts_if_the_lease_may_already_have_expired():
+    """The 30-second lease is 40 seconds old, and the team's owner cannot be reached to extend it."""
+
     def command(route, body):
         raise Refused({"reason": "OWNER_UNREACHABLE", "detail": "offline"})
 

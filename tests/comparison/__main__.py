@@ -25,7 +25,7 @@ RANDOM_SUITES = (
     "tests/changes/undo/test_hunks.py",
     "tests/changes/undo/test_random_moves.py",
 )
-# These build a hub from the source's inner parts, whose names change. The release gets its own versions.
+# These files build a hub from internal parts whose names change, so the release runs with its own versions of them.
 _WIRING = ("tests/conftest.py", "tests/changes/in_process.py")
 _CHECKOUT = Path(__file__).parents[2]
 
@@ -57,7 +57,10 @@ def _arguments():
 
 
 def _play_release(given, scratch):
-    """Return the file with its records. It may fail tests that are newer than it."""
+    """Run the histories with the earlier release, and return the file with its records.
+
+    Failures are ignored, because the release may fail tests that are newer than it.
+    """
     try:
         release = Installation(scratch / "release", given.release)
     except pytest.skip.Exception as missing:

@@ -1,7 +1,7 @@
-"""Random turns on Python code, with commits, renames, a formatter and the person's edits between them.
+"""Random agent turns on Python code, mixed with commits, renames, a formatter and the user's edits.
 
-Most of these undos have no known right result, so only the comparison plays them. To print a history, run this file
-with ``pytest -s``.
+Most undos of these turns have no known correct result, so only the comparison with an earlier release runs this file.
+To print a history, run it with ``pytest -s``.
 """
 
 import itertools
@@ -17,6 +17,11 @@ TURNS = 4
 
 
 class Project:
+    """A repository in which the agent Ana and the user make random changes.
+
+    Each new line contains a ``mark``, such as `turn2` or `yours`, that shows who wrote it.
+    """
+
     def __init__(self, box, seed):
         self.dice = random.Random(seed)
         self.numbers = itertools.count()
@@ -77,7 +82,7 @@ class Project:
 
 
 @pytest.mark.parametrize("seed", range(times(40, 200)))
-def test_no_preview_takes_the_persons_lines(box, seed):
+def test_no_undo_preview_removes_the_users_lines(box, seed):
     project = Project(box, seed)
     for turn in range(1, TURNS + 1):
         project.play_turn(turn)

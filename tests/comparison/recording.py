@@ -14,7 +14,7 @@ def pytest_addoption(parser):
 
 
 def pytest_collection_modifyitems(items):
-    """A table's rows get a real hub, since its stand-in fits only today's code."""
+    """Give table-driven tests a real hub, because their in-process stand-in works only with the current source."""
     for item in items:
         if "row_agent" in item.fixturenames:
             item.add_marker("needs_hub")
@@ -49,6 +49,7 @@ def _record_undos(request, monkeypatch):
 
 
 def _state(box, root):
+    """Return the index and all files under ``root`` as text that can be diffed."""
     lines = box.git("ls-files", "--stage", cwd=root).out.splitlines()
     for file in sorted(root.rglob("*")):
         path = file.relative_to(root)

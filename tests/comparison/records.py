@@ -1,4 +1,4 @@
-"""What each undo of a history did, and where two programs first differ."""
+"""Store the result of each undo, and find where the results of two releases first differ."""
 
 import difflib
 import json
@@ -8,9 +8,14 @@ from typing import NamedTuple
 
 
 class Record(NamedTuple):
-    """One undo. ``result`` is compared. ``said`` is only shown, since releases word their answers differently.
+    """The result of one undo.
 
-    ``is_reversed``: the history goes on as if this undo had not been.
+    Attributes:
+        history: the id of the test, or the repository, in which the undo ran.
+        asked: the undo's arguments.
+        result: what is compared between the releases.
+        said: the undo's messages. They are only displayed, because releases word them differently.
+        is_reversed: true if the history continues as if this undo had not happened, as after a dry run.
     """
 
     history: str
@@ -26,7 +31,7 @@ def append(file, record):
 
 
 def read(file):
-    """The records of each history, in order."""
+    """Return a dict from each history to its records, in order."""
     histories = defaultdict(list)
     for line in file.read_text().splitlines():
         record = Record(*json.loads(line))
@@ -35,7 +40,11 @@ def read(file):
 
 
 def pairs(earlier, present):
-    """Yield both programs' records of each undo, for as long as they have the same history."""
+    """Yield both releases' records of each undo.
+
+    A history ends at its first difference, because later undos would start from different files. It continues if that
+    undo was reversed in both releases.
+    """
     for history in earlier | present:
         missing = Record(history, "", "not played")
         for old, new in zip_longest(earlier.get(history, ()), present.get(history, ()), fillvalue=missing):

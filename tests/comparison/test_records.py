@@ -1,4 +1,4 @@
-"""Which undos of two programs are compared."""
+"""Tests for which undos of two releases are compared with each other."""
 
 from tests.comparison.records import Record, pairs
 

@@ -1,4 +1,4 @@
-"""A question or an approval that 0.12.1 has stored is kept or asked again after an upgrade, and covers no more."""
+"""After an upgrade, an approval or a question that 0.12.1 stored allows no more than the user was shown."""
 
 import pytest
 

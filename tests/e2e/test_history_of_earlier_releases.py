@@ -1,4 +1,4 @@
-"""An edit history that an earlier release wrote opens with its owners, turns and copies."""
+"""An edit history that an earlier release wrote keeps its line owners, turns and saved copies after an upgrade."""
 
 import pytest
 
@@ -11,7 +11,7 @@ WITH_A_HISTORY = RELEASES[RELEASES.index("5cc1299") :]
 
 
 @pytest.mark.parametrize("release", variants(WITH_A_HISTORY, short=["23e5e1a"]))
-def test_owners_turns_and_copies_are_there_after_the_upgrade(box, tmp_path, release):
+def test_line_owners_turns_and_copies_survive_the_upgrade(box, tmp_path, release):
     program = Installation(tmp_path / "program", release)
     program.activate(box)
     box.cwd = box.init()
@@ -37,7 +37,7 @@ def test_owners_turns_and_copies_are_there_after_the_upgrade(box, tmp_path, rele
     assert (box.cwd / "src/new.py").read_text() == "first line\n"
 
 
-def test_an_undo_from_before_there_was_a_redo_can_be_redone(box, tmp_path):
+def test_an_undo_by_a_release_without_redo_can_be_redone(box, tmp_path):
     program = Installation(tmp_path / "program", "65604d2")
     program.activate(box)
     box.cwd = box.init()

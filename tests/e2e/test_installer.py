@@ -1,4 +1,4 @@
-"""``install.sh`` as a new user meets it, in a home with a space in its name."""
+"""Tests for ``install.sh``, run as a new user whose home directory has a space in its path."""
 
 from __future__ import annotations
 
@@ -18,8 +18,8 @@ from tests.support import checkout
 from tests.support.box import PROGRAMS, Box
 from tests.support.waiting import until
 
-# What a machine's owner sets so that packages can be fetched at all.
-_REACH = ("PIP_", "UV_", "SSL_", "REQUESTS_CA_BUNDLE", "HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY")
+# Prefixes of the environment variables that a machine may need in order to download packages.
+_DOWNLOAD_VARIABLES = ("PIP_", "UV_", "SSL_", "REQUESTS_CA_BUNDLE", "HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY")
 
 
 @pytest.fixture
@@ -29,7 +29,7 @@ def newcomer(tmp_path: Path) -> Iterator[Box]:
         others = [part for part in made.env["PATH"].split(":") if Path(part) != PROGRAMS]
         made.env["PATH"] = ":".join(others)
         made.env["PYTHON"] = sys.executable
-        made.env |= {name: value for name, value in os.environ.items() if name.upper().startswith(_REACH)}
+        made.env |= {name: value for name, value in os.environ.items() if name.upper().startswith(_DOWNLOAD_VARIABLES)}
         made.cwd = _clone(made.cwd / "clone")
         yield made
 
@@ -43,12 +43,13 @@ def _links(box: Box) -> list[Path]:
 
 
 def _stub(box: Box, name: str, script: str) -> None:
-    """A program that comes before any other of that name."""
+    """Put a shell script called ``name`` first on PATH."""
     box.write(f"stubs/{name}", f"#!/bin/sh\n{script}\n", cwd=box.home).chmod(0o755)
     box.env["PATH"] = f"{box.home}/stubs:{box.env['PATH']}"
 
 
 def _with_service(box: Box, program: Path) -> Path:
+    """Write the hub's service file, with a stubbed systemctl and launchctl, and return its path."""
     for manager in ("systemctl", "launchctl"):
         _stub(box, manager, "exit 0")
     service = box.run(program, "hub", "install-service", "--print", "--json").json()
@@ -80,8 +81,8 @@ done
 
 
 @pytest.mark.parametrize("dependencies", variants(["borrowed", "downloaded"], short=["borrowed"]))
-def test_a_life_from_install_to_uninstall(newcomer: Box, dependencies: str) -> None:
-    """It installs, outlives its clone, upgrades and plays the demo, and takes away all that it made."""
+def test_install_upgrade_and_uninstall(newcomer: Box, dependencies: str) -> None:
+    """The program works without its clone, the upgrade plays the demo, and uninstall removes what was installed."""
     if dependencies == "borrowed":
         _stub(newcomer, "uv", _OFFLINE_UV.format(dependencies=sysconfig.get_path("purelib")))
     program, alias = _links(newcomer)
@@ -129,8 +130,8 @@ def test_a_life_from_install_to_uninstall(newcomer: Box, dependencies: str) -> N
     assert "nothing is installed" in again and "looked up" not in again
 
 
-def test_a_program_of_that_name_is_left_alone(newcomer: Box) -> None:
-    """What the script did not make it neither overwrites nor removes."""
+def test_a_foreign_program_with_our_name_is_left_alone(newcomer: Box) -> None:
+    """The script neither overwrites nor removes a file that it did not create."""
     program, _ = _links(newcomer)
     program.parent.mkdir(parents=True)
     program.write_text("mine\n")
@@ -165,7 +166,7 @@ def test_completion_files_that_are_not_ours_outlive_install_and_uninstall(newcom
     assert {file: file.read_text() for file in before} == before
 
 
-# Stands in for a Python whose pip goes on only once its first step has been shown, and then fails.
+# A fake Python. Its pip prints one step, waits until the test has seen that step, and then fails.
 _SLOW_PIP = """
 case "$*" in
 *_base_executable*) echo "$0" ;;
@@ -189,8 +190,8 @@ def test_pips_progress_is_shown_while_it_runs_and_its_failure_explained(newcomer
 
 
 @long_only
-def test_an_index_out_of_reach_is_explained(newcomer: Box) -> None:
-    """A failing download ends in pip's own words, what to do, and no half environment."""
+def test_an_unreachable_package_index_is_explained(newcomer: Box) -> None:
+    """No incomplete virtual environment is left behind."""
     newcomer.env |= {"PIP_INDEX_URL": "http://127.0.0.1:9/", "PIP_RETRIES": "0", "PIP_NO_CACHE_DIR": "1"}
     newcomer.env |= {"UV_DEFAULT_INDEX": "http://127.0.0.1:9/", "UV_NO_CACHE": "1"}
     failed = newcomer.run("./install.sh", timeout_s=120)
@@ -199,8 +200,7 @@ def test_an_index_out_of_reach_is_explained(newcomer: Box) -> None:
     assert not (newcomer.home / ".local/share/synapse-git/environment").exists()
 
 
-def test_interrupted_it_leaves_no_half_environment(newcomer: Box) -> None:
-    """Ctrl-C while the environment is being made ends with 130 and removes it."""
+def test_ctrl_c_removes_the_incomplete_environment(newcomer: Box) -> None:
     environment = newcomer.home / ".local/share/synapse-git/environment"
     running = subprocess.Popen(
         ["./install.sh"],
@@ -226,8 +226,8 @@ def test_interrupted_it_leaves_no_half_environment(newcomer: Box) -> None:
         ("python3", "exit 1", "no Python 3.11 or newer"),
     ],
 )
-def test_what_is_missing_is_named(newcomer: Box, name: str, script: str, message: str) -> None:
-    """An old or absent Git or Python is said before anything is made."""
+def test_a_missing_or_old_git_or_python_is_reported(newcomer: Box, name: str, script: str, message: str) -> None:
+    """The script stops before it creates anything."""
     stubs = newcomer.home / "stubs"
     stubs.mkdir()
     for python in ("python", *(f"python3.{minor}" for minor in range(11, 16)), "python3"):
@@ -255,8 +255,8 @@ esac
 
 
 @pytest.mark.parametrize("online", [True, False])
-def test_uv_fetches_a_python_where_all_are_too_old(newcomer: Box, online: bool) -> None:
-    """The stand-in for uv fails at making the environment, and shows for which Python that was."""
+def test_uv_fetches_a_python_if_none_is_usable(newcomer: Box, online: bool) -> None:
+    """The fake uv fails to create the environment, and its error shows which Python it was given."""
     del newcomer.env["PYTHON"]
     for python in ("python", "python3", *(f"python3.{minor}" for minor in range(11, 16))):
         _stub(newcomer, python, "exit 0")
@@ -272,8 +272,7 @@ def test_uv_fetches_a_python_where_all_are_too_old(newcomer: Box, online: bool) 
         assert ended.code == 1 and "uv could not fetch Python" in ended.err
 
 
-def test_usage(newcomer: Box) -> None:
-    """``--help`` goes to stdout; anything unknown is a usage error that shows it too."""
+def test_help_and_an_unknown_option_print_the_usage(newcomer: Box) -> None:
     told = newcomer.done("./install.sh", "--help")
     wrong = newcomer.run("./install.sh", "--global")
     assert wrong.code == 2

@@ -1,4 +1,4 @@
-"""Real hubs and hooks with the watcher, the process look-ups and the installation that a Mac has.
+"""Run real hubs and hooks with our macOS code: its file watcher, its process look-ups and a Homebrew installation.
 
 On Linux, watchfiles uses inotify. So this covers our code for macOS, and not FSEvents itself.
 """
@@ -25,7 +25,7 @@ LINUX_CHECKS = {
 }
 
 
-def pour(brew, version):
+def brew_install(brew, version):
     """Install this checkout as Homebrew does."""
     keg = brew / "Cellar/synapse-git" / version
     venv.create(keg, symlinks=True)
@@ -49,7 +49,7 @@ def pour(brew, version):
 
 @pytest.fixture
 def agent(box, tmp_path):
-    pour(tmp_path, "1")
+    brew_install(tmp_path, "1")
     box.env["PATH"] = f"{tmp_path}/opt/synapse-git/bin:{box.env['PATH']}"
     box.cwd = box.init()
     box.done("synapse-git", "install")
@@ -57,7 +57,8 @@ def agent(box, tmp_path):
     return SimulatedAgent.started(box, box.cwd, route=InstalledHooks)
 
 
-def test_a_turn_is_undone_beside_your_edit_and_a_loss_in_another_worktree_is_recovered(box, agent):
+def test_undo_and_recover_work_with_the_macos_code(box, agent):
+    """Undo keeps the user's edit, and a file that the agent deletes in another worktree is recovered."""
     other = box.cwd.with_name("other")
     box.done("git", "worktree", "add", "-q", other)
     agent.event("UserPromptSubmit", prompt="work")
@@ -76,7 +77,7 @@ def test_a_turn_is_undone_beside_your_edit_and_a_loss_in_another_worktree_is_rec
 
 
 def test_the_hub_and_the_hooks_outlive_an_upgrade_by_homebrew(box, agent, tmp_path):
-    pour(tmp_path, "2")
+    brew_install(tmp_path, "2")
     shutil.rmtree(tmp_path / "Cellar/synapse-git/1")
     until(lambda: "restarting" in (box.state / "hub.log").read_text())
     box.done("synapse-git", "status")

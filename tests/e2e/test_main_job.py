@@ -1,4 +1,4 @@
-"""The main job with real hooks and a hub, for the quick run."""
+"""Smoke tests of the core features with real hooks and a real hub. They are part of the quick test run."""
 
 import pytest
 
@@ -20,7 +20,7 @@ def test_a_commit_is_refused_until_the_claim_is_released(box, repo):
     assert box.git("commit", "-qam", "change", agent="ben").code == 0
 
 
-def test_undo_and_redo_of_a_turn_leave_your_line(box, repo):
+def test_undo_and_redo_of_a_turn_keep_the_users_line(box, repo):
     box.done("synapse-git", "agents", "install", "claude", "--user")
     agent = SimulatedAgent.started(box, route=InstalledHooks)
     agent.event("UserPromptSubmit", prompt="add a limit")
@@ -35,7 +35,8 @@ def test_undo_and_redo_of_a_turn_leave_your_line(box, repo):
 
 def test_the_watcher_reports_an_edit_of_a_claimed_file(box, repo):
     box.done("synapse-git", "claim", "src", agent="ana")
-    box.done("synapse-git", "claim", "docs", agent="ben")  # a holder who is alone is taken for the writer
+    # A second holder is needed, because an only holder is assumed to have made the edit.
+    box.done("synapse-git", "claim", "docs", agent="ben")
     until(lambda: watching.is_live(box))
     box.write("src/a.py")
     until(lambda: "src/a.py" in watching.foreign_edits(box))

@@ -1,4 +1,4 @@
-"""The program is replaced under a running hub, and nobody types anything."""
+"""The program is upgraded while its hub runs. The hub and the hooks must then update without any user command."""
 
 import json
 import os
@@ -19,7 +19,7 @@ from tests.support.waiting import until
 
 
 def _version(box):
-    """That of the hub that runs; this starts and replaces nothing."""
+    """Return the running hub's version, or "" if none answers. This neither starts nor replaces a hub."""
     try:
         answer = hub_client.ask_running(box.env, "/v2/health")
     except hub_client.HubUnreachable:
@@ -37,7 +37,8 @@ def _releases(box):
     return {hook_files.read(hook).release for hook in hooks}
 
 
-def _is_guarded(box):
+def _assert_guarded(box):
+    """Assert that Bob's claimed src/b.py can be neither edited nor committed, and that src/a.py can be committed."""
     box.write("src/a.py", f"{time.time()}\n")
     box.write("src/b.py")
     assert "src/b.py is held by bob" in _edit(box, "src/b.py")
@@ -47,7 +48,7 @@ def _is_guarded(box):
 
 @pytest.fixture
 def program(box, tmp_path):
-    """The last release, with its hub running and its hooks in a repository."""
+    """An installation of release 0.1.0, with its hub running and its hooks installed in a repository."""
     made = Installation(tmp_path / "program", "ae5669d")
     made.activate(box)
     box.cwd = box.init()
@@ -57,46 +58,51 @@ def program(box, tmp_path):
 
 
 @long_only
-def test_the_watcher_of_an_old_hub_replaces_it_and_so_does_the_next_upgrade(box, program):
-    """Every commit and edit on the way is checked."""
+def test_a_running_hub_replaces_itself_after_each_upgrade(box, program):
+    """The 0.1.0 hub is replaced through its watcher. Commits and edits are checked after both upgrades."""
     program.upgrade()
     assert _version(box) == "0.1.0"
-    assert _edit(box, "docs/guide.md") == "{}\n"  # now somebody is at work, and the old hub starts a watcher
+    # This edit shows that an agent is at work, so the old hub starts a watcher.
+    assert _edit(box, "docs/guide.md") == "{}\n"
     until(lambda: _version(box) == __version__ and _releases(box) == {__version__})
     claim(box, "bob", "src/b.py")
-    _is_guarded(box)
+    _assert_guarded(box)
 
     pid = box.hub_pid()
     (init,) = program.program.parent.parent.glob("lib/*/site-packages/synapse_git/__init__.py")
     init.write_text('__version__ = "99.0.0"\n')
     until(lambda: _version(box) == "99.0.0" and _releases(box) == {"99.0.0"})
     assert box.hub_pid() == pid
-    _is_guarded(box)
+    _assert_guarded(box)
 
 
-def test_old_hooks_work_with_the_old_hub_until_one_of_them_replaces_it(box, program):
+def test_old_hooks_use_the_old_hub_until_a_hook_replaces_it(box, program):
     claim(box, "bob", "src/b.py")
     until(lambda: os.path.exists(box.cwd / ".git/synapse/watching"))
     program.upgrade()
-    _is_guarded(box)
+    _assert_guarded(box)
     assert _version(box) == "0.1.0"
     for slot in (box.state / "hooks").glob("[0-9]*"):
-        (slot / "question").touch()  # all are taken, so the next hook takes its slow path
+        # With every slot taken, the next hook has to use its slow path.
+        (slot / "question").touch()
     assert "src/b.py is held by bob" in _edit(box, "src/b.py")
     assert _version(box) == __version__
     until(lambda: _releases(box) == {__version__})
-    _is_guarded(box)
+    _assert_guarded(box)
 
 
 def _as_installed_earlier(box, harness, *scope):
-    """Install the settings, and make them and their record those of a release with other matchers."""
+    """Install an agent's hook settings, and return their path.
+
+    The settings and our record of them are then altered, as if a release with other tool matchers had written them.
+    """
     path = Path(box.synapse("agents", "install", harness, *scope, "--json").json()["agents"][0]["file"])
     for file in (path, *Path(configuration.folder(box.env)).glob("agents/*.record")):
         file.write_text(file.read_text().replace("Write", "Scribble"))
     return path
 
 
-def test_settings_are_updated_unless_tracked_edited_or_trusted_as_they_are(box, repo):
+def test_refresh_updates_settings_unless_they_are_tracked_edited_or_trusted(box, repo):
     user = _as_installed_earlier(box, "claude", "--user")
     user.write_text(json.dumps(json.loads(user.read_text()) | {"model": "mine"}))
     tracked = _as_installed_earlier(box, "cursor", "--project")

@@ -1,4 +1,7 @@
-"""The script of `action.yml`, with a bare repository for GitHub's, and a server that keeps comments as GitHub does."""
+"""Tests for the script of `action.yml`, which comments on pull requests that conflict.
+
+A bare repository and a small HTTP server stand in for GitHub.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +24,12 @@ LINES = "".join(f"line {number}\n" for number in range(1, 31))
 
 
 class GitHub(ThreadingHTTPServer):
-    """``pulls``: number and base branch of each open one; ``comments``: pull request and text, by their ids."""
+    """A fake of GitHub's API for pull requests and their comments.
+
+    Attributes:
+        pulls: the base branch of each open pull request, by its number.
+        comments: the pull request and the text of each comment, by its id.
+    """
 
     def __init__(self) -> None:
         super().__init__(("127.0.0.1", 0), _Handler)
@@ -80,7 +88,7 @@ def propose(box: Box, github: GitHub, number: int, path: str, line: int, base: s
 
 @long_only
 def test_a_comment_comes_and_goes_with_the_conflict(box: Box, github: GitHub) -> None:
-    """It names the other pull requests into the same branch, and nothing is said of the others."""
+    """It names only the conflicting pull requests that have the same base branch."""
     bare = box.cwd / "github.git"
     box.done("git", "init", "-q", "--bare", bare)
     box.cwd = box.init("author")
@@ -122,7 +130,8 @@ def test_a_comment_comes_and_goes_with_the_conflict(box: Box, github: GitHub) ->
     assert (7, "- #6: `a.txt`") in comments(status=1), "one that cannot be commented on does not stop the others"
 
 
-def test_a_comment_names_a_break_with_another_pull_request_and_then_with_the_base(box: Box, github: GitHub) -> None:
+def test_a_comment_reports_a_use_of_a_name_removed_elsewhere(box: Box, github: GitHub) -> None:
+    """Another pull request renames the variable. Once that is merged, the comment names the base branch."""
     box.done("git", "init", "-q", "--bare", "github.git")
     box.cwd = box.init("author")
     script = """

@@ -1,4 +1,4 @@
-"""What each release stored and set up works after an upgrade. The old program is the real one."""
+"""The data and hooks of each earlier release still work after an upgrade. The tests run the real old releases."""
 
 from __future__ import annotations
 
@@ -23,7 +23,8 @@ synapse-git send --agent ana --to bob 'hello bob'
 synapse-git note add --agent ana -t login 'routes done'
 synapse-git resource offer --agent ana test-db --ttl 1d
 """
-# A hub takes a snapshot every 10,000 events and then drops old rows. This has the release's own code do both now.
+# A hub takes a snapshot every 10,000 events and then drops old rows. This script takes a snapshot at once, with the
+# release's own code, and drops the first row.
 _COMPACT = """
 import importlib.util, sqlite3, sys
 from synapse_hub.journal.journal import Journal
@@ -35,7 +36,8 @@ journal.close()
 with sqlite3.connect(journal.path) as connection:
     connection.execute("DELETE FROM events WHERE seq = 1")
 """
-# What its watcher called: the first release quarantined a file, the second kept a copy. Later ones have a history.
+# This script loses a file after saving it as the release's watcher would. The first release quarantined the file, the
+# second kept a copy, and later ones have an edit history.
 _LOSE_WORK = """
 import hashlib, importlib.util, os, subprocess
 root = os.getcwd()
@@ -57,7 +59,10 @@ _QUERIES = ("show login", "inbox --agent bob", "note list", "resource list")
 
 @pytest.fixture(scope="module", params=variants(RELEASES, short=[RELEASES[0], RELEASES[-1]]))
 def upgraded(request, tmp_path_factory):
-    """An account that used the release. The program was then replaced, and a commit and an edit were tried first."""
+    """An account that used an earlier release and was then upgraded.
+
+    Directly after the upgrade, before any of our commands, a commit and an edit of a claimed file were tried.
+    """
     root = tmp_path_factory.mktemp("upgrade")
     program = Installation(root / "program", request.param)
     with Box(root) as box:
@@ -100,7 +105,7 @@ with socket.socket(socket.AF_UNIX) as line:
 
 
 def claude_writes(box, path):
-    """What the hook in Claude Code's settings answers before a Write."""
+    """Run the hook from Claude Code's settings as before a Write of ``path``, and return its result."""
     (group,) = json.loads((box.home / ".claude/settings.json").read_text())["hooks"]["PreToolUse"]
     tool = {"tool_name": "Write", "tool_input": {"file_path": str(box.cwd / path), "content": "x\n"}}
     payload = {"session_id": "s1", "cwd": str(box.cwd), "hook_event_name": "PreToolUse", **tool}
@@ -110,7 +115,10 @@ def claude_writes(box, path):
 
 
 def missing(old, new, at=""):
-    """What ``old`` says and ``new`` does not. The hub's clock and event count go on."""
+    """Return the values in the JSON ``old`` that are absent or different in ``new``.
+
+    `now` and `seq` are ignored near the top level, because the hub's clock and event count advance.
+    """
     if isinstance(old, dict) and isinstance(new, dict):
         keys = old.keys() - ({"now", "seq"} if at.count(".") < 2 else set())
         return [one for key in keys for one in missing(old[key], new.get(key, ...), f"{at}.{key}")]
@@ -119,7 +127,7 @@ def missing(old, new, at=""):
     return [] if old == new else [(at, old, new)]
 
 
-def test_the_first_commit_and_edit_are_checked_with_nothing_typed(upgraded):
+def test_the_first_commit_and_edit_after_the_upgrade_are_checked(upgraded):
     refused(upgraded.commit, "src/a.py")
     assert '"deny"' in upgraded.edit.out and "ana" in upgraded.edit.out, upgraded.edit
     box = upgraded.box
@@ -127,7 +135,7 @@ def test_the_first_commit_and_edit_are_checked_with_nothing_typed(upgraded):
     assert allowed(box.git("commit", "-qm", "free", "src/b.py", agent="eve")).err.count("my own hook") == 1
 
 
-def test_claims_messages_notes_and_offers_are_as_they_were(upgraded):
+def test_claims_messages_notes_and_offers_are_unchanged(upgraded):
     box = upgraded.box
     assert not missing(upgraded.answers, answers(box))
     status = box.synapse("status", "--json").json()
@@ -138,14 +146,14 @@ def test_claims_messages_notes_and_offers_are_as_they_were(upgraded):
     assert box.synapse("hub", "verify").code == 0
 
 
-def test_lost_work_comes_back(upgraded):
+def test_work_lost_before_the_upgrade_can_be_recovered(upgraded):
     box = upgraded.box
     assert "lost.txt" in box.done("synapse-git", "recover")
     box.done("synapse-git", "recover", "lost.txt")
     assert (box.cwd / "lost.txt").read_text() == "precious\n"
 
 
-def test_its_export_imports_unless_it_was_altered(upgraded, box):
+def test_an_old_export_can_be_imported_unless_it_was_altered(upgraded, box):
     content = upgraded.export.read_bytes()
     (box.cwd / "altered").write_bytes(content.replace(b"guide", b"gUide"))
     assert box.synapse("hub", "import", "altered").code == 4

@@ -31,7 +31,7 @@ def test_versions_are_compared_by_their_numbers():
     assert not hub_process.is_newer("0.9.0")
 
 
-def test_the_old_hub_and_hooks_are_replaced_and_the_old_program_leaves_the_new_hub(box, old):
+def test_version_0_9_is_upgraded_and_never_replaces_the_new_hub(box, old):
     old.activate(box)
     box.cwd = box.init()
     box.done("synapse-git", "install")
@@ -47,8 +47,8 @@ def test_the_old_hub_and_hooks_are_replaced_and_the_old_program_leaves_the_new_h
     assert box.hub_pid() == new_hub
 
 
-def test_an_old_owner_does_not_take_a_new_member_for_an_ancient_one(tmp_path, old):
-    """Before 0.7.0, a member could neither show a message to its person nor work on after its removal."""
+def test_an_old_owner_does_not_mistake_a_new_member_for_pre_0_7(tmp_path, old):
+    """Before 0.7.0, a member could neither show a message to its user nor keep working after its removal."""
     with Host(tmp_path, "owner") as owner, Host(tmp_path, "member") as member:
         old.activate(owner)
         assert join(member, *start_team(owner)).code == 0

@@ -1,4 +1,4 @@
-"""Runs a module of the fault suites in a process of its own, on the checkout's sources or on a broken copy."""
+"""Run a module of the fault suites in a separate process, on the checkout's source or on a broken copy."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from tests.faults import tree
 
 
 def environment(root: Path, home: Path) -> dict[str, str]:
-    """As `environ` for a process on the tree at ``root`` that must not see this user's files."""
+    """Return the environment for a process that runs the source at ``root``, isolated from this user's files."""
     kept = {name: value for name, value in os.environ.items() if not name.startswith(("XDG_", "SYNAPSE_", "GIT_"))}
     return kept | {
         "HOME": str(home),
@@ -27,10 +27,13 @@ def environment(root: Path, home: Path) -> dict[str, str]:
 def report(
     module: str, *arguments: object, root: Path = tree.ROOT, timeout_s: float = 60, before: Sequence[str] = ()
 ) -> dict[str, Any]:
-    """The JSON document that ``python -m MODULE ARGUMENTS`` prints; ``before`` stands in front of the command.
+    """Run ``python -m MODULE ARGUMENTS``, and return the JSON document that it prints.
+
+    Args:
+        before: words to put in front of the command.
 
     Raises:
-        RuntimeError: it ended otherwise than with 0.
+        RuntimeError: the exit status was not 0.
     """
     command = [*before, sys.executable, "-m", module, *map(str, arguments)]
     ended = subprocess.run(

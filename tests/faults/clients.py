@@ -1,4 +1,7 @@
-"""Many clients at once on few paths, each with a connection of its own, while the hub is killed under them."""
+"""Generate load for the fault tests: many clients compete for a few paths while the hub is killed and restarted.
+
+Each client has its own connection. `Crowd.run` returns all calls, which `history.check` can then verify.
+"""
 
 from __future__ import annotations
 
@@ -18,14 +21,18 @@ from tests.faults.served import Served, ask
 CLIENTS = 200
 PATHS = [f"d{number % 10}/f{number}" for number in range(50)]
 _PATIENCE_S = 60.0
-# One at a time: hundreds who try again and again would leave a starting hub no processor.
-_KNOCKING = threading.Lock()
+# Clients reconnect one at a time. Hundreds of retry loops would leave no CPU for the hub that is starting.
+_RECONNECT_LOCK = threading.Lock()
 
 
 class Crowd:
-    """Makes ``operations`` requests, kills the hub ``kills`` times on the way; what came of it is in ``calls``.
+    """A set of client threads that make ``operations`` requests in total, while the hub is killed ``kills`` times.
 
-    ``applied``: what stood in the journal at each kill, for it is compacted on the way.
+    Attributes:
+        calls: every request with its answer.
+        applied: the requests that the journal recorded as applied. They are read after each kill, because compaction
+            later removes them.
+        broken: the exceptions that client threads have raised.
     """
 
     def __init__(
@@ -44,7 +51,7 @@ class Crowd:
         self.patience_s = _PATIENCE_S
 
     def run(self) -> list[Call]:
-        """Returns when all have finished."""
+        """Run the clients and the kills, and return the calls once all clients have finished."""
         # Daemon threads, so that an interrupted test exits although its clients still wait for the hub.
         threads = [threading.Thread(target=self._client, args=(at,), daemon=True) for at in range(self._clients)]
         for thread in threads:
@@ -63,7 +70,7 @@ class Crowd:
         return self.calls
 
     def finish(self) -> None:
-        """Have everyone stop after what they are at."""
+        """Make each client stop after its current request."""
         self._operations = 0
 
     def _read_journal(self) -> None:
@@ -81,7 +88,7 @@ class Crowd:
 
 
 class Client:
-    """One agent. It remembers epochs it had, so as to use stale ones."""
+    """One agent that sends random requests. It remembers its earlier epochs, so that it can send stale ones."""
 
     def __init__(self, hub: Served, agent: str, chance: random.Random) -> None:
         self._hub = hub
@@ -91,13 +98,16 @@ class Client:
         self._epochs: dict[str, list[int]] = {}
 
     def close(self) -> None:
-        """The next request connects anew."""
+        """Close the connection. The next request opens a new one."""
         if self._line:
             self._line.close()
         self._line = None
 
     def request(self, key: str) -> list[Call]:
-        """One operation; asked again under its key where no answer came."""
+        """Send one random request, and retry it with the same idempotency key until it is answered.
+
+        Return all attempts.
+        """
         verb, body = self._choose(key)
         made: list[Call] = []
         while not made or made[-1].answer is None:
@@ -108,7 +118,10 @@ class Client:
         return made
 
     def _choose(self, key: str) -> tuple[str, dict[str, Any]]:
-        """What to ask: mostly about own tasks, sometimes about one that all want."""
+        """Return a random verb and body.
+
+        Most are about the agent's own tasks, and some about tasks that all agents want.
+        """
         chance = self._chance
         task = f"{self._agent}-{chance.randrange(2)}" if chance.random() < 0.7 else f"shared-{chance.randrange(8)}"
         body: dict[str, Any] = {"agent": self._agent, "task_id": task}
@@ -145,7 +158,7 @@ class Client:
 
     def _connected(self) -> HubConnection:
         deadline = time.monotonic() + _PATIENCE_S
-        with _KNOCKING:
+        with _RECONNECT_LOCK:
             while True:
                 try:
                     return self._hub.line(600.0)

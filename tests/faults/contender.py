@@ -1,7 +1,10 @@
-"""One process that wants the name all others want: ``python -m tests.faults.contender SOCKET MARK SECONDS SEED``.
+"""A process that competes with others for one agent name, to check that only one session has the name at a time.
 
-Who has the name holds an OS lock on the file MARK, so that two of them would meet. Prints a line for each turn it had
-and for all that must not be. It gives the name up, hangs up and comes back, or dies, as the seed has it.
+Usage: ``python -m tests.faults.contender SOCKET MARK SECONDS SEED``.
+
+While it has the name, the process locks the file MARK, so a second holder would fail to get that lock. It prints "turn"
+each time it has the name, and a line for each violation. Depending on the seed, it then releases the name, disconnects
+and comes back, or kills itself.
 """
 
 from __future__ import annotations
@@ -26,12 +29,13 @@ NAME = "one"
 TURN = "turn"
 _JSON = ("Content-Type", "application/json")
 _PATIENCE_S = 20.0
-# Less than the hub keeps a name: longer it may have taken this process to be back.
+# The hub reserves a name for a session that has disconnected. Within this shorter time, the name must still be
+# reserved.
 _SURELY_KEPT_S = 0.2
 
 
 def main(argv: Sequence[str]) -> int:
-    """Contend for so many seconds."""
+    """Compete for the name for SECONDS."""
     path, mark, seconds, seed = argv
     chance, deadline = random.Random(seed), time.monotonic() + float(seconds)
     secret = f"{chance.getrandbits(256):064x}"
@@ -43,7 +47,11 @@ def main(argv: Sequence[str]) -> int:
 
 
 def _attempt(path: str, mark: str, secret: str, chance: random.Random, hung_up: float) -> float:
-    """Try for one turn. When this process hung up, with the name kept for it; 0 where it has not."""
+    """Try once to get the name.
+
+    Return the time at which this process disconnected without releasing the name, or 0 if it did not. ``hung_up`` is
+    the previous attempt's result.
+    """
     line = socket.socket(socket.AF_UNIX)
     line.connect(path)
     try:
@@ -63,6 +71,7 @@ def _attempt(path: str, mark: str, secret: str, chance: random.Random, hung_up: 
 
 @contextmanager
 def _alone(mark: str) -> Iterator[None]:
+    """Hold the lock on the file ``mark`` during the block. Report a violation if another process holds it."""
     descriptor = os.open(mark, os.O_RDWR | os.O_CREAT, 0o600)
     try:
         fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
@@ -82,6 +91,7 @@ def _try_without_secret(path: str) -> None:
 
 
 def _leave(session: ClientConnection, line: socket.socket, chance: random.Random) -> float:
+    """Give up the name in a random way. Return the time of the disconnect if the name stays reserved, or 0."""
     kind = chance.random()
     if kind < 0.1:
         os.kill(os.getpid(), signal.SIGKILL)
@@ -90,7 +100,8 @@ def _leave(session: ClientConnection, line: socket.socket, chance: random.Random
         line.shutdown(socket.SHUT_RDWR)
         return hung_up
     session.send(json.dumps({"type": "release"}))
-    session.recv(_PATIENCE_S)  # the end, or there is something left to say
+    # Wait for the hub to close the session, or to send a last message.
+    session.recv(_PATIENCE_S)
     return 0.0
 
 

@@ -1,4 +1,4 @@
-"""Copies of a journal's directory, and ways to damage them."""
+"""Damage copies of a journal's directory, to check that the hub either detects the damage or loses nothing."""
 
 from __future__ import annotations
 
@@ -20,7 +20,14 @@ Harm = Callable[[Path, random.Random], str]
 
 
 class Copies:
-    """Directories as a hub leaves them: stopped, or killed with rows in the WAL; and the state they tell."""
+    """Journal directories in the states in which a hub can leave them.
+
+    Attributes:
+        stopped: after a clean stop.
+        killed: as after a kill, with rows still in SQLite's write-ahead log.
+        older: after an earlier clean stop.
+        state: the hub's state that ``stopped`` and ``killed`` contain.
+    """
 
     def __init__(self, root: Path) -> None:
         self.stopped, self.killed, self.older = root / "stopped", root / "killed", root / "older"
@@ -38,7 +45,10 @@ class Copies:
             shutil.copytree(live, self.older if number == 0 else self.stopped)
 
     def harmed(self, source: Path, harm: Harm, chance: random.Random) -> str:
-        """What is wrong with the hub's judgement on a copy that was harmed; '' if nothing."""
+        """Damage a copy of ``source`` with ``harm``, and open it.
+
+        Return '' if opening fails or gives the correct state. Otherwise describe the damage that went unnoticed.
+        """
         shutil.rmtree(self.scratch, ignore_errors=True)
         shutil.copytree(source, self.scratch)
         what = harm(self.scratch, chance)
@@ -50,10 +60,12 @@ class Copies:
 
 
 def told(state: State) -> str:
+    """Summarize ``state`` for a failure message."""
     return json.dumps({"seq": state.seq, "epoch": state.epoch, "claims": len(state.claims)})
 
 
 def opened(directory: Path) -> State:
+    """Replay the journal in ``directory``, and return the resulting state."""
     journal = Journal(str(directory))
     try:
         return journal.replay()
@@ -63,7 +75,7 @@ def opened(directory: Path) -> State:
 
 
 def flip(directory: Path, chance: random.Random) -> str:
-    """One bit anywhere."""
+    """Flip one random bit in one of the journal's files, and return a description of the damage."""
     name = chance.choice([name for name in (DB, DB, WAL, MARK) if (directory / name).exists()])
     raw = bytearray((directory / name).read_bytes())
     at = chance.randrange(len(raw))
@@ -73,7 +85,7 @@ def flip(directory: Path, chance: random.Random) -> str:
 
 
 def cut(directory: Path, chance: random.Random) -> str:
-    """The end of a file gone."""
+    """Truncate one of the journal's files at a random length, and return a description of the damage."""
     name = chance.choice([name for name in (DB, WAL, MARK) if (directory / name).exists()])
     kept = chance.randrange((directory / name).stat().st_size)
     os.truncate(directory / name, kept)

@@ -1,6 +1,7 @@
 """A script that runs a program and kills it at a chosen step."""
 
-# Runs the module argv[1]. Steps count from the call of the function argv[2], and it dies before step argv[3].
+# The script runs the module argv[1]. A step is an operation in STEPS, or opening a file for writing. Steps are counted
+# from the call of the function argv[2], in that thread. The process is killed just before step number argv[3].
 DIE_AT_A_STEP = """
 import os, pkgutil, runpy, sys, threading
 

@@ -1,4 +1,7 @@
-"""Requests that are wrong in one way each, for every route, as bytes on the wire. None of them may change anything."""
+"""Hypothesis strategies for malformed requests to the hub's routes, as raw bytes.
+
+Each request from `HOSTILE` is wrong in one way. None of them may change the hub's state.
+"""
 
 from __future__ import annotations
 
@@ -58,7 +61,7 @@ _NOT_JSON = st.one_of(
 
 
 def message(method: str, target: str, body: bytes = b"", *headers: str, length: str = "") -> bytes:
-    """A request that asks to be the last on its connection."""
+    """Return the bytes of an HTTP request with `Connection: close`. ``length`` overrides its Content-Length."""
     lines = [f"{method} {target} HTTP/1.1", "Host: hub", "Connection: close"]
     lines += [f"Content-Length: {length or len(body)}", *(headers or ("Content-Type: application/json",))]
     return "\r\n".join([*lines, "", ""]).encode("latin-1") + body

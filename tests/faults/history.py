@@ -1,8 +1,12 @@
-"""A concurrent history, and the search for what no correct hub could have answered.
+"""Check a history of concurrent requests for answers that no correct hub could have given. Start with `check`.
 
-Every answer carries the ``seq`` and ``now`` it was decided at, so no solver is needed: by call time no answer is older
-than one before it, and in order of ``seq`` the shadow model must come to the same answers. What was never answered is
-looked up in the journal by its key.
+Every answer has the journal position (``seq``) and the time (``now``) at which the hub decided it. So the order of the
+requests is known, and no solver has to search for one. Two things are checked:
+
+- An answer's ``seq`` is not lower than that of any answer that had arrived before the request was sent.
+- The reference model `Shadow` gives the same answers when it gets the requests in the order of ``seq``.
+
+If a request got no answer, its idempotency key is looked up in the journal to see whether it was applied.
 """
 
 from __future__ import annotations
@@ -21,7 +25,10 @@ Answer = Mapping[str, Any]
 
 
 class Call(NamedTuple):
-    """A request and its answer, None where none came. Times by one monotonic clock; ``verb`` "look" is a read."""
+    """A request with its answer, which is None if no answer came.
+
+    The times are from one monotonic clock. The ``verb`` "look" stands for a read.
+    """
 
     verb: str
     body: Mapping[str, Any]
@@ -32,7 +39,10 @@ class Call(NamedTuple):
 
 
 class Step(NamedTuple):
-    """A call at its place in the journal."""
+    """A call with its position in the journal.
+
+    ``follows`` is true for a read or a refusal, which sorts after the change that has the same ``seq``.
+    """
 
     seq: int
     follows: bool
@@ -42,19 +52,24 @@ class Step(NamedTuple):
 
 
 Applied = Mapping[tuple[str, str, str], tuple[int, float, Answer]]
-"""By agent, verb and key: where the journal says that a request was applied, when, and with what answer."""
+"""The requests that the journal records as applied: (agent, verb, key) maps to (seq, time, answer)."""
 
 
 def check(calls: Sequence[Call], journal: Path, known: Applied | None = None) -> list[str]:
-    """What is wrong with a history that began on an empty hub.
+    """Return up to 20 violations in a history that began on an empty hub.
 
-    ``journal``: its file, at the end; ``known``: what stood there before it was compacted.
+    Args:
+        journal: the journal's file at the end of the history.
+        known: the applied requests that were read from the journal before it was compacted.
     """
     return [*older(calls), *_replayed(calls, {**(known or {}), **applied(journal)})][:20]
 
 
 def older(calls: Iterable[Call]) -> Iterator[str]:
-    """Answers decided on a state from before an answer that had been given when they were asked for."""
+    """Yield a message for each stale answer.
+
+    An answer is stale if its ``seq`` is below that of an answer that had arrived before its request was sent.
+    """
     moments: list[tuple[float, int, Call]] = []
     for call in calls:
         if call.answer is not None:
@@ -72,7 +87,7 @@ def older(calls: Iterable[Call]) -> Iterator[str]:
 
 
 def applied(journal: Path, after: int = 0) -> dict[tuple[str, str, str], tuple[int, float, Answer]]:
-    """What it tells of later than event ``after``."""
+    """Return the requests that the journal records as applied after event number ``after``."""
     chosen = "SELECT seq, body FROM events WHERE kind = 'command_answered' AND seq > ?"
     with closing(sqlite3.connect(f"file:{journal}?mode=ro", uri=True)) as connection:
         rows = connection.execute(chosen, (after,)).fetchall()
@@ -85,6 +100,7 @@ def applied(journal: Path, after: int = 0) -> dict[tuple[str, str, str], tuple[i
 
 
 def _replayed(calls: Sequence[Call], keys: Applied) -> Iterator[str]:
+    """Yield a message for each request that was lost, was applied twice, or was answered differently from the model."""
     steps: list[Step] = []
     done: dict[tuple[str, str, str], Answer] = {}
     for call in calls:
@@ -113,6 +129,7 @@ def _replayed(calls: Sequence[Call], keys: Applied) -> Iterator[str]:
 
 
 def _compared(steps: Iterable[Step]) -> Iterator[str]:
+    """Feed ``steps`` to the reference model, and yield a message where the hub's answer differs."""
     shadow = Shadow()
     for step in steps:
         if step.call.verb == "look":
@@ -123,13 +140,15 @@ def _compared(steps: Iterable[Step]) -> Iterator[str]:
         if got != expected:
             what = f"{step.call.verb} {dict(step.call.body)}"
             yield f"at {step.seq}: {what}: {got or 'granted'}, not {expected or 'granted'}"
-            return  # from here on the model is elsewhere
+            # The model's state now differs from the hub's, so later comparisons would be meaningless.
+            return
         if not got and step.call.verb in ("claim", "handoff") and step.answer["epoch"] != shadow.epoch:
             yield f"at {step.seq}: epoch {step.answer['epoch']} where {shadow.epoch} was next"
             return
 
 
 def _expected(shadow: Shadow, call: Call, now: float) -> str:
+    """Apply ``call`` to the model, and return the reason for its refusal, or '' if it is granted."""
     body = call.body
     agent, key, epoch = body["agent"], ("", body["task_id"]), body.get("epoch")
     match call.verb:
@@ -147,6 +166,7 @@ def _expected(shadow: Shadow, call: Call, now: float) -> str:
 
 
 def _seen(shadow: Shadow, step: Step) -> Iterator[str]:
+    """Yield a message if a read showed another holder or epoch than the model has."""
     key = ("", step.call.body["task_id"])
     held = shadow.live(step.now).get(key)
     seen = [(one["owner"], one["epoch"]) for one in step.answer["claims"]]

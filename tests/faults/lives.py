@@ -1,8 +1,10 @@
-"""Lives of a bare writer, each ended by kill -9: ``python -m tests.faults.lives DIRECTORY KILLS SEED``.
+"""Kill the hub's journal writer again and again, and check that no acknowledged request is lost.
 
-A life is a fork of this process, so that it costs milliseconds. It opens the journal, checks that everything that was
-acknowledged in earlier lives is there, and goes on claiming until it is killed. Prints a JSON document with what was
-found. Journal and hub only: no socket, no web.
+Usage: ``python -m tests.faults.lives DIRECTORY KILLS SEED``. It prints its findings as a JSON document.
+
+A *life* is one run of the writer, from its start to SIGKILL. It is a fork of this process, so it costs only
+milliseconds. Each life opens the journal, checks that everything acknowledged in earlier lives is there, and then
+claims and releases until it is killed. Only the journal and the `Hub` run, without a socket or a web server.
 """
 
 from __future__ import annotations
@@ -28,7 +30,7 @@ from synapse_hub.journal.journal import Journal
 from synapse_hub.writer import Hub
 from tests.model_based.shadow import overlapping, parts
 
-# A journal is left for a fresh one after so many lives, since each life replays it.
+# Each life replays the whole journal, so a fresh journal is started after this many lives.
 _LIVES_OF_A_JOURNAL = 250
 _FEWEST_JOURNALS = 3
 _LONGEST_LIFE_S = 0.03
@@ -38,7 +40,7 @@ _TASKS = 12
 
 
 class Acknowledged(NamedTuple):
-    """An answer that a client saw. ``epoch``: of the grant, or of what was released."""
+    """An answer that a client has received. ``epoch`` is that of the granted or released claim."""
 
     sender: str
     verb: str
@@ -67,7 +69,7 @@ def main(arguments: Sequence[str]) -> int:
 
 
 def _life(where: Path, number: int, seen: list[Acknowledged], chance: random.Random, *, last: bool) -> list[str]:
-    """One fork, from its start to the kill; what it acknowledged is added to ``seen``. What it found wrong."""
+    """Fork one life, kill it, and return the violations that it found. Add its answers to ``seen``."""
     inlet, outlet = os.pipe()
     child = os.fork()
     if child == 0:
@@ -79,7 +81,8 @@ def _life(where: Path, number: int, seen: list[Acknowledged], chance: random.Ran
         os._exit(1)
     os.close(outlet)
     text = b""
-    if last or chance.random() < 0.9:  # the others are killed while they start
+    # Usually wait for the first answer. One life in ten is instead killed while it starts.
+    if last or chance.random() < 0.9:
         patience = time.monotonic() + _PATIENCE_S
         while (
             not (b'["done"' in text or b'["wrong"' in text)
@@ -100,6 +103,7 @@ def _life(where: Path, number: int, seen: list[Acknowledged], chance: random.Ran
 
 
 def _live(where: Path, number: int, seen: Sequence[Acknowledged], outlet: int) -> None:
+    """Run in the child: check the replayed state, then send requests until killed. Report to the pipe ``outlet``."""
     journal = Journal(str(where))
     state = journal.replay()
     hub = Hub(journal, open_clock(str(where), state.last_at), state=state)
@@ -114,7 +118,7 @@ def _live(where: Path, number: int, seen: Sequence[Acknowledged], outlet: int) -
 
 
 def _missing(state: State, seen: Sequence[Acknowledged]) -> list[str]:
-    """What a state must know, and must not hold."""
+    """Return up to five violations in ``state``: a lost answer, a reset epoch, or overlapping claims of two agents."""
     wrong = []
     for one in seen:
         known = state.answers.get((one.sender, one.verb, one.key))
@@ -132,7 +136,7 @@ def _missing(state: State, seen: Sequence[Acknowledged]) -> list[str]:
 
 
 def _work(hub: Hub, outlet: int, life: int, client: int) -> None:
-    """Claim and release for ever, over contended paths; each answer is made known the moment it is there."""
+    """Claim and release contended paths until killed. Write each success to ``outlet`` as soon as it arrives."""
     chance = random.Random(f"{life} {client}")
     agent = f"agent-{client}"
     for number in range(1_000_000):

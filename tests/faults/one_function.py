@@ -1,4 +1,8 @@
-"""Three stand-ins for agents add a feature each to one function at once. They know only the printed advice."""
+"""Simulate three agents that each add a feature to the same function at the same time, and commit it.
+
+The simulated agents ("stand-ins") act only on the advice that synapse-git prints. A run fails if they deadlock, give
+up, or need the user. Start with `Crew.play`.
+"""
 
 import difflib
 import fcntl
@@ -28,7 +32,7 @@ send("hello")
 """
 FEATURES = ("timeout", "sender", "retries")
 _MAX_TRIES = 12
-# Each wait polls every second, so one that can end has done so long before.
+# Each wait polls every second. If all stand-ins have waited this long, they are deadlocked.
 _DEADLOCK_S = 30
 _SCRIPT = """import fcntl
 with open({file!r}, "r+") as file:
@@ -54,7 +58,7 @@ class Codex(SimulatedAgent):
 
 
 class Crew:
-    """``log``: all that the stand-ins have done and read."""
+    """The three stand-ins, each run in its own thread. ``log`` has all their actions and the output that they read."""
 
     def __init__(self, box, seed):
         self.log = []
@@ -81,6 +85,8 @@ class Crew:
 
 
 class StandIn:
+    """A simulated agent that adds the parameter ``feature`` to `send`, and sometimes corrects another agent's line."""
+
     def __init__(self, crew, box, feature, chance):
         self._crew = crew
         self._feature = feature
@@ -130,6 +136,7 @@ class StandIn:
         raise AssertionError(f"{self._agent.name} cannot make its edit")
 
     def _commit(self):
+        """Commit this agent's work, following whatever advice a refusal prints."""
         usual = command = f"synapse-git commit -qm {self._feature}"
         for _ in range(_MAX_TRIES):
             outcome = self._agent.run(command, check=False)
@@ -151,8 +158,10 @@ class StandIn:
         raise AssertionError(f"{self._agent.name} cannot commit")
 
     def _sleep(self, command):
+        """Run the suggested wait ``command`` in the background, and return its output once it has ended."""
         wait = BackgroundCommand(self._agent, command)
-        if not self._is_codex:  # nothing would wake that one, so it waits within its turn
+        # Nothing would wake Codex after its turn, so it waits within the turn.
+        if not self._is_codex:
             self._agent.event("Stop")
         self._crew.check_not_all_waiting()
         self.is_awake = False
@@ -190,9 +199,11 @@ class StandIn:
         return self._agent.call("Edit", given, replace, check=False)
 
     def _quoting_script(self, old, new):
+        """Edit with a Python script whose command line contains the old and the new text."""
         return self._python(_SCRIPT.format(file=FILE, old=old, new=new))
 
     def _silent_script(self, old, new):
+        """Edit with a script file, so that the command line shows neither the edited file nor the text."""
         box = self._agent.box
         script = box.write(f"{self._agent.name}.py", _SCRIPT.format(file=FILE, old=old, new=new), cwd=box.home)
         return self._python(f"exec(open({json.dumps(str(script))}).read())\n")

@@ -1,6 +1,10 @@
-"""What a power cut may leave of a run, told from a log of its writes and syncs.
+"""Simulate power cuts, to check that the journal keeps every acknowledged request.
 
-What was synced is there. Of what was written since, a disk may hold none, all, the first few, any few, or parts.
+`logged` records a run's writes and syncs with strace. `cuts` turns each moment of that log into a possible power cut,
+`image` chooses what the disk then holds, and `judged` replays the journal from those files.
+
+Synced data is always on the disk. Of the later writes, the disk may hold none, all, the first few, any subset, or
+parts.
 """
 
 from __future__ import annotations
@@ -25,7 +29,11 @@ _CALL = re.compile(r'^(\w+)\(\d+<([^>]*)>(?:, "((?:\\x[0-9a-f]{2})*)", (\d+))?(?
 
 
 class Step(NamedTuple):
-    """A write at ``at``, a cut to ``at``, a sync, or an acknowledgement, whose text is ``data``."""
+    """One system call of the run.
+
+    The ``kind`` is "write" (``data`` at offset ``at``), "cut" (a truncation to length ``at``), "sync", or "said" (an
+    acknowledgement, whose text is ``data``).
+    """
 
     kind: Literal["write", "cut", "sync", "said"]
     file: str = ""
@@ -34,7 +42,7 @@ class Step(NamedTuple):
 
 
 def logged(directory: Path, strace: str, root: Path, count: int) -> tuple[dict[str, bytes], list[Step]]:
-    """The files before a run on the tree at ``root``, and what it did to them."""
+    """Run the source at ``root`` under strace. Return the journal's files before that run, and the run's steps."""
     directory.mkdir()
     env = child.environment(root, directory)
     command = [sys.executable, "-m", "tests.faults.steady", str(directory)]
@@ -81,7 +89,13 @@ def _bytes(text: str) -> bytes:
 
 
 class Cut(NamedTuple):
-    """A moment at which the power may go."""
+    """The state at a moment at which the power may fail.
+
+    Attributes:
+        durable: the synced content of each file.
+        pending: the writes and truncations that have not been synced.
+        said: the epoch of each request acknowledged so far, by its key.
+    """
 
     durable: dict[str, bytes]
     pending: list[Step]
@@ -89,7 +103,7 @@ class Cut(NamedTuple):
 
 
 def cuts(before: dict[str, bytes], steps: list[Step]) -> Iterator[Cut]:
-    """After each step."""
+    """Yield the state after each step."""
     durable, pending, said = dict(before), list[Step](), dict[str, int]()
     for step in steps:
         if step.kind == "said":
@@ -105,6 +119,7 @@ def cuts(before: dict[str, bytes], steps: list[Step]) -> Iterator[Cut]:
 
 
 def applied(files: dict[str, bytes], steps: list[Step]) -> dict[str, bytes]:
+    """Return the contents of ``files`` after the writes and truncations in ``steps``."""
     changed = {name: bytearray(raw) for name, raw in files.items()}
     for step in steps:
         raw = changed.setdefault(step.file, bytearray())
@@ -118,7 +133,7 @@ def applied(files: dict[str, bytes], steps: list[Step]) -> dict[str, bytes]:
 
 
 def image(cut: Cut, chance: random.Random) -> dict[str, bytes]:
-    """One of the ways in which the disk may look."""
+    """Return the files as they might be after the power cut, with a random part of the pending steps applied."""
     kept = list(cut.pending)
     match chance.choice(["none", "all", "first", "some", "torn"]):
         case "none":
@@ -133,14 +148,20 @@ def image(cut: Cut, chance: random.Random) -> dict[str, bytes]:
 
 
 def _torn(step: Step, chance: random.Random) -> Step:
-    """Whole sectors from its start. The mark's slots are one sector each, which a disk writes whole."""
+    """Sometimes shorten a write to its first few sectors.
+
+    A disk writes a single sector atomically, so the one-sector slots of the mark file are never torn.
+    """
     if step.kind == "cut" or len(step.data) <= SECTOR or chance.random() < 0.5:
         return step
     return step._replace(data=step.data[: SECTOR * chance.randrange(len(step.data) // SECTOR + 1)])
 
 
 def judged(directory: Path, files: dict[str, bytes], said: dict[str, int]) -> str:
-    """What is wrong with a start from ``files``; '' if all that was acknowledged is there."""
+    """Write ``files`` to ``directory`` and replay the journal.
+
+    Return what is wrong, or '' if nothing acknowledged is lost.
+    """
     for name in (*FILES, "journal.db-shm"):
         (directory / name).unlink(missing_ok=True)
     for name, raw in files.items():

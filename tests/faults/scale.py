@@ -1,4 +1,4 @@
-"""How long the fault suites run: a short form with the other tests, a long one by ``nox -s faults``."""
+"""Choose how long the fault suites run: a short form with the other tests, or a long form with ``nox -s faults``."""
 
 from __future__ import annotations
 
@@ -10,16 +10,16 @@ import pytest
 LONG = os.environ.get("SYNAPSE_FAULTS", "") == "long"
 
 long_only = pytest.mark.long_only
-"""For tests that wait for real, those which show of other tests that they can fail, and slow variants."""
+"""Marks a test for the long form only: it waits in real time, proves that another test can fail, or is slow."""
 
 
 def times(short: int, long: int) -> int:
-    """How often to cause a fault, or to repeat anything slow."""
+    """Return how often to cause a fault or to repeat something slow, depending on the form."""
     return long if LONG else short
 
 
 def variants(cases: Iterable[object], *, short: Collection[object]) -> list[object]:
-    """Parameters for a slow test: all of ``cases`` in the long form, and else only ``short``."""
+    """Return the parameters for a slow test. The long form runs all ``cases``, and the short form only ``short``."""
     cases = list(cases)
     assert short and all(case in cases for case in short), "the short form must be some of the cases"
     return [case if case in short else pytest.param(case, marks=long_only) for case in cases]

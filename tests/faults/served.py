@@ -1,4 +1,4 @@
-"""A hub as its own process, from the checkout or from a broken copy, to be killed and started again."""
+"""Run a hub as a separate process, from the checkout or from a broken copy, so that tests can kill and restart it."""
 
 from __future__ import annotations
 
@@ -23,7 +23,10 @@ _PATIENCE_S = 20.0
 
 
 class Served:
-    """Use it as a context manager: it is killed at the end. ``state``: its directory; ``pid``: of the one that runs."""
+    """A hub process. As a context manager, it starts the hub and kills it at the end.
+
+    ``state`` is the hub's state directory, and ``pid`` is the PID of the current process.
+    """
 
     def __init__(
         self,
@@ -32,11 +35,11 @@ class Served:
         prepare: Callable[[], None] | None = None,
         before: Sequence[str] = (),
     ) -> None:
-        """``prepare`` runs in the child before the hub does; ``before`` stands in front of its command."""
+        """``prepare`` runs in the child process before the hub starts. ``before`` is a prefix for its command."""
         self._root = root
         self._before = before
         self._prepare = prepare
-        # Sockets have short names by law.
+        # A Unix socket's path has a low length limit, so use a short directory.
         self._runtime = Path(tempfile.mkdtemp(prefix="hub-", dir="/tmp"))
         self._env = child.environment(root, home) | {"XDG_RUNTIME_DIR": str(self._runtime)}
         self.state = home / "state" / "synapse-git"
@@ -56,7 +59,7 @@ class Served:
         return self._process.pid
 
     def start(self) -> None:
-        """Returns when it grants."""
+        """Start the hub, and return once its health check succeeds."""
         self.state.mkdir(parents=True, exist_ok=True)
         with open(self.state / "test.log", "ab") as log:
             self._process = subprocess.Popen(
@@ -77,28 +80,34 @@ class Served:
             time.sleep(0.01)
 
     def kill(self) -> None:
-        """End it and wait until it is gone."""
+        """Kill the hub, and wait until it has exited."""
         if self._process is not None:
             self._process.kill()
             self._process.wait(_PATIENCE_S)
 
     def signal(self, number: signal.Signals) -> None:
-        """Send it and go on."""
+        """Send the hub a signal, without waiting for its effect."""
         assert self._process is not None
         self._process.send_signal(number)
 
     def line(self, seconds: float) -> HubConnection:
-        """A connection. Raises: OSError, HubUnreachable."""
+        """Return a new connection to the hub, with a deadline in ``seconds``.
+
+        Raises: OSError, HubUnreachable.
+        """
         path = os.fsdecode((self.state / "address").read_bytes().removesuffix(b"\n"))
         return HubConnection(path, time.monotonic() + seconds)
 
     def path(self) -> str:
-        """Of its socket."""
+        """Return the path of the hub's socket."""
         return os.fsdecode((self.state / "address").read_bytes().removesuffix(b"\n"))
 
 
 def ask(line: HubConnection, target: str, body: Mapping[str, Any] | None = None, key: str = "") -> dict[str, Any]:
-    """One exchange: the answer's members, and its status as ``http``."""
+    """Send one request, and return the JSON answer with the HTTP status added as ``http``.
+
+    Without ``body`` it is a GET.
+    """
     headers = [JSON] + ([("Idempotency-Key", key)] if key else [])
     method, raw = ("GET", b"") if body is None else ("POST", json.dumps(body).encode())
     answer = line.ask(method, target, headers, raw)

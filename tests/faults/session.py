@@ -1,8 +1,10 @@
-"""A short script of requests to a bare writer: ``python -m tests.faults.session run|check DIRECTORY``.
+"""Send a fixed list of requests to the hub's journal writer, and check after a fault that none was lost.
 
-``run`` prints a line for each answer the moment it is there, so that whatever ends the process leaves what was
-acknowledged. ``check`` reads such lines, starts a hub on the same directory, retries what was left open by its key,
-and prints what is wrong.
+Usage: ``python -m tests.faults.session run|check DIRECTORY``.
+
+``run`` prints a line for each answer as soon as it arrives. However the process ends, its output thus shows what was
+acknowledged. ``check`` reads those lines from stdin and starts a hub on the same directory. It retries each request
+whose outcome is unknown, with the same idempotency key, and prints the violations that it finds.
 """
 
 from __future__ import annotations
@@ -36,7 +38,7 @@ def _own(task: str) -> dict[str, Any]:
     return {"agent": "ana", "namespace": "", "task_id": task}
 
 
-# Each would be granted whatever became of those before it, but for the claims they are about.
+# A request succeeds whatever happened to the earlier ones, except those that concern the same task or path.
 SCRIPT: tuple[tuple[str, TaskCommand], ...] = (
     ("claim", _claim("ana", "t1", "a")),
     ("claim", _claim("ana", "t2", "b")),
@@ -71,7 +73,7 @@ def _keyed(number: int) -> Keyed:
 
 
 def _run(directory: str) -> int:
-    """An error before the first answer is a hub that would not start, which is no loss."""
+    """Send SCRIPT and print the answers. Return 3 if the hub cannot start, in which case nothing can have been lost."""
     try:
         hub = _start(directory)
     except (StoreError, JournalBroken, OSError):
@@ -88,6 +90,7 @@ def _run(directory: str) -> int:
 
 
 def _granting(hub: Hub, patience_s: float) -> bool:
+    """Wait up to ``patience_s`` for the hub to accept requests again, and return whether it does."""
     deadline = time.monotonic() + patience_s
     while not hub.granting and time.monotonic() < deadline:
         time.sleep(0.005)
@@ -97,7 +100,8 @@ def _granting(hub: Hub, patience_s: float) -> bool:
 def _check(directory: str, lines: Sequence[Sequence[Any]]) -> list[str]:
     Path(directory).mkdir(exist_ok=True)
     told = {int(number): said for number, said in lines}
-    # What a request comes to when an earlier one was left unknown and did not happen; never a word about itself.
+    # A request with an unknown outcome may not have been applied. Later requests may then rightly be refused with
+    # NOT_HELD or SCOPE_CONFLICT. Any other refusal is a violation.
     blamed = any(said == UNKNOWN for said in told.values())
     findings = [
         f"request {number} was refused with {said}"
@@ -125,7 +129,7 @@ def _check(directory: str, lines: Sequence[Sequence[Any]]) -> list[str]:
 
 
 def _retried(hub: Hub, told: dict[int, Any]) -> list[str]:
-    """Settle what is unknown by its key: applied once, whether it had happened or not."""
+    """Send each request with an unknown outcome twice more under its key, and report those that are applied twice."""
     findings = []
     for number in [number for number, said in told.items() if said == UNKNOWN]:
         sent = _keyed(number)

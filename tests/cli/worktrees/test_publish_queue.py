@@ -1,4 +1,7 @@
-"""Calls that test and then publish go one at a time, and nothing but time is lost in that queue."""
+"""Tests for the publish queue, in which agents' tool calls that test and then publish run one at a time.
+
+Whatever goes wrong with the queue may cost a call some time, but must not make it fail.
+"""
 
 import os
 import shlex
@@ -22,7 +25,11 @@ _numbers = count()
 
 
 class Call:
-    """An open call, whose TESTS run until `finish`. HOLD does the same, but does not count as a test run."""
+    """A Bash tool call that an agent has started, and whose progress the test controls.
+
+    The word TESTS in ``line`` becomes a command that blocks until `let_pass` or `finish`. HOLD blocks in the same way,
+    but does not count as a test run.
+    """
 
     def __init__(self, agent, line, *, within=(), timeout_ms=None, **env):
         self.agent = agent
@@ -46,12 +53,14 @@ class Call:
         return self
 
     def until_behind(self, *calls):
+        """Wait until this call reports that it is queued behind exactly ``calls``."""
         names = ", ".join(call.agent.name for call in calls)
         until(lambda: f"behind {names}." in self.read() or self.read("before-tested") or self.read("status"))
         assert f"behind {names}." in self.read() and not self.read("before-tested"), self.read()
         return self
 
     def let_pass(self, what="tested"):
+        """Let the TESTS command end, or the HOLD command if ``what`` is "released"."""
         (self._folder / what).touch()
 
     def finish(self):
@@ -77,7 +86,7 @@ def project(box):
 
 
 def writer(box, *, in_worktree=False):
-    """An agent that has written a file of its own."""
+    """Return a new agent that has written one new file."""
     name, root = f"work-{next(_numbers)}", box.cwd
     if in_worktree:
         root = box.cwd.parent / name
@@ -89,7 +98,7 @@ def writer(box, *, in_worktree=False):
 
 
 def patched_program(box, assignment):
-    """Make a `synapse-git` in which a constant of the queue has another value."""
+    """Return the path of a `synapse-git` that first applies ``assignment`` to a constant of the queue's module."""
     lines = [
         f"#!{sys.executable}",
         "from synapse_git.__main__ import main",
@@ -103,11 +112,12 @@ def patched_program(box, assignment):
 
 
 def pushed(box):
+    """Return how many of the agents' commits have reached the remote's main."""
     return box.done("git", "-C", "../origin.git", "log", "--format=%s", "main").split().count("work")
 
 
 @pytest.mark.parametrize("line", [IN_WORKTREE, IN_CHECKOUT], ids=["worktrees", "checkout"])
-def test_calls_go_in_the_order_of_arrival_and_each_tests_once(project, line):
+def test_calls_run_one_at_a_time_in_order_of_arrival(project, line):
     agents = [writer(project, in_worktree=line == IN_WORKTREE) for _ in range(3)]
     first = Call(agents[0], line).until_testing()
     second = Call(agents[2], line).until_behind(first)
@@ -120,7 +130,7 @@ def test_calls_go_in_the_order_of_arrival_and_each_tests_once(project, line):
     assert (second.finish(), third.finish(), pushed(project)) == (0, 0, 3)
 
 
-def test_only_a_push_to_the_same_branch_after_the_update_waits(project):
+def test_a_call_waits_only_if_it_updates_and_then_pushes_the_same_branch(project):
     first = Call(writer(project), IN_CHECKOUT).until_testing()
     agent = writer(project, in_worktree=True)
     update = "synapse-git land origin/main"
@@ -150,7 +160,7 @@ def test_a_call_waits_however_it_spells_its_base(project, base):
     assert (first.finish(), second.finish(), pushed(project)) == (0, 0, 2)
 
 
-def test_people_plain_commits_and_plain_tests_never_wait(project):
+def test_users_plain_commits_and_plain_test_runs_never_wait(project):
     Call(writer(project), TEST_AND_COMMIT).until_testing()
     agent = writer(project)
     assert "Waiting" not in agent.run("synapse-git alone -- true && synapse-git commit -m plain").text
@@ -161,13 +171,13 @@ def test_people_plain_commits_and_plain_tests_never_wait(project):
 
 
 @pytest.mark.parametrize("end", ["killed", "session"])
-def test_a_place_ends_with_the_call(project, end):
+def test_a_call_leaves_the_queue_when_killed_or_its_session_ends(project, end):
     first = Call(writer(project), TEST_AND_COMMIT).until_testing()
     second = Call(writer(project), IN_CHECKOUT).until_behind(first)
     if end == "killed":
         os.kill(int(first.read("pid")), signal.SIGKILL)
     else:
-        # As in a shell that the agent keeps, no process of the call is seen to end.
+        # Here none of the call's processes exits, as with a shell that the agent keeps open between calls.
         first.agent.end_session()
     assert second.finish() == 0
 
@@ -182,7 +192,7 @@ def test_a_waiting_command_that_is_killed_loses_its_place(project):
 
 
 @pytest.mark.parametrize("line", [IN_WORKTREE, IN_CHECKOUT], ids=["worktrees", "checkout"])
-def test_a_place_ends_with_the_push(project, line):
+def test_a_call_leaves_the_queue_as_soon_as_it_has_pushed(project, line):
     in_worktree = line == IN_WORKTREE
     first = Call(writer(project, in_worktree=in_worktree), f"{line} && HOLD").until_testing()
     second = Call(writer(project, in_worktree=in_worktree), line).until_behind(first)
@@ -190,7 +200,7 @@ def test_a_place_ends_with_the_push(project, line):
     assert (second.finish(), pushed(project), first.read("status")) == (0, 2, "")
 
 
-def test_a_commit_that_needs_the_work_of_a_later_call_lets_it_pass(project):
+def test_a_commit_that_needs_a_later_calls_work_lets_it_go_first(project):
     earlier, later = writer(project), writer(project)
     earlier.write("tax.py", "def rate():\n    return 7\n")
     later.write("bill.py", "from tax import rate\n\nTOTAL = rate()\n")
@@ -203,7 +213,7 @@ def test_a_commit_that_needs_the_work_of_a_later_call_lets_it_pass(project):
     assert (second.finish(), first.finish(), pushed(project)) == (0, 0, 2)
 
 
-def test_after_its_time_a_call_goes_on_without_a_place(project):
+def test_a_call_that_waited_too_long_proceeds_outside_the_queue(project):
     impatient = patched_program(project, "_MAX_WAIT_S = 0.5")
     first = Call(writer(project), IN_CHECKOUT).until_testing()
     second = Call(writer(project), IN_CHECKOUT.replace("synapse-git land", f"{impatient} land")).until_testing()
@@ -211,7 +221,7 @@ def test_after_its_time_a_call_goes_on_without_a_place(project):
     Call(writer(project), IN_CHECKOUT).until_behind(first)
 
 
-def test_a_call_waits_for_half_of_its_timeout_and_90_seconds_at_most(project):
+def test_a_call_waits_at_most_half_its_timeout_or_90_seconds(project):
     first = Call(writer(project), IN_CHECKOUT).until_testing()
     hurried = Call(writer(project), IN_CHECKOUT, timeout_ms=1000).until_testing()
     assert f"without waiting longer for {first.agent.name}" in hurried.read()
@@ -224,15 +234,15 @@ def test_a_call_waits_for_half_of_its_timeout_and_90_seconds_at_most(project):
         ahead.append(call)
 
 
-def test_a_call_goes_on_if_the_hub_lacks_the_route(project):
+def test_a_call_does_not_wait_if_the_hub_has_no_queue(project):
     Call(writer(project), IN_CHECKOUT).until_testing()
-    # An earlier release answers as this one does for an unknown route.
+    # An older hub lacks the queue's route, and answers as this hub does for any unknown route.
     newer = patched_program(project, "_ROUTE = '/v2/unknown'")
     call = Call(writer(project), IN_CHECKOUT.replace("synapse-git", newer))
     assert call.finish() == 0 and "Waiting" not in call.read()
 
 
-def test_calls_go_on_when_the_hub_ends_and_do_not_wait_at_the_next(project):
+def test_waiting_calls_proceed_when_the_hub_restarts(project):
     agents = [writer(project) for _ in range(3)]
     first = Call(agents[0], IN_CHECKOUT).until_testing()
     second = Call(agents[1], IN_CHECKOUT).until_behind(first)
