@@ -1,4 +1,7 @@
-"""Every kind of claim through every change of project: it still excludes, or its holder is told and fenced out."""
+"""What happens to each kind of claim when its repository moves to another namespace, as on joining a team.
+
+Either the claim still blocks others, or its holder is notified and can no longer use it.
+"""
 
 import subprocess
 import time
@@ -12,14 +15,14 @@ from tests.hub.team.hosts import NAMESPACE, Host, join, origin, start_team
 from tests.support.waiting import until
 
 PATIENCE_S = 60
-# By task, what `claim` is given.
-TYPED = {"plain": ["plain"], "shared": ["shared", "--shared"], "name": ["--name", "issue-214"]}
-# What the commands hold, and the claim that meets it.
+# The explicit claims: for each task, the arguments of `claim`.
+EXPLICIT = {"plain": ["plain"], "shared": ["shared", "--shared"], "name": ["--name", "issue-214"]}
+# For each command that holds a claim: its arguments, and the arguments of a `claim` that conflicts with it.
 COMMANDS = {
     "run": (["run", "-t", "run", "job", "--shared"], ["job", "--shared"]),
     "lock": (["with", "test-db"], ["--name", "test-db"]),
 }
-WANTED = TYPED | {kind: wanted for kind, (_, wanted) in COMMANDS.items()}
+WANTED = EXPLICIT | {kind: wanted for kind, (_, wanted) in COMMANDS.items()}
 
 
 class Machine:
@@ -30,7 +33,7 @@ class Machine:
         self._start = partial(start, host, stack)
         self.commands = {}
         self.waiters = {}
-        for task, words in TYPED.items():
+        for task, words in EXPLICIT.items():
             host.done("synapse-git", "claim", *words, "-t", task, agent="ana")
             self.waiters[task] = self._start("claim", *words, "-t", f"next-{task}", "--wait", "5m", "--agent", "bob")
         host.done("synapse-git", "checkpoint", "-t", "shared", "--data", '"half"', agent="ana")
@@ -43,7 +46,7 @@ class Machine:
             assert "waiting" in waiter.stderr.readline()
 
     def check_held(self, *others):
-        """Nobody gets any of it, here or on the ``others``."""
+        """Assert that ana's claims still block others, here and on ``others``, and that no process has ended."""
         for host in (*others, self.host):
             assert holders(host, WANTED) == dict.fromkeys(WANTED, "ana")
             assert holders(host, {"edit": ["edited"]}) == {"edit": "ana"}
@@ -52,17 +55,18 @@ class Machine:
             assert process.poll() is None, process.communicate()
 
     def finish(self):
-        """The holders end in the usual way, and the waiters follow them."""
+        """End ana's commands and claims normally, and assert that the waiters get them."""
         for command in self.commands.values():
             _, said = command.communicate("", timeout=PATIENCE_S)
             assert command.returncode == 0 and "lost" not in said, said
-        for task in TYPED:
+        for task in EXPLICIT:
             self.host.done("synapse-git", "release", "-t", task, agent="ana")
         self.check_waiters_hold()
 
     def check_told_and_fenced(self):
+        """Assert that ana was notified and cannot renew, that her `run` fails, and that her `with` reports the loss."""
         inbox = self.host.synapse("inbox", agent="ana").out
-        for task in TYPED:
+        for task in EXPLICIT:
             assert any(f"task {task} " in line and "claim it again" in line for line in inbox.splitlines()), inbox
             assert self.host.synapse("renew", "-t", task, agent="ana").code == 1
         assert self.commands["run"].wait(PATIENCE_S) != 0
@@ -71,7 +75,7 @@ class Machine:
     def check_waiters_hold(self):
         for waiter in self.waiters.values():
             assert waiter.wait(PATIENCE_S) == 0, waiter.communicate()
-        assert holders(self.host, WANTED) == dict.fromkeys(TYPED, "bob")
+        assert holders(self.host, WANTED) == dict.fromkeys(EXPLICIT, "bob")
 
 
 def start(host, stack, *words):
@@ -83,7 +87,7 @@ def start(host, stack, *words):
 
 
 def holders(host, wanted):
-    """Try to claim each, and return who is in the way."""
+    """Try to take each claim of ``wanted``. Return the blocking holder for each one that is refused."""
     names = {}
     for kind, words in wanted.items():
         answer = host.synapse("claim", *words, "-t", f"try-{kind}", "--json", agent="cy").json()
@@ -103,7 +107,7 @@ def hosts(box, tmp_path):
         yield a, b, stack
 
 
-def test_claims_outlast_a_new_setting_a_start_and_a_transfer(hosts):
+def test_claims_survive_a_namespace_change_team_init_and_a_transfer(hosts):
     a, b, stack = hosts
     machine = Machine(a, stack)
     a.done("git", "config", "synapse.namespace", "solo")
@@ -134,7 +138,7 @@ def test_claims_outlast_joining_a_restore_and_a_changed_remote(hosts, tmp_path):
     machine.finish()
 
 
-def test_claims_outlast_joining_the_configured_team_from_outside_and_a_moved_folder(hosts):
+def test_claims_survive_joining_from_outside_the_repository_and_moving_it(hosts):
     a, b, stack = hosts
     b.done("git", "config", "synapse.namespace", NAMESPACE)
     machine = Machine(b, stack)
@@ -147,11 +151,11 @@ def test_claims_outlast_joining_the_configured_team_from_outside_and_a_moved_fol
 
 
 @pytest.mark.parametrize("leaver", ["owner", "member"])
-def test_leaving_tells_and_fences_the_holders_and_the_waiters_go_on_alone(hosts, leaver):
+def test_leaving_a_team_revokes_claims_and_grants_them_to_local_waiters(hosts, leaver):
     a, b, stack = hosts
     assert join(b, *start_team(a)).code == 0
     host = a if leaver == "owner" else b
-    if leaver == "owner":  # with another team, the hub goes on to refuse the namespace that it has left
+    if leaver == "owner":  # a hub that still has another team keeps refusing the namespace that it has left
         a.done("synapse-git", "team", "init", "acme/web", "--remote", a.repo.parent / "web.git", cwd=a.repo.parent)
     machine = Machine(host, stack)
     host.done("synapse-git", "team", "leave", NAMESPACE)
@@ -165,7 +169,10 @@ def claims(host):
 
 
 def queue_commands(host, stack):
-    """Start a run and a lock that are slow to stop, and one waiter for each, which fails if it starts beside them."""
+    """Start a `run` and a `with` that are slow to stop, and a waiter for each. Return both lists.
+
+    A waiter's command fails if it starts while the first command is still running.
+    """
     first, waiters = [], []
     for words in (["run", "job"], ["with", "test-db"]):
         script = f"mkdir .git/{words[1]} || exit; trap 'sleep 2' TERM; echo began; read _; rmdir .git/{words[1]}"
@@ -176,7 +183,7 @@ def queue_commands(host, stack):
     return first, waiters
 
 
-def test_waiting_commands_follow_into_a_team(hosts):
+def test_waiting_commands_keep_waiting_when_their_machine_joins_a_team(hosts):
     a, b, stack = hosts
     first, waiters = queue_commands(b, stack)
     b.done("synapse-git", "claim", "notes", "--shared", "-t", "notes", agent="ana")
@@ -206,7 +213,7 @@ def test_after_leaving_no_waiter_starts_beside_a_running_command(hosts, leaver):
         assert waiter.stdout.readline() == "began\n", waiter.communicate()
 
 
-def test_a_removed_members_commands_learn_it_and_its_waiters_give_up(hosts):
+def test_removing_a_member_revokes_its_claims_and_fails_its_waiters(hosts):
     a, b, stack = hosts
     assert join(b, *start_team(a)).code == 0
     machine = Machine(b, stack)
@@ -218,16 +225,16 @@ def test_a_removed_members_commands_learn_it_and_its_waiters_give_up(hosts):
         assert waiter.returncode != 0
 
 
-def test_a_shared_claim_or_name_that_the_team_holds_already_ends_with_a_notice(hosts):
+def test_joining_ends_conflicting_shared_claims_and_names_with_a_notice(hosts):
     a, b, _ = hosts
-    for task, words in TYPED.items():
+    for task, words in EXPLICIT.items():
         a.done("synapse-git", "claim", *words, agent="dan")
         b.done("synapse-git", "claim", *words, "-t", task, agent="ana")
     assert "have ended: shared, name" in join(b, *start_team(a)).err
     assert b.synapse("inbox", agent="ana").out.count("could not move") == 2
-    renewed = [task for task in TYPED if b.synapse("renew", "-t", task, agent="ana").code == 0]
+    renewed = [task for task in EXPLICIT if b.synapse("renew", "-t", task, agent="ana").code == 0]
     assert renewed == ["plain"]
-    assert holders(b, TYPED) == {"plain": "ana", "shared": "dan", "name": "dan"}
+    assert holders(b, EXPLICIT) == {"plain": "ana", "shared": "dan", "name": "dan"}
 
 
 @pytest.mark.parametrize(("before", "after"), [("repository", "worktree"), ("worktree", "repository")])
@@ -242,7 +249,7 @@ def test_claims_outlast_a_change_of_the_teams_exclusion(hosts, before, after):
     assert "must join again" in changed.err
 
 
-def test_a_restore_tells_the_holders_of_newer_claims(box, repo, tmp_path):
+def test_a_restore_notifies_the_holders_of_claims_newer_than_the_backup(box, repo, tmp_path):
     for task in ("kept", "widened"):
         box.done("synapse-git", "claim", task, "-t", task, agent="ana")
     box.done("synapse-git", "hub", "export", tmp_path / "backup.db")
@@ -255,7 +262,7 @@ def test_a_restore_tells_the_holders_of_newer_claims(box, repo, tmp_path):
     assert "task newer" in inbox and "task widened" in inbox and "task kept" not in inbox
 
 
-def test_a_clone_that_changes_project_leaves_the_claims_of_another_clone(box):
+def test_changing_one_clones_namespace_keeps_another_clones_claims(box):
     stays, goes = box.init("stays"), box.init("goes")
     for clone in (stays, goes):
         box.done("git", "config", "synapse.namespace", "first", cwd=clone)

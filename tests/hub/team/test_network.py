@@ -1,4 +1,4 @@
-"""Hubs on machines whose network fails: links that are down, packets that get lost. Kernels, not a proxy, do it."""
+"""Hubs whose links go down and whose packets get lost. The kernel causes these faults, not a proxy."""
 
 from __future__ import annotations
 
@@ -13,15 +13,15 @@ from tests.support.waiting import until
 
 
 def established(host: Host) -> list[str]:
-    """The host's ports of connections to others."""
+    """Return the local ports of the host's established TCP connections."""
     rows = [row.split() for row in host.done("cat", "/proc/self/net/tcp").splitlines()[1:]]
     return [str(int(row[1].rpartition(":")[2], 16)) for row in rows if row[3] == "01"]
 
 
 @long_only
 @pytest.mark.real_deadlines
-def test_inv_mh_2_a_link_that_is_down_grants_nothing_and_lets_through_what_a_cached_lease_covers(wired: Wired) -> None:
-    """Until it is up again the owner grants to its own agents only; then both go on, and the later claim is refused."""
+def test_inv_mh_2_an_unplugged_member_commits_only_under_a_cached_lease(wired: Wired) -> None:
+    """Meanwhile the owner still grants to its own agents. Once the link is back, the member sees their claims."""
     net, (a, b) = wired
     b.done("git", "config", "synapse.guard.ownerDown", "refuse")
     assert b.synapse("claim", "src/a.py", "-t", "login", agent="ben").code == 0
@@ -39,8 +39,8 @@ def test_inv_mh_2_a_link_that_is_down_grants_nothing_and_lets_through_what_a_cac
 
 @long_only
 @pytest.mark.real_deadlines
-def test_connections_that_died_in_silence_cost_one_attempt(wired: Wired) -> None:
-    """As after a firewall forgot them: one request is not answered, the next goes over a connection of its own."""
+def test_silently_dropped_connections_fail_at_most_one_request(wired: Wired) -> None:
+    """This happens when a firewall forgets them. The next request uses a new connection."""
     net, (_, b) = wired
     with ThreadPoolExecutor(4) as pool:
         assert all(pool.map(lambda name: b.synapse("claim", name, "-t", name, agent="ben").code == 0, "wxyz"))

@@ -120,7 +120,7 @@ def restore(directory, source):
     return backup.restore(str(directory), str(source), "", last_seq=None)
 
 
-def test_one_backup_that_is_restored_twice_issues_no_epoch_twice(tmp_path, saved):
+def test_restoring_one_backup_twice_never_repeats_an_epoch(tmp_path, saved):
     epochs = []
     for disk in (tmp_path / "second", tmp_path / "third"):
         restore(disk, saved)
@@ -129,7 +129,7 @@ def test_one_backup_that_is_restored_twice_issues_no_epoch_twice(tmp_path, saved
     assert epochs[0] < epochs[1] < 2**53
 
 
-def test_an_owner_that_comes_back_after_its_spare_issues_higher_epochs(team, tmp_path):
+def test_an_owner_restored_after_its_spare_issues_higher_epochs(team, tmp_path):
     owner, _ = team
     owner.done("synapse-git", "hub", "export", "owner.db", "--with-key")
     owner.stop_hub()
@@ -138,7 +138,7 @@ def test_an_owner_that_comes_back_after_its_spare_issues_higher_epochs(team, tmp
     assert claim(owner, "later")["epoch"] > on_spare["events"]
 
 
-def test_an_intact_owner_does_not_replace_a_database_that_is_in_use(tmp_path, saved):
+def test_restoring_an_intact_owner_does_not_replace_a_database_in_use(tmp_path, saved):
     directory = str(tmp_path / "owner")
     hub_config.write(directory, HubFile(id="a", namespaces={NAMESPACE: Namespace("a")}, journal="postgresql:///x"))
     with pytest.raises(ArchiveError, match="still has a journal"):
@@ -169,7 +169,7 @@ def test_a_repair_is_refused_only_if_the_database_has_later_events(tmp_path, sav
     assert backup.restore(directory, "", "", last_seq=lambda url: 1)["incarnation"] == 2
 
 
-def test_an_intact_owner_keeps_its_newer_settings(tmp_path, saved):
+def test_restoring_an_intact_owner_keeps_its_newer_settings(tmp_path, saved):
     newer = HubFile(id="a", namespaces={NAMESPACE: Namespace("a", edits="warn")})
     hub_config.write(str(tmp_path / "owner"), newer)
     restore(tmp_path / "owner", saved)
@@ -196,7 +196,7 @@ def test_a_plain_export_has_no_key_and_says_so(team):
     assert f"nothing is granted in {NAMESPACE}" in owner.synapse("hub", "import", "plain").err
 
 
-def test_an_operator_sees_unread_settings_and_members_that_come_and_go(team):
+def test_an_operator_sees_unloaded_settings_and_changes_of_members(team):
     owner, member = team
     settings, address = state_of(owner) / "hub.toml", f"127.0.0.1:{free_port()}"
     settings.write_text(f'loopback = "{address}"\n' + settings.read_text())
@@ -222,7 +222,7 @@ def test_an_operator_sees_unread_settings_and_members_that_come_and_go(team):
     assert log.count("b joined acme/api") == log.count("b is no longer a member of acme/api") == 1
 
 
-def test_ownership_that_is_written_by_hand_works(box, tmp_path):
+def test_the_documented_script_for_a_handwritten_team_works(box, tmp_path):
     if not shutil.which("openssl") or box.run("openssl", "genpkey", "-algorithm", "ed25519").code:
         pytest.skip("there is no openssl that knows Ed25519")
     section = OWNER.read_text().partition("## Write a team by hand")[2]
@@ -239,7 +239,7 @@ def test_ownership_that_is_written_by_hand_works(box, tmp_path):
         assert claim(server, "src")["conflicts"][0]["owner"] == "laptop/ana"
 
 
-def test_join_names_a_proxy_that_ends_tls(box, tmp_path, monkeypatch):
+def test_join_reports_a_proxy_that_terminates_tls(box, tmp_path, monkeypatch):
     monkeypatch.setattr(identity, "COMMON_NAME", "proxy.example.com")
     context = identity.load_identity(str(tmp_path)).server_context()
     monkeypatch.undo()

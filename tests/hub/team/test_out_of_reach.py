@@ -27,7 +27,7 @@ def test_status_warns_in_the_teams_repositories_until_the_owner_is_back(team):
     a, b = team
     assert "warning" not in b.synapse("status").out
     a.stop_hub()
-    b.stop_hub()  # also a hub that has never heard the owner knows
+    b.stop_hub()  # a hub that has had no contact since its start must warn too
     assert f"warning: a, the owner of {NAMESPACE}, cannot be reached" in b.synapse("status").out
     assert "cannot be reached" not in b.synapse("status", cwd=b.init("other")).text
     assert f"the team {NAMESPACE} is out of reach" in b.synapse("doctor", cwd=b.home).out
@@ -53,7 +53,7 @@ def test_an_answer_from_the_owner_ends_the_wait_before_reconnecting(tmp_path, mo
         asyncio.run(play(team))
 
 
-def test_doctor_fails_on_an_owner_that_cannot_listen_and_names_a_cure(box):
+def test_doctor_gives_a_working_fix_for_an_owner_that_cannot_listen(box):
     port = free_port()
     box.done("synapse-git", "team", "init", NAMESPACE, "--listen", f"127.0.0.1:{port}")
     box.stop_hub()
@@ -67,7 +67,7 @@ def test_doctor_fails_on_an_owner_that_cannot_listen_and_names_a_cure(box):
         assert box.synapse("doctor").code == 0
 
 
-def test_an_unanswered_check_is_no_override_and_no_push_of_others_work(team):
+def test_an_unchecked_commit_or_push_is_reported_as_unchecked_not_as_an_override(team):
     a, b = team
     a.done("synapse-git", "claim", "src/a.py", agent="ana")
     until(lambda: "a/ana" in b.synapse("status", "--all-hosts").out, PROMPTLY_S)
@@ -84,7 +84,7 @@ def test_an_unanswered_check_is_no_override_and_no_push_of_others_work(team):
 
 @pytest.mark.parametrize("action", ["commit", "claim"])
 @pytest.mark.real_deadlines
-def test_a_holder_hears_only_of_refusals_that_somebody_waited_for(team, action):
+def test_a_holder_is_not_notified_of_a_request_that_had_timed_out(team, action):
     a, b = team
 
     def attempt():
@@ -100,7 +100,7 @@ def test_a_holder_hears_only_of_refusals_that_somebody_waited_for(team, action):
 
 
 @pytest.mark.real_deadlines
-def test_a_timeout_counts_as_lost_contact_until_the_owner_is_heard_again(box, tmp_path):
+def test_a_timeout_marks_the_owner_unreachable_until_the_next_contact(box, tmp_path):
     with pair(box, tmp_path, "--edits", "warn") as (a, b):
         until(lambda: b.synapse("conflicts", "--all-hosts").code == 0, PROMPTLY_S)
         with asleep(a):

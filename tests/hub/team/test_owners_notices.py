@@ -1,11 +1,11 @@
-"""What a member's agent reads of the owner's notices."""
+"""How a notice from the owner's hub is shown to an agent on a member."""
 
 from tests.hub.team.hosts import PROMPTLY_S, Host, join, origin, start_team
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.support.waiting import until
 
 
-def test_a_holder_reads_the_real_name_of_a_third_machines_agent_and_no_mail(box, tmp_path):
+def test_the_owners_notice_names_a_third_machines_agent_and_invites_no_reply(box, tmp_path):
     upstream = origin(box)
     with Host(tmp_path, "a") as a, Host(tmp_path, "b") as b, Host(tmp_path, "c") as c:
         for host in (a, b, c):

@@ -1,4 +1,7 @@
-"""Who grants in a namespace: every combination of file and memory against a second telling of the rule."""
+"""Which hub grants claims in a namespace.
+
+Every combination of hub.toml and the journal's memory is compared with an independent statement of the rule.
+"""
 
 from __future__ import annotations
 
@@ -40,7 +43,7 @@ def _team(kind: str) -> Team:
 
 
 def oracle(name: str, file: str, memory: str) -> tuple[str, str]:
-    """In the order in which the rules read, each by itself."""
+    """Return the expected kind of ownership and the owner. The first rule that applies decides."""
     if name in ("", "local:1"):
         return "local", ""
     if name == "other":
@@ -55,8 +58,8 @@ def oracle(name: str, file: str, memory: str) -> tuple[str, str]:
 
 
 @pytest.mark.parametrize(("name", "file", "memory"), list(product(NAMES, FILES, MEMORIES)))
-def test_inv_mh_3_ownership_of_every_combination(name: str, file: str, memory: str) -> None:
-    """Granted here only if the file says so, or if nothing ever spoke of an owner; else asked, or refused."""
+def test_inv_mh_3_ownership_matches_the_oracle_in_every_combination(name: str, file: str, memory: str) -> None:
+    """A hub grants only if hub.toml says so, or if no owner was ever named. Otherwise it forwards or refuses."""
     found = owner_of(name, _file(file), "line 3 is wrong" if file == "broken" else "", _team(memory))
     assert (found.kind, found.owner) == oracle(name, file, memory)
     refusals = {"ungoverned": "UNGOVERNED", "contested": "CONTESTED"}
@@ -67,14 +70,13 @@ def test_inv_mh_3_ownership_of_every_combination(name: str, file: str, memory: s
     ("given", "here", "back"),
     [("ana", "b/ana", "ana"), ("x/y", "b/x/y", "x/y"), ("a/cy", "cy", "a/cy"), ("c/dan", "c/dan", "c/dan")],
 )
-def test_names_are_plain_at_home_and_full_elsewhere(given: str, here: str, back: str) -> None:
-    """Whom an agent of b means, as the owner a calls it, and as b is told about it."""
+def test_agent_names_have_a_hub_prefix_only_on_other_hubs(given: str, here: str, back: str) -> None:
+    """An agent of b says ``given``. The owner a stores that as ``here``, and reports it to b as ``back``."""
     names = Names("a", ("b", "c"))
     assert names.local_name(given, "b") == here and names.name_at("b", here) == back
 
 
-def test_no_agent_is_taken_for_another_hubs() -> None:
-    """A name that begins with the id of a hub of the team is that hub's to give."""
+def test_names_that_start_with_a_hubs_id_are_reserved() -> None:
     names = Names("a", ("b",))
     assert names.is_taken("b/ana") and names.is_taken("a/ana")
     assert names.is_taken("b"), "b/ana would pass for a subagent of it"
@@ -93,13 +95,12 @@ def test_no_agent_is_taken_for_another_hubs() -> None:
         "git://host/acme/api",
     ],
 )
-def test_the_ways_to_one_repository_are_one(url: str) -> None:
-    """By ssh and by https, with a port or a name before it."""
+def test_all_urls_of_one_repository_have_the_same_canonical_form(url: str) -> None:
     assert canonical(url) == "host/acme/api"
 
 
-def test_ways_to_other_repositories_are_others() -> None:
-    """Addresses of numbers keep all of theirs; what looks like a directory is one."""
+def test_urls_of_other_repositories_have_other_canonical_forms() -> None:
+    """An IPv6 address is kept whole. A URL that looks like a directory is treated as one."""
     assert canonical("ssh://git@[fe80::1]:22/acme/api") == canonical("https://[FE80::1]/acme/api") == "fe80::1/acme/api"
     others = [
         "https://host/acme/api2",

@@ -1,4 +1,4 @@
-"""Teams on a network that fails for minutes: one path, one holder, and no word of the owner counts for too long."""
+"""Teams on a network that fails for minutes. A path never has two holders, and cached leases expire in time."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ pytestmark = long_only
 
 
 def harm(net: Network, hosts: tuple[Host, ...], chance: random.Random) -> str:
-    """Something happens to the network or a hub; told is what."""
+    """Cause a random fault in the network or in a hub, or none. Return its description."""
     kind, victim = chance.choice(HARMS), chance.choice(hosts[1:])
     address = net.address(victim.name)
     match kind:
@@ -78,7 +78,7 @@ def released(host: Host, number: int) -> bool:
 
 
 def covered(host: Host, path: str) -> bool:
-    """Would a commit of ``path`` go in as the work of who holds it?"""
+    """Return true if `check` allows the host's agent to commit ``path``. After `strict`, that needs its claim."""
     return host.synapse("check", path, agent=host.name).code == 0
 
 
@@ -87,7 +87,7 @@ def uncovered(host: Host, path: str) -> bool:
 
 
 def effects(host: Host) -> Counter[str]:
-    """How often each task was granted and each key answered, by the host's journal."""
+    """Count in the host's journal how often each task was granted and each idempotency key was answered."""
     with closing(sqlite3.connect(f"file:{host.state / 'journal.db'}?mode=ro", uri=True)) as connection:
         rows = connection.execute("SELECT body FROM events").fetchall()
     events = [json.loads(body) for (body,) in rows]
@@ -96,7 +96,7 @@ def effects(host: Host) -> Counter[str]:
 
 
 def strict(hosts: tuple[Host, ...]) -> None:
-    """What nobody claimed is refused from now on."""
+    """Make the hosts refuse changes to unclaimed paths."""
     for host in hosts:
         host.done("git", "config", "synapse.guard.unclaimed", "refuse")
 
@@ -104,7 +104,7 @@ def strict(hosts: tuple[Host, ...]) -> None:
 @pytest.mark.parametrize("wired", ["abc"], indirect=True)
 @pytest.mark.real_deadlines
 def test_inv_mh_1_one_path_has_one_holder_whatever_fails(wired: Wired) -> None:
-    """All three want it again and again while links, packets and hubs fail: no two may commit it, all is done once."""
+    """Three hosts want a path while links and hubs fail. At most one may commit it, and no request runs twice."""
     net, hosts = wired
     strict(hosts)
     chance, told = random.Random(11), list[str]()
@@ -127,8 +127,8 @@ def test_inv_mh_1_one_path_has_one_holder_whatever_fails(wired: Wired) -> None:
 
 
 @pytest.mark.real_deadlines
-def test_inv_mh_2_a_cached_lease_counts_for_its_time_and_no_longer(wired: Wired) -> None:
-    """Cut off at once, its holder commits for a minute; who takes the path away gets it when that is over."""
+def test_inv_mh_2_a_cached_lease_lasts_a_minute_and_no_longer(wired: Wired) -> None:
+    """The unplugged holder may commit for that minute. An agent that revoked its claim gets the path only later."""
     net, (a, b) = wired
     strict(wired.hosts)
     before = time.monotonic()
@@ -151,8 +151,8 @@ def test_inv_mh_2_a_cached_lease_counts_for_its_time_and_no_longer(wired: Wired)
 
 
 @pytest.mark.real_deadlines
-def test_inv_dg_1_letters_wait_for_a_hub_that_fetches_them_whatever_fails(wired: Wired) -> None:
-    """The owner knows no address of it: each letter arrives once as long as it waits, and they in their order."""
+def test_inv_dg_1_messages_arrive_once_and_in_order_despite_faults(wired: Wired) -> None:
+    """The owner has no address for the member, so the member must fetch its messages."""
     net, (a, b) = wired
     forget_address(a, "b")
     chance = random.Random(3)
@@ -175,7 +175,7 @@ def forget_address(host: Host, peer: str) -> None:
 
 
 def has_all(host: Host) -> bool:
-    """Do just the letters that were sent wait for its agent?"""
+    """Return true once all messages are in the agent's inbox. Assert that they are in order and not duplicated."""
     waiting = host.synapse("inbox", "--json", agent=host.name).json()["messages"]
     bodies = [one["body"] for one in waiting if one["to"] and one["sender"] != HUB_AGENT]
     assert bodies == sorted(set(bodies), key=lambda body: int(body.split()[1])), bodies

@@ -1,4 +1,4 @@
-"""Requests to a server that does as a test says: what is known of those without an answer."""
+"""`PeerClient` against a scripted server, especially whether an unanswered request may have arrived."""
 
 from __future__ import annotations
 
@@ -22,7 +22,10 @@ OK = b"HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\n{}"
 
 
 class Server:
-    """``ends``: how each connection ended so far. Each is answered ``answers``, one after the other, then closed."""
+    """Sends each connection the ``answers`` in order, one per request, and then closes it.
+
+    ``ends`` records how each connection has ended.
+    """
 
     def __init__(self, *answers: bytes) -> None:
         self.ends: list[str] = []
@@ -47,7 +50,7 @@ def known(tmp_path: Path) -> Identity:
 
 
 def asked(known: Identity, server: Server, play: Callable[[PeerClient], Awaitable[None]], *, port: int = 0) -> None:
-    """Run ``play`` with a client for ``server``, which has the identity ``known``; or for another port."""
+    """Start ``server`` with the identity ``known``, and run ``play`` with a client for it, or for ``port`` if given."""
 
     async def run() -> None:
         listening = await asyncio.start_server(server.serve, "127.0.0.1", 0, ssl=known.server_context())
@@ -70,7 +73,7 @@ async def get(client: PeerClient, deadline_s: float = 5.0) -> dict[str, Any]:
 
 
 def test_a_connection_is_kept_and_a_closed_one_is_not_used(known: Identity) -> None:
-    """Three answers come over two connections, where the server closes after the second; nothing is lost by it."""
+    """The server closes a connection after two answers, so the third request needs a new one."""
     server = Server(OK, OK)
 
     async def play(client: PeerClient) -> None:
@@ -86,8 +89,7 @@ def test_a_connection_is_kept_and_a_closed_one_is_not_used(known: Identity) -> N
     [b"", b"HTTP/1.1 200 OK\r\ncontent-length: 9\r\n\r\nhi", b"SSH-2.0-OpenSSH\r\n\r\n"],
     ids=["none", "half", "odd"],
 )
-def test_an_answer_that_breaks_off_may_have_followed_a_deed(known: Identity, answer: bytes) -> None:
-    """It is asked for once more; then whoever asked is told that the request may have arrived."""
+def test_a_broken_answer_is_retried_once_and_reported_as_possibly_sent(known: Identity, answer: bytes) -> None:
     server = Server(answer)
 
     async def play(client: PeerClient) -> None:
@@ -98,8 +100,8 @@ def test_an_answer_that_breaks_off_may_have_followed_a_deed(known: Identity, ans
     asked(known, server, play)
 
 
-def test_a_question_that_is_given_up_does_not_arrive_later(known: Identity) -> None:
-    """The connection is reset, so what was not delivered yet is not tried any more."""
+def test_a_timed_out_request_resets_its_connection(known: Identity) -> None:
+    """The reset discards undelivered data, so the request cannot arrive later."""
     server = Server()
 
     async def play(client: PeerClient) -> None:
@@ -125,8 +127,7 @@ def test_a_malformed_address_makes_the_peer_unreachable(known: Identity) -> None
     assert not error.value.sent
 
 
-def test_nothing_is_sent_to_who_is_not_there_or_another(known: Identity, tmp_path: Path) -> None:
-    """Nobody listens; somebody listens under another certificate."""
+def test_nothing_is_sent_to_a_closed_port_or_a_wrong_certificate(known: Identity, tmp_path: Path) -> None:
     (tmp_path / "other").mkdir()
     server = Server(OK)
 

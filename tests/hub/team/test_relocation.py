@@ -1,4 +1,4 @@
-"""A checkout comes to belong to another project after agents have claimed in it."""
+"""A checkout moves to another namespace after agents have taken claims in it."""
 
 from __future__ import annotations
 
@@ -37,8 +37,8 @@ def play(root: Path, turn: Callable[[Pair], Coroutine[Any, Any, None]]) -> None:
 
 
 @pytest.mark.parametrize("where", ["a", "b"])
-def test_inv_mh_2_what_is_held_in_a_checkout_goes_where_the_checkout_went(tmp_path: Path, where: str) -> None:
-    """To this hub's own project and to one that another hub owns; the others are held to it from then on."""
+def test_inv_mh_2_claims_move_with_their_checkout_to_the_new_namespace(tmp_path: Path, where: str) -> None:
+    """This hub or another one may own that namespace. The claims then block the other hub's agents."""
 
     async def turn(team: Pair) -> None:
         here, there = (team.a, team.b) if where == "a" else (team.b, team.a)
@@ -53,8 +53,8 @@ def test_inv_mh_2_what_is_held_in_a_checkout_goes_where_the_checkout_went(tmp_pa
 
 
 @pytest.mark.parametrize("where", ["a", "b"])
-def test_what_cannot_go_along_stays_and_says_why(tmp_path: Path, where: str) -> None:
-    """Where somebody holds it there. A task that its holder has there already gets the paths of both."""
+def test_a_claim_that_cannot_move_stays_and_the_reason_is_given(tmp_path: Path, where: str) -> None:
+    """It conflicts with a claim in the new namespace. If its holder has that task there, the paths are merged."""
 
     async def turn(team: Pair) -> None:
         here, there = (team.a, team.b) if where == "a" else (team.b, team.a)
@@ -75,8 +75,7 @@ def test_what_cannot_go_along_stays_and_says_why(tmp_path: Path, where: str) -> 
     play(tmp_path, turn)
 
 
-def test_a_commit_takes_what_is_held_along_when_the_configuration_named_a_team(team: tuple[Host, Host]) -> None:
-    """Nobody else in the team can have the path from then on."""
+def test_a_commit_moves_claims_to_a_newly_configured_team(team: tuple[Host, Host]) -> None:
     a, b = team
     b.done("git", "remote", "remove", "origin")
     b.done("synapse-git", "claim", "src/a.py", "-t", "login", agent="ben")

@@ -1,4 +1,7 @@
-"""What went in against claims of another hub's: told to its holders once, however long that hub was away."""
+"""A member reports overrides and edits of claimed files to the owner.
+
+The holder is notified exactly once, however long the owner was unreachable.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +26,7 @@ OVERRIDE = RecordOverride(
 
 
 def edit(task_id: str) -> RecordEvent:
-    """Ben changed what ana holds for that task."""
+    """Return the event that ben has changed a file that ana holds for ``task_id``."""
     place = {"namespace": NAMESPACE, "worktree": "wt:1"}
     holders = (Holder(NAMESPACE, task_id, "a/ana"),)
     return RecordEvent(
@@ -33,7 +36,7 @@ def edit(task_id: str) -> RecordEvent:
 
 @pytest.fixture
 def team(tmp_path: Path) -> Iterator[Pair]:
-    """Agent ana of the owner holds src there."""
+    """A team in which the owner's agent ana holds src."""
     with pair(tmp_path) as made:
         task = {"task_id": "login", "agent": "ana", "namespace": NAMESPACE, "paths": ["src"]}
         assert asyncio.run(made.a.ask("/v2/claim", task)).status_code == 200
@@ -49,12 +52,15 @@ def told(team: Pair) -> list[str]:
 
 
 def owed(team: Pair) -> int:
+    """Return the number of reports that the member has not delivered yet."""
     return len(team.b.rig.hub.state.team.reports)
 
 
 @pytest.mark.parametrize("command", [OVERRIDE, edit("login")], ids=["override", "edit"])
-def test_it_waits_for_an_owner_that_is_away_and_is_told_once(team: Pair, command: RecordOverride | RecordEvent) -> None:
-    """Also over a restart of the member, and where the owner's answer gets lost."""
+def test_a_report_waits_for_an_unreachable_owner_and_is_delivered_once(
+    team: Pair, command: RecordOverride | RecordEvent
+) -> None:
+    """That holds even if the owner's answer is lost. After delivery, a replay of the journal has no report left."""
 
     async def turn() -> None:
         team.way.closed = True
@@ -73,8 +79,8 @@ def test_it_waits_for_an_owner_that_is_away_and_is_told_once(team: Pair, command
         assert len(journal.replay().team.reports) == 0
 
 
-def test_it_is_in_the_journal_until_it_is_told(team: Pair) -> None:
-    """And with it what was spooled while the member's own hub was down."""
+def test_a_report_stays_in_the_journal_until_it_is_delivered(team: Pair) -> None:
+    """This override was spooled while the member's own hub was down."""
     directory = Path(team.b.directory) / "overrides"
     directory.mkdir()
     body = {
@@ -93,8 +99,8 @@ def test_it_is_in_the_journal_until_it_is_told(team: Pair) -> None:
     assert len(told(team)) == 1 and owed(team) == 0
 
 
-def test_a_hook_s_own_report_of_it_is_taken_whoever_grants_there(team: Pair) -> None:
-    """It went in: a hub that must not grant in the namespace has it on record, and once."""
+def test_a_member_records_a_hooks_repeated_override_report_once(team: Pair) -> None:
+    """The change has already happened, so even a hub that does not own the namespace must record it."""
     body = {
         "agent": "ben",
         "namespace": NAMESPACE,
@@ -109,8 +115,8 @@ def test_a_hook_s_own_report_of_it_is_taken_whoever_grants_there(team: Pair) -> 
     assert owed(team) == 1
 
 
-def test_what_the_owner_cannot_take_does_not_keep_the_rest_back(team: Pair) -> None:
-    """A report that is refused for what it says is done with; one whose hub may not ask at present waits."""
+def test_an_invalid_report_does_not_block_later_ones(team: Pair) -> None:
+    """A report that is refused for its content is dropped. Reports wait while the member is not authorized."""
 
     async def turn() -> None:
         team.b.rig.answer(edit(" "))
@@ -125,8 +131,7 @@ def test_what_the_owner_cannot_take_does_not_keep_the_rest_back(team: Pair) -> N
     asyncio.run(turn())
 
 
-def test_nobody_is_told_of_a_team_that_was_left(team: Pair) -> None:
-    """Nothing is owed there any more."""
+def test_leaving_a_team_drops_its_pending_reports(team: Pair) -> None:
     team.way.closed = True
     team.b.rig.answer(OVERRIDE)
     team.b.knows(HubFile(id="b"))
@@ -135,7 +140,6 @@ def test_nobody_is_told_of_a_team_that_was_left(team: Pair) -> None:
     assert owed(team) == 0
 
 
-def test_a_hub_that_grants_itself_owes_nobody(team: Pair) -> None:
-    """What it has recorded is told here."""
+def test_the_owner_queues_no_report_for_its_own_override(team: Pair) -> None:
     team.a.rig.answer(OVERRIDE)
     assert owed(team) == 0 and len(team.a.rig.hub.state.team.reports) == 0

@@ -1,9 +1,9 @@
-"""A member that restarts while the owner is away says what it does not know."""
+"""A member that restarts while the owner is unreachable says which information it lacks."""
 
 from tests.support.waiting import until
 
 
-def test_what_only_the_owner_knows_is_not_reported_as_empty(team):
+def test_data_that_only_the_owner_has_is_reported_as_unknown_not_empty(team):
     owner, member = team
     owner.done("synapse-git", "claim", "docs", "-t", "words", agent="ana")
     member.done("synapse-git", "claim", "src", "-t", "login", agent="ben")

@@ -13,7 +13,7 @@ from tests.simulated_agent.agent import SimulatedAgent
 from tests.support.waiting import until
 
 
-def test_after_two_timeouts_commits_ask_no_more_until_a_probe_is_answered(tmp_path, monkeypatch):
+def test_after_two_timeouts_commits_skip_the_owner_until_a_probe_succeeds(tmp_path, monkeypatch):
     async def play(team):
         deliver, is_back = team.way.deliver, asyncio.Event()
 
@@ -38,7 +38,7 @@ def test_after_two_timeouts_commits_ask_no_more_until_a_probe_is_answered(tmp_pa
         asyncio.run(play(team))
 
 
-def test_a_connection_stays_warm_and_its_silent_death_costs_no_verdict(box, tmp_path):
+def test_an_idle_connection_is_reused_and_a_commit_is_checked_if_it_died(box, tmp_path):
     with far_pair(box, tmp_path) as (owner, member, link):
 
         def reuses_an_idle_connection():
@@ -53,13 +53,13 @@ def test_a_connection_stays_warm_and_its_silent_death_costs_no_verdict(box, tmp_
         assert "SCOPE_CONFLICT" in member.commit("src/a.py", "ben").err
 
 
-def test_a_holder_hears_of_an_edit_during_a_gap_in_the_feed_but_not_of_an_earlier_one(box, tmp_path):
+def test_an_edit_during_a_feed_gap_is_reported_only_if_it_followed_the_claim(box, tmp_path):
     with far_pair(box, tmp_path) as (owner, member, link):
         member.done("synapse-git", "agents", "install", "claude", "--user")
         agent = SimulatedAgent.started(member)
         link.silent = True
         agent.write("src/b.py")
-        time.sleep(2)  # more than the hubs' doubt about each other's clocks
+        time.sleep(2)  # more than the tolerance for differences between the hubs' clocks
         owner.done("synapse-git", "claim", "src", agent="ana")
         agent.write("src/a.py")
         time.sleep(2)  # nothing shows that the edit was judged without the claim
@@ -75,7 +75,7 @@ def test_a_holder_hears_of_an_edit_during_a_gap_in_the_feed_but_not_of_an_earlie
 
 
 @long_only
-def test_a_member_with_a_new_address_hears_news_before_its_feed_times_out(wired):
+def test_a_member_with_a_new_address_gets_updates_before_its_feed_times_out(wired):
     owner, member = wired.hosts
     owner.done("synapse-git", "claim", "docs", agent="cy")
     until(lambda: "a/cy" in member.synapse("status", "--all-hosts").out, PROMPTLY_S)

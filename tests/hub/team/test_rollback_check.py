@@ -1,4 +1,8 @@
-"""An owner whose state was put back to an older one, by what its peers heard of it. In this process."""
+"""An owner that was rolled back to an older copy of its state must not grant claims.
+
+It detects the rollback from stamps, in which its peers say how far they have seen its journal. All hubs run in this
+process.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +25,7 @@ from tests.hub.team.two_hubs import NAMESPACE, Pair, Side, Way, pair
 
 @contextmanager
 def started(directory: Path, team: Pair) -> Iterator[Side]:
-    """The owner anew, over ``directory``: whoever asks it from now on gets there."""
+    """Start the owner again from ``directory``, and route the member's requests to it."""
     with running(directory, FakeClock()) as rig:
         side = Side(directory, "a", rig)
         side.team.load()
@@ -31,7 +35,7 @@ def started(directory: Path, team: Pair) -> Iterator[Side]:
 
 @asynccontextmanager
 async def put_back(root: Path) -> AsyncIterator[tuple[Pair, Path]]:
-    """A team, and the owner's state as it was before ben was granted ``src``."""
+    """Yield a team, and a directory with a copy of the owner's state from before ben was granted ``src``."""
     with pair(root) as team:
         earlier = root / "earlier"
         assert (await team.b.claim("before", "docs"))["epoch"] == 1
@@ -47,16 +51,18 @@ def _refused(answer: dict[str, Any]) -> None:
     assert "synapse-git hub import" in answer["fix"]
 
 
-def test_inv_mh_1_what_was_put_back_grants_nothing_until_it_begins_anew(tmp_path: Path) -> None:
-    """Neither to who knows better nor to its own agents, also after a restart; then above every epoch of before."""
+def test_inv_mh_1_a_rolled_back_owner_grants_nothing_until_it_is_imported(tmp_path: Path) -> None:
+    """It refuses members and its own agents, also after a restart. After the import, it uses higher epochs."""
 
     async def play() -> None:
         async with put_back(tmp_path) as (team, earlier):
             with started(earlier, team) as owner:
                 _refused(await team.b.claim("more", "lib"))
                 _refused(await owner.claim("mine", "src", agent="ana"))
-                assert owner.rig.answer(take("t", "ana", ("src",)))["task_id"] == "t"  # what concerns no team goes on
-                # It tells nothing, so what it has forgotten is not taken for over.
+                assert (
+                    owner.rig.answer(take("t", "ana", ("src",)))["task_id"] == "t"
+                )  # claims outside the team still work
+                # It refuses its feed too, so the member does not conclude that the forgotten claims have ended.
                 feed = await team.b.team.client("a").ask("GET", "/v2/team/feed", {}, deadline_s=5.0)
                 assert feed.reason == "JOURNAL_UNAVAILABLE"
                 assert len(list(team.b.services.leases.own(team.b.rig.clock.at))) == 2
@@ -74,8 +80,8 @@ def test_inv_mh_1_what_was_put_back_grants_nothing_until_it_begins_anew(tmp_path
     asyncio.run(play())
 
 
-def test_inv_mh_1_who_asks_while_the_owner_starts_waits_for_its_members(tmp_path: Path) -> None:
-    """Also before they can reach it."""
+def test_inv_mh_1_a_starting_owner_waits_for_its_members_before_granting(tmp_path: Path) -> None:
+    """It also waits during the time in which they cannot reach it yet."""
 
     async def play() -> None:
         async with put_back(tmp_path) as (team, earlier):
@@ -92,8 +98,8 @@ def test_inv_mh_1_who_asks_while_the_owner_starts_waits_for_its_members(tmp_path
     asyncio.run(play())
 
 
-def test_inv_mh_1_another_history_of_the_same_length_is_none_of_it(tmp_path: Path) -> None:
-    """What it granted in the moments before anyone who knows better asked does not make up for what it forgot."""
+def test_inv_mh_1_a_rollback_is_detected_even_after_new_grants(tmp_path: Path) -> None:
+    """Before the member's first request, the owner grants enough claims to replace the events that it has lost."""
 
     async def play() -> None:
         async with put_back(tmp_path) as (team, earlier):
@@ -106,8 +112,8 @@ def test_inv_mh_1_another_history_of_the_same_length_is_none_of_it(tmp_path: Pat
     asyncio.run(play())
 
 
-def test_inv_mh_1_who_is_asked_tells_as_well(tmp_path: Path) -> None:
-    """An owner that asks its members when it starts learns it from them."""
+def test_inv_mh_1_a_members_answer_also_reveals_a_rollback(tmp_path: Path) -> None:
+    """So an owner that contacts its members at its start finds out from them."""
 
     async def play() -> None:
         async with put_back(tmp_path) as (team, earlier):
@@ -119,8 +125,8 @@ def test_inv_mh_1_who_is_asked_tells_as_well(tmp_path: Path) -> None:
     asyncio.run(play())
 
 
-def test_a_hub_that_lost_nothing_goes_on(tmp_path: Path) -> None:
-    """A journal that was only opened anew bears out what was heard of it; so does the newest copy, put back again."""
+def test_an_owner_with_a_complete_journal_keeps_granting(tmp_path: Path) -> None:
+    """That holds after a plain restart, and after the newest journal has replaced a rolled-back one."""
 
     async def play() -> None:
         async with put_back(tmp_path) as (team, earlier):
@@ -139,8 +145,8 @@ def test_a_hub_that_lost_nothing_goes_on(tmp_path: Path) -> None:
     asyncio.run(play())
 
 
-def test_a_member_may_come_from_a_backup(tmp_path: Path) -> None:
-    """It grants nothing, so how old its journal is concerns nobody."""
+def test_a_member_can_be_restored_from_a_backup(tmp_path: Path) -> None:
+    """A member grants nothing, so the age of its journal does not matter."""
 
     async def play() -> None:
         async with put_back(tmp_path) as (team, _):
@@ -157,13 +163,13 @@ def test_a_member_may_come_from_a_backup(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("text", ["", "x", "{}", '["a","b",1]', '["a","b",1,"2"]', '["a","b",1,9e9.1]'])
-def test_what_is_no_stamp_is_none(text: str) -> None:
-    """It may come from a later version, or from nowhere, and proves nothing."""
+def test_a_malformed_stamp_parses_as_none(text: str) -> None:
+    """It may come from a later release or be garbage. Either way it proves nothing."""
     assert parse(text) is None
 
 
-def test_what_was_heard_of_another_journal_proves_nothing(tmp_path: Path) -> None:
-    """Nor what was heard in an incarnation before this one."""
+def test_stamps_of_another_journal_or_an_earlier_incarnation_are_ignored(tmp_path: Path) -> None:
+    """A stamp of this journal with a later event does prove a rollback."""
     with pair(tmp_path) as team:
         rollback = team.a.team.rollback
         stamp = parse(rollback.stamp())
@@ -175,10 +181,10 @@ def test_what_was_heard_of_another_journal_proves_nothing(tmp_path: Path) -> Non
         assert rollback.stamp() == ""
 
 
-def test_inv_mh_1_an_owner_that_comes_back_hears_its_peers_before_it_grants(
+def test_inv_mh_1_a_returning_owner_reads_its_peers_feeds_before_granting(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """They may own it by now. What is of no team is granted meanwhile."""
+    """A peer may own the namespace by now. Claims outside the team are granted meanwhile."""
 
     async def connect(follower: Follower) -> None:
         await asyncio.sleep(0.3)

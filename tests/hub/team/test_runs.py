@@ -6,7 +6,7 @@ from tests.support.releases import Installation
 
 
 @long_only
-def test_an_older_owner_refuses_a_run_with_the_fix_and_still_grants_claims(box, tmp_path):
+def test_an_older_owner_refuses_a_run_with_upgrade_advice_but_grants_claims(box, tmp_path):
     with Host(tmp_path, "old") as owner, Host(tmp_path, "new") as member:
         Installation(tmp_path / "program", "9a4b012").activate(owner)
         upstream = origin(box)
@@ -21,7 +21,7 @@ def test_an_older_owner_refuses_a_run_with_the_fix_and_still_grants_claims(box, 
 
 
 @long_only
-def test_a_run_is_stopped_before_its_lease_ends_at_a_frozen_owner(box, tmp_path):
+def test_a_run_is_stopped_before_its_lease_ends_if_the_owner_is_frozen(box, tmp_path):
     with pair(box, tmp_path) as (owner, member):
         hub = str(owner.hub_pid())
         try:

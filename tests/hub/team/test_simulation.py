@@ -1,4 +1,8 @@
-"""Random histories of a team in one process. Whole, none breaks a rule; with any single rule taken out, some does."""
+"""Simulates random histories of a team in one process, to check that two agents never work on one path.
+
+No history may violate an invariant of the real protocol (see `World`). Each subclass in `BROKEN` removes one safeguard,
+and some history must expose that. This shows that the simulation can find such bugs.
+"""
 
 from __future__ import annotations
 
@@ -18,21 +22,21 @@ from tests.faults.scale import long_only, times
 from tests.hub.team.world import NAMESPACE, Edge, Request, Turn, World, violates
 
 STEPS = 60
-# A second has about six hundred.
+# The simulation runs about 600 histories per second.
 SEEDS = times(1_000, 500_000)
-# How many histories a broken variant may take to be found out.
+# The most histories that are tried to expose one broken variant.
 MOST = 100_000
 
 
-# Found something once: an answer that came before the first snapshot, a lease shorter than what is cached while a clock
-# stood still.
+# These seeds once found bugs: an answer that came before the first snapshot, and a lease that was shorter than the
+# cache's lifetime while a clock stood still.
 @pytest.mark.parametrize("seed", [1969, 2305, 8888, 13816])
-def test_a_history_that_broke_a_rule_once_does_so_no_more(seed: int) -> None:
+def test_histories_that_once_found_a_bug_now_pass(seed: int) -> None:
     World(seed).run(2 * STEPS)
 
 
 class Retrying(World):
-    """Agents ask again under the same key, however late, whatever was done since."""
+    """A correct variant in which agents repeat old requests with the same idempotency key, however late."""
 
     def __init__(self, seed: int) -> None:
         self._asked: list[tuple[Edge, str, TaskCommand, str]] = []
@@ -48,26 +52,26 @@ class Retrying(World):
 
 @pytest.mark.parametrize("kind", [World, Retrying], ids=lambda kind: kind.__name__)
 def test_no_history_lets_two_agents_work_on_one_path(kind: type[World]) -> None:
-    """Messages lost, late, doubled and out of order; clocks that drift, jump and stand still; crashes anywhere."""
+    """Messages are lost, delayed, duplicated and reordered. Clocks drift, jump and stop. Hubs crash at any point."""
     assert violates(kind, range(SEEDS // 2), STEPS) is None
 
 
 class CountsFromTheAnswer(World):
-    """A lease is counted from when the answer came, not from before it was asked for."""
+    """Starts a cached lease when the answer arrives, and not when the request was sent."""
 
     def counted_from(self, edge: Edge, sent: ClockReading) -> ClockReading:
         return edge.moment(self.true)
 
 
 class CountsWhileInFlight(World):
-    """A command on its way to the owner changes nothing until it is answered."""
+    """Keeps trusting a cached lease while a request about its task is on the way to the owner."""
 
     def begin(self, edge: Edge, task: str, key: str) -> bool:
         return True
 
 
 class BelievesTheFeedAtOnce(World):
-    """What the feed tells counts, whatever may still reach the owner."""
+    """Trusts the feed even though an unanswered request may still reach the owner."""
 
     def heard(self, edge: Edge, lines: list[AnyLine]) -> Batch | None:
         edge.claims._open.clear()
@@ -75,7 +79,7 @@ class BelievesTheFeedAtOnce(World):
 
 
 class ForgetsOlderCommands(World):
-    """The answer to the last command about a task settles those before it."""
+    """Treats all earlier requests about a task as finished when the latest one is answered."""
 
     def conclude(self, edge: Edge, task: str, command: TaskCommand, key: str, word: Any, sent: ClockReading) -> None:
         super().conclude(edge, task, command, key, word, sent)
@@ -83,14 +87,14 @@ class ForgetsOlderCommands(World):
 
 
 class SettlesByTheFirstCopy(World):
-    """A refusal is the last word, though a second copy was sent."""
+    """Treats a refusal as final even though a second copy of the request was sent."""
 
     def settles(self, turn: Turn) -> bool:
         return True
 
 
 class TrustsFromTheStart(World):
-    """What the process before has asked for is not waited for."""
+    """Trusts the cache right after a start, although a request of the previous process may still arrive."""
 
     def valid(self, edge: Edge, task: TaskKey) -> bool:
         edge.claims._trusted_from = ClockReading(0.0, 0.0)
@@ -98,7 +102,7 @@ class TrustsFromTheStart(World):
 
 
 class TakesAwayAtOnce(World):
-    """What is taken away from a member's agent is free at once."""
+    """Frees a member's revoked claim at once, without waiting for the member."""
 
     def taken_away(self, command: ReleaseClaim) -> None:
         super().taken_away(command)
@@ -108,7 +112,7 @@ class TakesAwayAtOnce(World):
 
 
 class KeepsWhatWasTakenAway(World):
-    """The owner is told that this hub knows, and the lease is kept until it ends."""
+    """Confirms a revocation to the owner, but keeps using the cached lease until it expires."""
 
     def valid(self, edge: Edge, task: TaskKey) -> bool:
         index = edge.claims._index
@@ -117,7 +121,7 @@ class KeepsWhatWasTakenAway(World):
 
 
 class BelievesLateAnswers(World):
-    """An answer counts, though the feed has told of later events."""
+    """Caches an answer even though the feed has already reported later events."""
 
     def conclude(self, edge: Edge, task: str, command: TaskCommand, key: str, word: Any, sent: ClockReading) -> None:
         before, edge.claims._seq = edge.claims._seq, 0
@@ -126,14 +130,14 @@ class BelievesLateAnswers(World):
 
 
 class TrustsOneClock(World):
-    """The wall clock ends nothing."""
+    """Ignores the wall clock when it checks whether a cached lease has expired."""
 
     def valid(self, edge: Edge, task: TaskKey) -> bool:
         return edge.claims.is_trusted(task, ClockReading(edge.lease(self.true), 0.0))
 
 
 class KeepsLeasesForever(World):
-    """What the owner said counts as long as the lease that it tells of."""
+    """Trusts a cached lease for the claim's whole lifetime, and not only for the cache's limit."""
 
     def valid(self, edge: Edge, task: TaskKey) -> bool:
         lasting = msgspec.structs.replace(edge.claims._index.own[task], revoked=False)
@@ -141,7 +145,7 @@ class KeepsLeasesForever(World):
 
 
 class ReadsTheOwnersClock(World):
-    """The expiry that the owner told is taken for one by the member's own clock."""
+    """Compares the owner's expiry time with the member's clock without converting it."""
 
     def __init__(self, seed: int) -> None:
         super().__init__(seed)
@@ -154,20 +158,20 @@ class ReadsTheOwnersClock(World):
 
 
 class BelievesReplays(Retrying):
-    """What was granted once is taken to be held when the answer is given again."""
+    """Takes a replayed grant as proof that the claim is still held."""
 
     def old_news(self, outcome: Decided) -> bool:
         return False
 
 
 class DriftsFurther(World):
-    """Clocks run apart by much more than is allowed for."""
+    """Lets clocks drift ten times as much as the protocol allows for."""
 
     drift = 10 * CLOCK_DRIFT_SHARE
 
 
 class TakesOldSignatures(World):
-    """A signature counts however old it is."""
+    """Accepts a signature however old it is."""
 
     def admits(self, request: Request) -> bool:
         return not self.seen.known(request.edge.name, request.nonce, request.created) and self.seen.remember(
@@ -176,7 +180,7 @@ class TakesOldSignatures(World):
 
 
 class TakesAnySignatureTwice(World):
-    """A nonce counts as often as it comes, and keys are not remembered over a restart."""
+    """Accepts a nonce repeatedly, and forgets the idempotency keys when the owner restarts."""
 
     def admits(self, request: Request) -> bool:
         return True
@@ -188,13 +192,13 @@ class TakesAnySignatureTwice(World):
 
 
 class ForgetsKeys(World):
-    """The answer to a key is not given again."""
+    """Executes a repeated request again, and does not replay the answer for its idempotency key."""
 
     def decided(self, command: TaskCommand, key: str) -> Outcome:
         return self.owner.do(command, self.true)
 
 
-# With a seed that finds it out; where the histories were changed since, others are tried.
+# Each broken variant, with a seed that exposes it. If the simulation has changed since, other seeds are tried.
 BROKEN: dict[type[World], int] = {
     CountsFromTheAnswer: 251,
     CountsWhileInFlight: 251,
@@ -218,14 +222,13 @@ BROKEN: dict[type[World], int] = {
 
 @long_only
 @pytest.mark.parametrize("kind", BROKEN, ids=lambda kind: kind.__name__)
-def test_a_team_with_one_rule_taken_out_is_found_out(kind: type[World]) -> None:
-    """Some history breaks a rule; else these histories would prove nothing."""
+def test_the_simulation_detects_each_removed_safeguard(kind: type[World]) -> None:
+    """Otherwise it would prove nothing that the real protocol passes."""
     known = BROKEN[kind]
     assert violates(kind, range(known, known + 1), STEPS) is not None or violates(kind, range(MOST), STEPS) is not None
 
 
-def test_the_bounds_leave_room_for_each_other() -> None:
-    """What the rules assume of the numbers."""
+def test_the_time_limits_satisfy_the_protocols_assumptions() -> None:
     from synapse_git.base import constants
 
     window = constants.DEFAULT_MESSAGE_AUTH_WINDOW_SECONDS + 2 * constants.DEFAULT_MESSAGE_AUTH_FUTURE_SKEW_SECONDS

@@ -1,4 +1,7 @@
-"""Two hubs whose clocks lie apart, are set, and sleep: who is let in, and for how long the owner's word counts."""
+"""Two hubs whose clocks differ, are set, or jump as after a sleep.
+
+The tests check which requests the owner accepts, and how long a cached lease stays valid.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +29,7 @@ pytestmark = pytest.mark.skipif(not library(), reason="libfaketime is not instal
 
 
 class Timed(NamedTuple):
-    """Host a, which owns the namespace, and host b, which goes to it by ``way``; the clocks of both hubs."""
+    """The owner a, the member b, the proxy ``way`` between them, and the clocks of a (``owners``) and b (``edges``)."""
 
     a: Host
     b: Host
@@ -37,7 +40,10 @@ class Timed(NamedTuple):
 
 @pytest.fixture(params=["wall"])
 def timed(box: Box, tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[Timed]:
-    """Clocks of the wall, or all of them; the owner has started long ago."""
+    """A team whose owner seems to have started a minute ago.
+
+    The parameter "every" fakes all clocks, not only the wall's.
+    """
     every = request.param == "every"
     upstream = origin(box)
     with Host(tmp_path, "a") as a, Host(tmp_path, "b") as b:
@@ -45,7 +51,8 @@ def timed(box: Box, tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[
             a.clone(upstream)
             b.clone(upstream)
             url, token = start_team(a)
-            # Before the feed opens: what it brings across a step of the clock counts as a minute old.
+            # Set the clocks before the feed opens. Data that the feed brings across a clock step would count as a
+            # minute old.
             owners.set(0.0)
             edges.set(0.0)
             with Proxy(int(url.rpartition(":")[2])) as way:
@@ -65,12 +72,12 @@ def reason(host: Host, *arguments: str) -> str:
 
 
 def covered(host: Host, path: str = "src/a.py") -> bool:
-    """Would a commit of ``path`` go in as the work of who holds it?"""
+    """Return true if the host's agent may commit ``path``. Here that requires a claim on it."""
     return host.synapse("check", path, agent=host.name).code == 0
 
 
-def test_inv_ck_2_requests_from_a_clock_that_lies_apart_are_refused_by_name(timed: Timed) -> None:
-    """Five seconds late are let in; five early, an hour late or early are not, and nothing is done."""
+def test_inv_ck_2_requests_from_a_skewed_clock_are_refused_with_an_explanation(timed: Timed) -> None:
+    """Five seconds behind is accepted. Five seconds ahead, or an hour either way, is refused without effect."""
     for ahead_s in (5.0, HOUR, -HOUR) if LONG else (5.0,):
         timed.edges.set(ahead_s)
         refused = timed.b.synapse("claim", "src", agent="b")
@@ -84,8 +91,8 @@ def test_inv_ck_2_requests_from_a_clock_that_lies_apart_are_refused_by_name(time
 
 
 @long_only
-def test_inv_mh_2_a_clock_that_is_set_lengthens_no_cached_lease(timed: Timed) -> None:
-    """Ahead by its validity it covers nothing, back it counts by the clock that nobody sets, and for no longer."""
+def test_inv_mh_2_setting_the_clock_does_not_extend_a_cached_lease(timed: Timed) -> None:
+    """A wall clock set far enough ahead ends the lease. If it is set back, the lease expires by the other clock."""
     a, b, way, _, edges = timed
     assert reason(b, "claim", "src", "-t", "login") == ""
     asked = time.monotonic()
@@ -104,8 +111,8 @@ def test_inv_mh_2_a_clock_that_is_set_lengthens_no_cached_lease(timed: Timed) ->
 
 
 @long_only
-def test_inv_ck_2_an_owner_whose_clock_is_set_ends_and_extends_no_lease(timed: Timed) -> None:
-    """Whoever asks by the right time is refused by name until it is right again; what is held stays held."""
+def test_inv_ck_2_setting_the_owners_clock_neither_ends_nor_extends_a_lease(timed: Timed) -> None:
+    """While the skew is too large, a member with the right time is refused with EXPIRED. Its claim stays valid."""
     a, b, _, owners, edges = timed
     assert reason(b, "claim", "src", "-t", "login") == ""
     for ahead_s in (5.0, HOUR, -5.0, -HOUR):
@@ -113,7 +120,7 @@ def test_inv_ck_2_an_owner_whose_clock_is_set_ends_and_extends_no_lease(timed: T
         assert reason(a, "claim", "src") == "SCOPE_CONFLICT"
         assert covered(b)
         assert reason(b, "claim", "docs", "-t", "docs") == ("" if ahead_s == 5.0 else "EXPIRED"), ahead_s
-    # Both were set back together: what was signed in the hours before is let in no second time.
+    # Both clocks are now set back. The owner must still refuse, or requests signed in that hour could be replayed.
     edges.set(-HOUR)
     assert reason(b, "renew", "-t", "login") == "EXPIRED"
     owners.set(0.0)
@@ -122,8 +129,8 @@ def test_inv_ck_2_an_owner_whose_clock_is_set_ends_and_extends_no_lease(timed: T
 
 
 @long_only
-def test_inv_ck_2_an_owner_that_started_on_a_wrong_clock_says_what_to_do(timed: Timed) -> None:
-    """An hour ahead at its start, then put right: it is restarted, as it says, and lets everyone in."""
+def test_inv_ck_2_an_owner_started_on_a_wrong_clock_advises_a_restart(timed: Timed) -> None:
+    """Its clock was an hour ahead at its start, and was then corrected. After the restart it accepts requests."""
     _, b, _, owners, _ = timed
     owners.set(HOUR)
     owners.restart()
@@ -138,8 +145,8 @@ def test_inv_ck_2_an_owner_that_started_on_a_wrong_clock_says_what_to_do(timed: 
 
 @long_only
 @pytest.mark.parametrize("timed", ["every"], indirect=True)
-def test_inv_mh_2_machines_that_slept_keep_no_word_for_longer(timed: Timed) -> None:
-    """Both sleep for most of a cached lease's validity, then to its end, then until what was taken away is given on."""
+def test_inv_mh_2_sleeping_does_not_extend_a_cached_lease(timed: Timed) -> None:
+    """Both sleep until shortly before the lease expires, until it expires, and until the revoked path is free."""
     a, b, way, owners, edges = timed
     assert reason(b, "claim", "src", "-t", "login") == ""
     way.closed = True
@@ -159,8 +166,8 @@ def test_inv_mh_2_machines_that_slept_keep_no_word_for_longer(timed: Timed) -> N
 
 
 @long_only
-def test_inv_mh_2_a_hub_that_was_stopped_wakes_to_nothing_that_ran_out(timed: Timed) -> None:
-    """SIGSTOP for longer than a cached lease counts: the first question after it, asked meanwhile, knows."""
+def test_inv_mh_2_a_suspended_member_does_not_use_an_expired_lease_on_resuming(timed: Timed) -> None:
+    """The hub gets SIGSTOP for longer than a cached lease lasts. Even a check that arrived meanwhile is refused."""
     a, b, *_ = timed
     assert reason(b, "claim", "src", "-t", "login") == ""
     stopped = b.hub_pid()
@@ -176,8 +183,8 @@ def test_inv_mh_2_a_hub_that_was_stopped_wakes_to_nothing_that_ran_out(timed: Ti
 
 
 @long_only
-def test_inv_mh_2_an_owner_that_was_stopped_for_longer_than_a_lease_wakes_and_gives_it_on(timed: Timed) -> None:
-    """Its holder commits no more when the lease is over, though nobody could say so."""
+def test_inv_mh_2_a_lease_expires_while_the_owner_is_suspended(timed: Timed) -> None:
+    """The holder can no longer commit, though no notice came. On resuming, the owner grants the path again."""
     a, b, *_ = timed
     asked = time.monotonic()
     assert reason(b, "claim", "src", "-t", "login", "--ttl", "30s") == ""

@@ -1,4 +1,4 @@
-"""Hubs that share a journal, as whoever sets them up sees them."""
+"""Standby hubs, which share the leader's journal in a database, as their operator sees them."""
 
 from __future__ import annotations
 
@@ -23,13 +23,13 @@ def leader(tmp_path: Path, database: str) -> Iterator[Host]:
 
 
 def stand_by(host: Host, database: str) -> str:
-    """What `team standby` says."""
+    """Run `team standby` on ``host``, and return its output."""
     return host.synapse("team", "standby", "--listen", f"127.0.0.1:{free_port()}", "--journal", database).text
 
 
 @long_only
 def test_doctor_says_whether_another_hub_would_take_over(tmp_path: Path, leader: Host, database: str) -> None:
-    """And what a standby is, which commands on its machine are told as well."""
+    """On the standby, `doctor` and other commands say that it is a standby."""
     assert "no other hub would take over" in leader.synapse("doctor").text
     with Host(tmp_path, "b") as standby:
         assert "leads" in stand_by(standby, database)
@@ -43,8 +43,10 @@ def test_doctor_says_whether_another_hub_would_take_over(tmp_path: Path, leader:
         assert "a write to its database takes" in told and "has no synchronous standby" in told
 
 
-def test_nothing_is_lost_by_standing_by(tmp_path: Path, leader: Host, database: str) -> None:
-    """A hub with claims of its own stays what it is; and a password is not written where others read it."""
+def test_standby_is_refused_with_local_claims_or_a_password_in_the_url(
+    tmp_path: Path, leader: Host, database: str
+) -> None:
+    """The claims would be lost, and the password would be stored where others can read it."""
     with Host(tmp_path, "b") as other:
         other.cwd = other.init()
         claimed = other.synapse("claim", "src", "-t", "mine", agent="ana")
@@ -54,14 +56,13 @@ def test_nothing_is_lost_by_standing_by(tmp_path: Path, leader: Host, database: 
         assert other.synapse("renew", "-t", "mine", agent="ana").code == 0
 
 
-def test_a_hub_cannot_stand_by_for_nobody(tmp_path: Path, database: str) -> None:
-    """It is told what comes first."""
+def test_standby_without_a_team_advises_team_init(tmp_path: Path, database: str) -> None:
     with Host(tmp_path, "b") as host:
         assert "synapse-git team init" in stand_by(host, database)
 
 
 def test_a_member_learns_of_a_new_standby_at_once(tmp_path, leader, database):
-    """Long before the next idle line of the feed; also where the standby picks its port itself."""
+    """It does not wait for the feed's next idle line. This also works if the standby picks its own port."""
     with Host(tmp_path, "m") as member, Host(tmp_path, "b") as standby:
         invitation = leader.synapse("team", "init", NAMESPACE, "--json").json()
         assert join(member, invitation["url"], invitation["token"]).code == 0
@@ -78,7 +79,7 @@ def test_a_member_learns_of_a_new_standby_at_once(tmp_path, leader, database):
 
 
 def test_tables_of_a_newer_format_are_refused_and_left_alone(tmp_path, leader, database):
-    """By a hub that starts on them and by one that is to stand by."""
+    """Both a hub that starts on them and a hub that is to become a standby refuse them."""
     from synapse_hub.journal.postgres_store import Database
 
     def contents():

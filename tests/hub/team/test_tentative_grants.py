@@ -1,4 +1,4 @@
-"""A grant after a wait is short until the member confirms it."""
+"""A claim that is granted to a waiting member has a short lease until the member confirms it."""
 
 import asyncio
 
@@ -34,7 +34,7 @@ def test_a_grant_is_short_until_it_is_confirmed(team, asked, lease_s):
     asyncio.run(play())
 
 
-def test_a_task_that_exists_is_not_shortened(team):
+def test_the_lease_of_an_existing_task_is_not_shortened(team):
     async def play():
         first = await team.b.claim("t", "src", ttl_s=7200)
         moved = await team.b.claim("t", "docs", wait_s=9, epoch=first["epoch"])
@@ -46,7 +46,7 @@ def test_a_task_that_exists_is_not_shortened(team):
     asyncio.run(play())
 
 
-def test_a_grant_that_ended_on_its_way_is_not_passed_on(team):
+def test_a_grant_that_expired_in_transit_does_not_reach_the_agent(team):
     deliver = team.way.deliver
 
     async def late(request):
@@ -60,7 +60,7 @@ def test_a_grant_that_ended_on_its_way_is_not_passed_on(team):
     assert asyncio.run(team.b.claim("t", "src", wait_s=99))["reason"] == "SCOPE_CONFLICT"
 
 
-def test_a_retry_under_the_same_key_takes_nothing_again(team):
+def test_a_retry_with_the_same_key_does_not_retake_a_released_claim(team):
     async def play():
         first = await team.b.claim("t", "src", wait_s=9, key="k")
         await team.b.ask("/v2/release", {"task_id": "t", "agent": "ben", "namespace": NAMESPACE})

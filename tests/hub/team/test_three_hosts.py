@@ -1,4 +1,4 @@
-"""Three hubs as processes, two of them behind ways that are cut, slow or forgetful: one path, one holder at a time."""
+"""Three hub processes. The two members reach the owner through proxies that cut, delay or lose traffic."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ PATHS = ("src/a.py", "docs/guide.md")
 
 
 class Three(NamedTuple):
-    """``hosts``: the owner first; ``ways``: those of the others to it."""
+    """The hosts, with the owner first, and each member's proxy to the owner."""
 
     hosts: tuple[Host, ...]
     ways: tuple[Proxy, ...]
@@ -51,13 +51,13 @@ def claim(host: Host, path: str, number: int) -> dict[str, Any]:
 
 
 def released(host: Host, number: int) -> bool:
-    """Have the host's agent give its claim back; does it hold none now?"""
+    """Release the claim of the host's agent. Return true if it no longer holds that claim."""
     body = {"task_id": f"{host.name}{number}", "agent": host.name, "namespace": NAMESPACE}
     return bool(host.ask("/v2/release", body, key=f"release-{number}").get("reason", "NOT_HELD") == "NOT_HELD")
 
 
 def may_commit(host: Host, path: str) -> bool:
-    """Would a commit of ``path`` go in as the work of who holds it?"""
+    """Return true if the host's agent may commit ``path`` under a policy that requires a claim."""
     policy = {"unclaimed": "refuse"}
     body = {"agent": host.name, "namespace": NAMESPACE, "worktree": "", "paths": [path], "action": "commit"}
     return bool(host.ask("/v2/guard", {**body, "policy": policy}, key="").get("verdict") == "allow")
@@ -68,7 +68,7 @@ def may_not_commit(host: Host, path: str) -> bool:
 
 
 def harm(way: Proxy, chance: random.Random) -> None:
-    """Something, or nothing."""
+    """Give the proxy a random fault, or none."""
     heal(way)
     kind = chance.randrange(5)
     if kind == 0:
@@ -86,8 +86,8 @@ def heal(way: Proxy) -> None:
     way.closed, way.swallow, way.delay_s = False, 0, 0.0
 
 
-def test_inv_mh_2_one_path_has_one_holder_whatever_happens_on_the_way(three: Three) -> None:
-    """All three want it at once, again and again; one gets it at most, and nobody else may commit it meanwhile."""
+def test_inv_mh_2_one_path_has_one_holder_despite_network_faults(three: Three) -> None:
+    """In each round all three claim the path at once. At most one gets it, and at most one may commit it."""
     chance = random.Random(7)
     last = 0
     with ThreadPoolExecutor(3) as pool:
@@ -111,8 +111,8 @@ def test_inv_mh_2_one_path_has_one_holder_whatever_happens_on_the_way(three: Thr
                 until(partial(may_not_commit, host, path), PROMPTLY_S)
 
 
-def test_members_talk_to_each_other_by_way_of_the_owner(three: Three) -> None:
-    """Either way, although neither knows the other; refused while the owner is away. A name of one's own stays here."""
+def test_members_exchange_messages_through_the_owner(three: Three) -> None:
+    """The members do not know each other, so this fails without the owner. A message to a local agent still works."""
     a, b, c = three.hosts
     c.done("synapse-git", "send", "--to", "b/ben", "may I", agent="cy")
     until(lambda: "c/cy to you: may I" in b.synapse("inbox", agent="ben").out, PROMPTLY_S)

@@ -76,7 +76,7 @@ def test_claims_move_with_the_namespace_and_every_member_follows(box, tmp_path):
 
 
 def connect(a, b):
-    """Let both listen and reach each other. Returns the ways from a to b and from b to a."""
+    """Let both hubs listen and reach each other. Return the fake links from a to b and from b to a."""
     there, back = Way(b.door), Way(a.door)
     for side, other, way in ((a, b, there), (b, a, back)):
         peers = {other.name: other.peer(f"https://{other.name}:1")}
@@ -95,7 +95,7 @@ def grants(side):
 
 
 def break_after_offer(way):
-    """Close the way when the first request that follows the freeze sets out."""
+    """Let the offer of a transfer through, and stall the requests that follow the freeze."""
 
     def alter(request):
         way.stalls = b'"part":0' not in request.body
@@ -129,7 +129,7 @@ FAILURES = [
 
 @pytest.mark.parametrize("failure", FAILURES)
 def test_inv_mh_1_an_interrupted_transfer_is_finished_by_repeating_it(tmp_path, monkeypatch, failure):
-    """After both hubs have restarted. Meanwhile one grants or none, and claims, checkpoints and keys survive."""
+    """Both hubs restart before the repeat. At most one grants meanwhile, and claims, checkpoints and keys survive."""
     monkeypatch.setattr("synapse_hub.team.transfer._PAUSE_S", 0.01)
 
     async def interrupted(a, b):
@@ -181,8 +181,8 @@ def test_inv_mh_1_an_interrupted_transfer_is_finished_by_repeating_it(tmp_path, 
         asyncio.run(repeated(a, b, first))
 
 
-def test_an_interrupted_transfer_continues_when_the_next_owner_is_heard(tmp_path):
-    """Nobody types anything."""
+def test_an_interrupted_transfer_resumes_on_contact_with_the_next_owner(tmp_path):
+    """Nobody has to repeat the command."""
 
     async def scenario(a, b):
         there, _ = connect(a, b)
@@ -198,8 +198,8 @@ def test_an_interrupted_transfer_continues_when_the_next_owner_is_heard(tmp_path
         asyncio.run(scenario(a, b))
 
 
-def test_a_late_word_from_a_member_that_followed_does_not_remove_it(tmp_path):
-    """It arrives when the namespace has come back already."""
+def test_a_delayed_message_from_an_earlier_term_does_not_remove_a_member(tmp_path):
+    """The member reports that it has followed a transfer, but the namespace has been transferred back since."""
 
     async def scenario(a, b):
         connect(a, b)
@@ -214,7 +214,7 @@ def test_a_late_word_from_a_member_that_followed_does_not_remove_it(tmp_path):
 
 
 def test_a_member_takes_over_from_a_dead_owner_with_the_claims_it_knows(tmp_path):
-    """Not while the owner answers or cached leases count. If the owner comes back, neither grants."""
+    """That is refused while the owner answers or cached leases may be valid. If the owner returns, neither grants."""
 
     async def scenario(a, b):
         _, back = connect(a, b)

@@ -1,4 +1,4 @@
-"""Two hubs as processes, each with its own home: one path, one holder, wherever it is asked for."""
+"""Two hub processes, each with its own home directory. A path has one holder, whichever hub is asked."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from tests.support.waiting import until
 
 @pytest.mark.quick
 def test_inv_mh_1_one_path_has_one_holder_on_two_hosts(shared: tuple[Host, Host]) -> None:
-    """Claimed on the one, refused on the other, by the owner, in the same words; either way round."""
+    """A path that is claimed on either host is refused on the other."""
     a, b = shared
     claim = b.synapse("claim", "src/a.py", "-t", "login", "--json", agent="ben")
     assert claim.code == 0, claim.text
@@ -33,8 +33,8 @@ def test_inv_mh_1_one_path_has_one_holder_on_two_hosts(shared: tuple[Host, Host]
 
 
 @pytest.mark.quick
-def test_a_commit_of_what_is_held_on_the_other_host_is_refused(shared: tuple[Host, Host]) -> None:
-    """Hooks on both machines know; what is one's own or free goes in."""
+def test_committing_a_file_held_on_the_other_host_is_refused(shared: tuple[Host, Host]) -> None:
+    """The hooks of both machines refuse it. The agent's own files and free files can be committed."""
     a, b = shared
     assert a.synapse("claim", "src/a.py", "-t", "login", agent="ana").code == 0
     assert b.synapse("claim", "src/b.py", "-t", "other", agent="ben").code == 0
@@ -48,7 +48,7 @@ def test_a_commit_of_what_is_held_on_the_other_host_is_refused(shared: tuple[Hos
 
 
 def test_one_name_on_two_hosts_is_two_agents(shared: tuple[Host, Host]) -> None:
-    """What ana holds on the one is in the way of ana on the other, and neither can speak for the other."""
+    """Ana's claim on one host blocks ana on the other host, and neither can act for the other."""
     a, b = shared
     assert a.synapse("claim", "src", "-t", "one", agent="ana").code == 0
     assert b.synapse("claim", "src/a.py", "-t", "two", "--json", agent="ana").json()["reason"] == "SCOPE_CONFLICT"
@@ -58,8 +58,8 @@ def test_one_name_on_two_hosts_is_two_agents(shared: tuple[Host, Host]) -> None:
         assert a.synapse("claim", "docs", "--json", agent=name).json()["reason"] == "NAME_OWNED"
 
 
-def test_an_agent_may_be_called_as_others_call_it_also_at_home(shared: tuple[Host, Host]) -> None:
-    """Somebody who was told that b/ben holds a file types that name on b: for a command, a commit, a message."""
+def test_an_agents_qualified_name_also_works_on_its_own_host(shared: tuple[Host, Host]) -> None:
+    """Somebody who read that b/ben holds a file may use that name on b, for a command, a commit or a message."""
     for host, name in zip(shared, ("ana", "ben"), strict=True):
         long = f"{host.name}/{name}"
         claimed = host.synapse("claim", f"src/{name}.py", "-t", name, "--json", "--agent", long)
@@ -74,7 +74,7 @@ def test_an_agent_may_be_called_as_others_call_it_also_at_home(shared: tuple[Hos
         assert host.synapse("release", "-t", name, agent=long).code == 0
 
 
-def test_a_handoff_to_a_machine_names_the_person_who_can_take_it(team: tuple[Host, Host]) -> None:
+def test_a_handoff_to_a_machine_is_refused_and_suggests_its_user(team: tuple[Host, Host]) -> None:
     for giver, taker in (team, team[::-1]):
         giver.done("synapse-git", "claim", "src/a.py", "-t", "login")
         refused = giver.synapse("handoff", taker.name, "-t", "login")
@@ -87,7 +87,7 @@ def test_a_handoff_to_a_machine_names_the_person_who_can_take_it(team: tuple[Hos
 
 @pytest.mark.quick
 def test_a_forwarded_claim_is_used_like_any_other(shared: tuple[Host, Host]) -> None:
-    """Seen, shown, renewed, updated, resumed, handed over and given back where it was taken."""
+    """On the member it can be listed, shown, renewed, updated, checkpointed and handed off."""
     a, b = shared
     assert b.synapse("claim", "src/a.py", "-t", "login", agent="ben").code == 0
     (listed,) = b.synapse("status", "--json").json()["claims"]
@@ -106,10 +106,10 @@ def test_a_forwarded_claim_is_used_like_any_other(shared: tuple[Host, Host]) -> 
     assert a.synapse("release", "-t", "login", agent="ana").code == 0
 
 
-def test_without_the_owner_nothing_is_granted_and_what_was_covered_a_moment_ago_goes_in(
+def test_an_unreachable_owner_blocks_new_claims_but_not_cached_leases(
     team: tuple[Host, Host],
 ) -> None:
-    """OWNER_UNREACHABLE names it; a live cached lease needs no question, and everything else is refused."""
+    """A commit under a cached lease needs no request. For other commits, `ownerDown` chooses a refusal or a warning."""
     a, b = team
     assert b.synapse("claim", "src/a.py", "-t", "login", agent="ben").code == 0
     a.stop_hub()
@@ -135,8 +135,8 @@ def test_without_the_owner_nothing_is_granted_and_what_was_covered_a_moment_ago_
     until(lambda: b.synapse("claim", "docs", agent="ben").code == 0, PROMPTLY_S)
 
 
-def test_what_is_taken_away_is_given_on_once_its_holders_hub_knows(shared: tuple[Host, Host]) -> None:
-    """Until then nobody gets it, for its holder's commits might still pass; its hub hears of it at once."""
+def test_a_revoked_claim_is_free_once_the_holders_hub_knows(shared: tuple[Host, Host]) -> None:
+    """Until then the holder's commits might still be allowed, so nobody else gets the path."""
     a, b = shared
     assert b.synapse("claim", "src/a.py", "-t", "login", agent="ben").code == 0
     hub = b.hub_pid()
@@ -153,7 +153,10 @@ def test_what_is_taken_away_is_given_on_once_its_holders_hub_knows(shared: tuple
 
 
 def _ungoverned(host: Host) -> bool:
-    """Until the hub has read its file this is granted, so it is the very claim that `_granted` asks for."""
+    """Return true if a claim is refused as UNGOVERNED.
+
+    The claim is granted until the hub has reloaded its file, so this asks for the same claim as `_granted`.
+    """
     return "UNGOVERNED" in host.synapse("claim", "docs", "-t", "t", "--json", agent="ana").out
 
 
@@ -161,8 +164,8 @@ def _granted(host: Host) -> bool:
     return host.synapse("claim", "docs", "-t", "t", agent="ana").code == 0
 
 
-def test_a_file_that_is_gone_or_broken_grants_nothing(team: tuple[Host, Host]) -> None:
-    """On either side: that the namespace has an owner is in the journal, and nobody falls back to granting alone."""
+def test_a_hub_with_a_missing_or_broken_hub_toml_grants_nothing(team: tuple[Host, Host]) -> None:
+    """The journal remembers that the namespace has an owner, so neither hub falls back to granting alone."""
     a, b = team
     for host, other in ((a, b), (b, a)):
         file = host.state / "hub.toml"
@@ -188,8 +191,8 @@ def test_a_file_that_is_gone_or_broken_grants_nothing(team: tuple[Host, Host]) -
         assert other.synapse("status").code == 0
 
 
-def test_a_token_counts_once_and_only_for_the_hub_it_is_of(box: Box, tmp_path: Path) -> None:
-    """A second use, a garbled one, and one given to another hub are refused with what to do."""
+def test_a_token_works_once_and_only_for_the_hub_that_issued_it(box: Box, tmp_path: Path) -> None:
+    """A used token, a garbled one and another hub's token are each refused with an explanation."""
     with Host(tmp_path, "a") as a, Host(tmp_path, "b") as b, Host(tmp_path, "c") as c:
         url, token = start_team(a)
         assert join(b, url, token).code == 0
@@ -209,8 +212,8 @@ def test_a_token_counts_once_and_only_for_the_hub_it_is_of(box: Box, tmp_path: P
 
 
 @pytest.mark.parametrize("joined", [False, True])
-def test_inv_mh_4_two_default_hubs_exclude_nothing_between_them(tmp_path: Path, joined: bool, box: Box) -> None:
-    """Each grants the same path for itself, and says so; in a team only one of them does."""
+def test_inv_mh_4_two_hubs_exclude_each_others_claims_only_in_a_team(tmp_path: Path, joined: bool, box: Box) -> None:
+    """Without a team, both grant the same path, and they say that their claims count on one machine only."""
     upstream = box.init("api")
     with Host(tmp_path, "a") as a, Host(tmp_path, "b") as b:
         a.clone(upstream)
@@ -234,7 +237,7 @@ def test_inv_mh_4_two_default_hubs_exclude_nothing_between_them(tmp_path: Path, 
 
 
 def test_an_owner_moves_with_its_state_directory(team: tuple[Host, Host], tmp_path: Path) -> None:
-    """Copied to another machine at the same address, it grants what it granted, and the members notice nothing."""
+    """A copy on another machine at the same address keeps the claims, and the members notice nothing."""
     a, b = team
     assert b.synapse("claim", "src/a.py", "-t", "login", agent="ben").code == 0
     a.stop_hub()
