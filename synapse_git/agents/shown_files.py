@@ -1,7 +1,7 @@
-"""Record which changes somebody (the "holder") had in a file when the user was asked for an approval. Pure.
+"""Record which changes somebody (the "holder") had in a file when the user was asked for an approval.
 
 The approval covers only those changes. They are recorded as counts of tokens rather than as lines, because the approved
-tool call may run a formatter before it commits.
+tool call may run a formatter before it commits. This module does no I/O.
 """
 
 from __future__ import annotations

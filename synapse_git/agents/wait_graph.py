@@ -1,4 +1,7 @@
-"""Work out which agents wait for which others, whether for a file or for a commit. Pure."""
+"""Work out which agents wait for which others, whether for a file or for a commit.
+
+This module does no I/O.
+"""
 
 from __future__ import annotations
 

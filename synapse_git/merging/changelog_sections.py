@@ -1,7 +1,8 @@
-"""Parse a changelog into a tree of headings, such as "Unreleased" with "Added" and "Fixed" below it. Pure.
+"""Parse a changelog into a tree of headings, such as "Unreleased" with "Added" and "Fixed" below it.
 
 `parse` reads Markdown, reStructuredText, AsciiDoc and plain text alike. `LogSection.lines` turns the tree back into
 lines. A release may be named in any way, so every line outside a list entry counts as a heading, even a line of prose.
+This module does no I/O.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""Merge a changelog in which two branches have added entries at the same position. Pure.
+"""Merge a changelog in which two branches have added entries at the same position.
 
 Each version is parsed into a tree of releases and their sections, and each section is merged separately. So an entry
-stays under the headings where its author put it. Start at `with_both_entries`.
+stays under the headings where its author put it. Start at `with_both_entries`. This module does no I/O.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""Diff two versions of a text against their base, and find where Git's merge of them would conflict. Pure."""
+"""Diff two versions of a text against their base, and find where Git's merge of them would conflict.
+
+This module does no I/O.
+"""
 
 from __future__ import annotations
 

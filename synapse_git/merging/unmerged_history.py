@@ -1,6 +1,6 @@
-"""Find where the unmerged commits of many branches begin, from a single listing of commits. Pure.
+"""Find where the unmerged commits of many branches begin, from a single listing of commits.
 
-A commit is unmerged if the base branch lacks it.
+A commit is unmerged if the base branch lacks it. This module does no I/O.
 """
 
 from __future__ import annotations

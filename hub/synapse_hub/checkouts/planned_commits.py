@@ -1,7 +1,7 @@
-"""Describe the commits that a command line will make, so that `merge_conflicts` can try them out. Pure.
+"""Describe the commits that a command line will make, so that `merge_conflicts` can try them out.
 
 In ``git commit -am fix && git merge main``, the merge starts from a commit that does not exist yet when the line is
-checked.
+checked. This module does no I/O.
 """
 
 from __future__ import annotations

@@ -1,10 +1,10 @@
-"""Track which agents work in a checkout, and which files they are editing. Pure.
+"""Track which agents work in a checkout, and which files they are editing.
 
 Before an agent's tool edits a file, a hook "announces" the edit (`editing`). After the edit, a hook reports it as
 finished (`wrote`). These records feed the status views, and keep a claim from ending in the middle of an edit. They do
 not establish who made a change: only the edit history does that.
 
-All times are wall-clock seconds.
+All times are wall-clock seconds. This module does no I/O.
 """
 
 from __future__ import annotations

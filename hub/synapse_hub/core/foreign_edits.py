@@ -1,8 +1,8 @@
-"""Detect "foreign edits": changes to a claimed file by somebody other than the claim's holder. Pure.
+"""Detect "foreign edits": changes to a claimed file by somebody other than the claim's holder.
 
 Say Ana has claimed a.py, and a.py changes on disk. Ana may have written it, or Ben, or the user. An agent with hooks
 "announces" each edit before making it. `find` works out the author from those announcements, and from who works in the
-checkout. `evidence` then makes the journal's records of the foreign edits.
+checkout. `evidence` then makes the journal's records of the foreign edits. This module does no I/O.
 """
 
 from __future__ import annotations

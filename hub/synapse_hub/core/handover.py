@@ -1,7 +1,8 @@
-"""Transfer a namespace (a team's project) from one hub to another. Pure.
+"""Transfer a namespace (a team's project) from one hub to another.
 
 In a team, one hub owns the namespace and grants its claims. To hand it over, that hub collects its state with
 `holdings_of`. The next owner accepts or refuses the state in `decide_inherit`. The "term" counts the changes of owner.
+This module does no I/O.
 """
 
 from __future__ import annotations

@@ -1,7 +1,8 @@
-"""Track which hub owns each of a team's namespaces, and queue reports for those hubs. Pure.
+"""Track which hub owns each of a team's namespaces, and queue reports for those hubs.
 
 A namespace is a project. In a team, only one hub, its "owner", grants claims in it. If a change on this machine goes
 against claims that another hub has granted, a report waits in a queue until that hub can be reached.
+This module does no I/O.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Work out which of two claims held a path first: a shared claim, or an explicit claim in one checkout. Pure.
+"""Work out which of two claims held a path first: a shared claim, or an explicit claim in one checkout.
 
 A shared claim applies to all checkouts of a project. Say Ana claims a.py in her checkout, and Ben later takes a shared
 claim on it. Outside a team, Ben's claim does not block Ana's commit, because she was first. Spec: INV-ME-3
@@ -6,7 +6,7 @@ claim on it. Outside a team, Ben's claim does not block Ana's commit, because sh
 An explicit claim is one that an agent asked for, rather than got by editing. Such a claim in a checkout is called
 "plain" here. Age is measured in epochs, which rise with every grant. Each path has its own age, from the grant that
 added it to the claim. Renewals and handoffs do not reset that age. Paths are compared with case and accents folded, as
-they are for shared claims.
+they are for shared claims. This module does no I/O.
 """
 
 from __future__ import annotations

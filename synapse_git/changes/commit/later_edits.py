@@ -1,6 +1,7 @@
-"""Find the lines of an earlier version of a file that have since been deleted or rewritten. Pure.
+"""Find the lines of an earlier version of a file that have since been deleted or rewritten.
 
 A commit of an earlier version must not bring back such lines unnoticed: they may have been a secret or a bug.
+This module does no I/O.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The input (`Cut`) and output (`Dependency`) of `divide`, which checks whether changes can be separated. Pure.
+"""The input (`Cut`) and output (`Dependency`) of `divide`, which checks whether changes can be separated.
 
 A partial commit or an undo keeps some changes of a file and leaves out the others. A `Cut` compares three versions of
 that file:
@@ -8,7 +8,7 @@ that file:
 - ``result``: with only the changes that stay.
 
 `Cut.lines` lists the lines of all versions together, including removed lines. An "index" is a position in that list. A
-"row" is a 0-based position in one version. A "writer" is an agent or the user.
+"row" is a 0-based position in one version. A "writer" is an agent or the user. This module does no I/O.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""Recognize changes that affect only layout, such as wrapping a line. Pure.
+"""Recognize changes that affect only layout, such as wrapping a line.
 
 When a partial commit or an undo keeps such a change, it cannot depend on the changes that are left out. The "base" is
-the file without any changes, and the "result" is the file with only the kept changes.
+the file without any changes, and the "result" is the file with only the kept changes. This module does no I/O.
 """
 
 from __future__ import annotations

@@ -1,11 +1,11 @@
-"""Decide whether a use such as ``cart.total`` needs a member whose definition is left out. Pure.
+"""Decide whether a use such as ``cart.total`` needs a member whose definition is left out.
 
 A partial commit or an undo may leave out `Cart.total`, while something else is still called ``total``. We have no type
 information. So the evidence is the "receiver", which is the name before the dot, or that the member has just been
 renamed.
 
 ``whole`` is a file with all its changes, and ``result`` has only the changes that stay. A member's ``owner`` is its
-class or type.
+class or type. This module does no I/O.
 """
 
 from __future__ import annotations

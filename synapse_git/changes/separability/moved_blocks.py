@@ -1,8 +1,8 @@
-"""Find changed lines that would end up in the wrong block, because the block's first line has moved. Pure.
+"""Find changed lines that would end up in the wrong block, because the block's first line has moved.
 
 When one of several similar functions moves, a diff may see a rename instead. It then assigns the function's body to the
 function that took its place. If a partial commit or an undo keeps only some of the changes, an edit of that body can
-land in the wrong function. The "result" is the file with only the kept changes.
+land in the wrong function. The "result" is the file with only the kept changes. This module does no I/O.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""Find the dependencies between a move of code and other writers' changes inside that code. Pure.
+"""Find the dependencies between a move of code and other writers' changes inside that code.
 
 Say Ben moves a function, and Ana edits it at its new location. A partial commit or an undo cannot keep her edit and
-leave out his move. A `Cut` is a file with a choice of which changes stay. Start at `added_to`.
+leave out his move. A `Cut` is a file with a choice of which changes stay. Start at `added_to`. This module does no I/O.
 """
 
 from __future__ import annotations

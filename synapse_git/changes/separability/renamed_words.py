@@ -1,11 +1,11 @@
-"""Find new lines that use a word which exists only because of a rename that is left out. Pure.
+"""Find new lines that use a word which exists only because of a rename that is left out.
 
 Say Ben renames the dictionary key "sum" to "total" everywhere, and Ana then adds a line that uses "total". A commit of
 only her changes would be broken. Unlike `names`, this check needs no parser. So it also covers other languages, and
 names inside strings.
 
 A `Cut` has three versions of a file: ``base`` without any changes, ``whole`` with all of them, and ``result`` with only
-the changes that stay. A `Swap` is an old word and the new word that replaces it.
+the changes that stay. A `Swap` is an old word and the new word that replaces it. This module does no I/O.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Check whether adjacent changes can be separated, when one stays and the other is left out. Pure.
+"""Check whether adjacent changes can be separated, when one stays and the other is left out.
 
 If Ana adds an `if` and Ben adds a line inside it, his line cannot be committed without hers. If each adds a function,
 one below the other, the changes are independent.
@@ -6,7 +6,7 @@ one below the other, the changes are independent.
 A `Cut` has three versions of a file: ``base`` without any changes, ``whole`` with all of them, and ``result`` with only
 the changes that stay. An "index" is a position among the lines of all versions, and a "row" is a position in one
 version. A line's "anchor" is the line that opens the construct around it, or that it continues or decorates. A
-"significant" line is neither blank nor a lone bracket.
+"significant" line is neither blank nor a lone bracket. This module does no I/O.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
-"""Find the files that could not be fully checked for undefined names, so that the command can warn. Pure.
+"""Find the files that could not be fully checked for undefined names, so that the command can warn.
 
 A partial commit or an undo may leave out a definition that the remaining code uses. `names` detects that only in files
 that we can parse. A `Cut` has three versions of a file: ``base`` without any changes, ``whole`` with all of them, and
-``result`` with only the changes that stay.
+``result`` with only the changes that stay. This module does no I/O.
 """
 
 from __future__ import annotations

@@ -1,7 +1,8 @@
-"""Find new imports of packages whose declaration a partial commit or an undo would leave out. Pure.
+"""Find new imports of packages whose declaration a partial commit or an undo would leave out.
 
 Say Ben adds `requests` to pyproject.toml, and Ana imports it. A commit of only her changes would lack the package. A
 `Cut` is a changed file: ``content`` has only the changes that stay, and ``whole`` has all of them.
+This module does no I/O.
 """
 
 from __future__ import annotations

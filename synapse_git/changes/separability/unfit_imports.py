@@ -1,7 +1,7 @@
-"""Find imports that no longer fit the code if a partial commit or an undo leaves out some changes. Pure.
+"""Find imports that no longer fit the code if a partial commit or an undo leaves out some changes.
 
 A `Cut` has three versions of a file: ``base`` without any changes, ``whole`` with all of them, and ``result`` with only
-the changes that stay. An "alias" is the name that an import binds.
+the changes that stay. An "alias" is the name that an import binds. This module does no I/O.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
-"""Estimate how much of a change is present in another version of its file, by counting lines. Pure.
+"""Estimate how much of a change is present in another version of its file, by counting lines.
 
-This shows, for example, whether an undo removed all of a change or only some of its hunks.
+This shows, for example, whether an undo removed all of a change or only some of its hunks. This module does no I/O.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""Keep the original writer of a change that Git removes and later brings back. Pure.
+"""Keep the original writer of a change that Git removes and later brings back.
 
 Say Ana adds a line, and somebody runs `git stash` and `git stash pop`. A plain replay of the file's recorded changes
-would credit the line to Git, which added it last. `PutAside` gives the line back to Ana.
+would credit the line to Git, which added it last. `PutAside` gives the line back to Ana. This module does no I/O.
 """
 
 from __future__ import annotations

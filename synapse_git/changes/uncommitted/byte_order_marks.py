@@ -1,9 +1,9 @@
-"""Let a file's changes be separated by writer as if the file had no byte order mark (BOM). Pure.
+"""Let a file's changes be separated by writer as if the file had no byte order mark (BOM).
 
 The BOM is part of the first line. Whoever adds a line at the top therefore also seems to change the old first line,
 which loses the BOM. To avoid that, call `removed` before separating the changes, and `restored` afterwards.
 
-``lines`` always includes the removed lines, and says who added and who removed each line.
+``lines`` always includes the removed lines, and says who added and who removed each line. This module does no I/O.
 """
 
 from __future__ import annotations

@@ -1,10 +1,11 @@
-"""Find the lines that need an import without naming it, as with a wildcard import or a Rust trait. Pure.
+"""Find the lines that need an import without naming it, as with a wildcard import or a Rust trait.
 
 When Ana commits only her lines, the commit must include any of Ben's new imports that her lines need. We do not read
 the imported module, so the answer is an estimate. In doubt the import is included: an unused import causes a warning,
 but a missing one breaks the commit.
 
 Throughout, ``lines`` is the file with all writers' changes, and ``result`` has only the changes that are being kept.
+This module does no I/O.
 """
 
 from __future__ import annotations

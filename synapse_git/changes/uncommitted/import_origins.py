@@ -1,10 +1,11 @@
-"""Check whether an import depends on a module, an export or a dependency that is being left out. Pure.
+"""Check whether an import depends on a module, an export or a dependency that is being left out.
 
 Say Ben adds `requests` to requirements.txt and imports it in a.py. A commit of only Ana's changes must not include that
 import, because the commit would lack the dependency. Start at `is_left_out`.
 
 The "result" is the checkout with only some writers' changes. ``staying`` takes the writers of a change, and returns
 those whose changes are in the result. A "manifest" is a file that lists dependencies, such as package.json.
+This module does no I/O.
 """
 
 from __future__ import annotations

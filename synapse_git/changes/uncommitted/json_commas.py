@@ -1,7 +1,7 @@
-"""Keep a JSON file valid when some writers' lines are taken out of it. Pure.
+"""Keep a JSON file valid when some writers' lines are taken out of it.
 
 Whoever appends an entry to `package.json` also adds a comma to the line before, which may be another writer's line. If
-only one of the two changes is kept, a comma is missing or left over.
+only one of the two changes is kept, a comma is missing or left over. This module does no I/O.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Recognise committed lines that one writer has moved, and that another has then replaced or deleted. Pure.
+"""Recognise committed lines that one writer has moved, and that another has then replaced or deleted.
 
 Say Ana moves a committed function, and Ben deletes one of its lines at the new place. In the edit history, that line
 looks like a new line of Ana's that Ben rejected, and such a line must not be committed. But a commit of Ana's move
@@ -7,7 +7,7 @@ alone needs the line. `marked` sets `Line.is_moved` on such lines.
 The mark is computed on every read and never stored. Once Ben's deletion is committed, Ana's move must not bring the
 line back.
 
-``lines`` always includes the removed lines, and says who added and who removed each line.
+``lines`` always includes the removed lines, and says who added and who removed each line. This module does no I/O.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Find moves of committed code, and the other writers' changes that are entangled with those moves. Pure.
+"""Find moves of committed code, and the other writers' changes that are entangled with those moves.
 
 Say Ben edits a function, and Ana moves it to another file. The edit history has the move only as a removal and an
 unrelated addition. `shared_moves` pairs the two, so that callers can tell whether Ana's and Ben's changes can be
@@ -6,7 +6,7 @@ committed separately.
 
 The lines of a file include its removed lines, and say who added and who removed each. A line's "code" or "fingerprint"
 is the part of its text that survives a move (see `code_of`). A "significant" line is one that contains a word. A line
-is "carried" if it was moved and another writer has also removed it.
+is "carried" if it was moved and another writer has also removed it. This module does no I/O.
 """
 
 from __future__ import annotations

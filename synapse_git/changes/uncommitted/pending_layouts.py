@@ -1,10 +1,10 @@
-"""Find layout changes to one writer's lines that only make sense with another writer's uncommitted code. Pure.
+"""Find layout changes to one writer's lines that only make sense with another writer's uncommitted code.
 
 Say Ana adds a line, and Ben indents it to put it inside his new `if`. Or Ben wraps her list over several lines to add
 an item. Such a change is a "touch-up": the line stays Ana's, so that either of them can commit first. If Ana commits
 first, her line must be committed as she wrote it.
 
-``lines`` always includes the removed lines, and says who added and who removed each line.
+``lines`` always includes the removed lines, and says who added and who removed each line. This module does no I/O.
 """
 
 from __future__ import annotations

@@ -1,10 +1,10 @@
-"""Keep another writer's uncommitted rename out of a commit, even where it has changed the lines being committed. Pure.
+"""Keep another writer's uncommitted rename out of a commit, even where it has changed the lines being committed.
 
 Say Ana adds a call of `load()`, and Ben then renames `load` to `read` everywhere, including in her line. If Ana commits
 first, HEAD still defines `load`. So her line must be committed with the old name. Start at `left_out`.
 
 Ben's change to Ana's line is a "touch-up". A "swap" is the replacement of one name by another. ``chosen`` selects the
-writers whose changes are being committed.
+writers whose changes are being committed. This module does no I/O.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
-"""Work out who changed which lines of a renamed file. Pure.
+"""Work out who changed which lines of a renamed file.
 
 The edit history records a rename as a deleted file and a new file. Whoever renamed it, the "mover", seems to have added
 every line of HEAD to the new file. If other writers also have lines there, their changes can only be separated by
-comparing the file with HEAD's version under the old name.
+comparing the file with HEAD's version under the old name. This module does no I/O.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Build a version of a file that has only some writers' uncommitted changes. Pure.
+"""Build a version of a file that has only some writers' uncommitted changes.
 
 `to_commit` keeps the chosen writers' changes, and `without` removes changes for an undo. `align` finds out which
 changes another version has, such as the staged one. Whether a result works on its own is decided in `separability`.
@@ -13,6 +13,8 @@ Terms:
 - A "touch-up" is the same kind of change to another writer's uncommitted line. That line keeps its owner.
 - A "crossing" is a line that was never in the file. If Ana replaces a line of HEAD and Ben touches up her version, the
   crossing is HEAD's line with Ben's touch-up.
+
+This module does no I/O.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Separate the changes to import statements name by name, for a commit or an undo of some writers' changes. Pure.
+"""Separate the changes to import statements name by name, for a commit or an undo of some writers' changes.
 
 Say the agent Ben adds `import os`, and Ana then uses `os` in her own new lines. Working alone, she would have written
 the import herself. So a commit of only her changes includes it. An import that the user or Git added is not shared in
@@ -12,6 +12,8 @@ Terms:
 - An entry is "retracted" if one writer added it and another removed it again.
 - To "reorder" a statement is to rewrite its line history as if certain entries had been changed first. The result can
   then have those entries without the others.
+
+This module does no I/O.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""Find where a file uses names that only an import could supply. Pure."""
+"""Find where a file uses names that only an import could supply.
+
+This module does no I/O.
+"""
 
 from __future__ import annotations
 

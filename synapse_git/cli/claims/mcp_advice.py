@@ -1,7 +1,8 @@
-"""Reword a command's advice for an agent that has called the command as an MCP tool. Pure.
+"""Reword a command's advice for an agent that has called the command as an MCP tool.
 
 Our messages often suggest a shell command as the next step. In this agent's shell, that command would run under another
 agent name, or in a sandbox that cannot reach the hub (the background server). So `reword` suggests a tool call instead.
+This module does no I/O.
 """
 
 from __future__ import annotations

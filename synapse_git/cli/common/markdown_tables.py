@@ -1,4 +1,7 @@
-"""Read the tables of a Markdown text, and write their rows as lists. Pure."""
+"""Read the tables of a Markdown text, and write their rows as lists.
+
+This module does no I/O.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""Helpers for finding the writer of a line from the lines around it. Pure.
+"""Helpers for finding the writer of a line from the lines around it.
 
 `run_lengths` measures how much of a block of lines occurs in a command's text. `spread` decides where one writer's
-block ends and the next writer's begins. A "run" is a sequence of consecutive lines.
+block ends and the next writer's begins. A "run" is a sequence of consecutive lines. This module does no I/O.
 """
 
 from __future__ import annotations

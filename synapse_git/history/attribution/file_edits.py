@@ -1,6 +1,7 @@
-"""Compare what an agent's edit tool says that it will do to a file with the change that really happened. Pure.
+"""Compare what an agent's edit tool says that it will do to a file with the change that really happened.
 
 A tool writes a file all at once. So a change that lacks part of the edit was probably made by somebody else.
+This module does no I/O.
 """
 
 from __future__ import annotations

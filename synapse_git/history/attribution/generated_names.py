@@ -1,7 +1,7 @@
-"""Recognise, by its name, a file that only programs write. Pure.
+"""Recognise, by its name, a file that only programs write.
 
 An undo deletes such a file because of its name alone. So this list is narrower than the one that is used for ignored
-files: people do write code in ``src/cache/``, and change ``yarn.lock`` by installing packages.
+files: people do write code in ``src/cache/``, and change ``yarn.lock`` by installing packages. This module does no I/O.
 """
 
 from __future__ import annotations

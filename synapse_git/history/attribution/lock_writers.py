@@ -1,7 +1,7 @@
-"""Attribute a lock file's change to whoever changed the manifest, if a test or a build only updated it. Pure.
+"""Attribute a lock file's change to whoever changed the manifest, if a test or a build only updated it.
 
 Say Ana adds a dependency to Cargo.toml, and Ben then runs ``cargo test``, which updates Cargo.lock. The new lines in
-Cargo.lock belong to Ana's change.
+Cargo.lock belong to Ana's change. This module does no I/O.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""Find moved lines: a run of consecutive lines that one hunk removes and another hunk adds. Pure.
+"""Find moved lines: a run of consecutive lines that one hunk removes and another hunk adds.
 
 If somebody else has changed lines right next to the old or the new position, a diff puts that change and the moved
-lines into one hunk. So each hunk is also split into the moved part and the rest.
+lines into one hunk. So each hunk is also split into the moved part and the rest. This module does no I/O.
 """
 
 from __future__ import annotations

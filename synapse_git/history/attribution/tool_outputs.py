@@ -1,4 +1,7 @@
-"""Judge how likely a command is to write a tracked file that it does not name: a lock file or a test snapshot. Pure."""
+"""Judge how likely a command is to write a tracked file that it does not name: a lock file or a test snapshot.
+
+This module does no I/O.
+"""
 
 from __future__ import annotations
 

@@ -1,8 +1,8 @@
-"""Reduce a text to the hashes of its words, so that a script can be compared with the lines that it writes. Pure.
+"""Reduce a text to the hashes of its words, so that a script can be compared with the lines that it writes.
 
 Case, punctuation, escapes and layout are dropped, since they differ between a script and its output. A command may
 contain secrets, so only the hashes are stored, never its text. Stored hashes must stay valid, so the hashing must not
-change from one release to the next.
+change from one release to the next. This module does no I/O.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
-"""Describe which files one step of an agent's tool call can write, and with which words. Pure.
+"""Describe which files one step of an agent's tool call can write, and with which words.
 
-A "step" is an edit tool's edit, or one command of a shell command line.
+A "step" is an edit tool's edit, or one command of a shell command line. This module does no I/O.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
-"""Tell whether new lines were inserted into a statement that another writer has added and not committed. Pure.
+"""Tell whether new lines were inserted into a statement that another writer has added and not committed.
 
 Say Ana writes a new call over several lines, and Ben adds an argument on a line of its own. Ben has changed none of her
 lines, but he may be fixing her code. A "chain" is an expression that continues over several lines, as with
-``.filter(...)`` or ``&&``. Each further line is a "link".
+``.filter(...)`` or ``&&``. Each further line is a "link". This module does no I/O.
 """
 
 from __future__ import annotations

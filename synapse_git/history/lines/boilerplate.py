@@ -1,4 +1,7 @@
-"""Distinguish a deleted block that is restored from a different block that only has the same boilerplate. Pure."""
+"""Distinguish a deleted block that is restored from a different block that only has the same boilerplate.
+
+This module does no I/O.
+"""
 
 from __future__ import annotations
 

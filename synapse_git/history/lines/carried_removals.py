@@ -1,8 +1,8 @@
-"""Decide which removed lines move along with their block, and where they go in its new place. Pure.
+"""Decide which removed lines move along with their block, and where they go in its new place.
 
 The history keeps a removed line at its position until the removal is committed. Say Ana changes `limit = 30` to `limit
 = 25`, and Ben then moves the class. If Ben commits only his move, the class must have `limit = 30` in its new place,
-although no file ever had that line there. So the removed line has to move with the class.
+although no file ever had that line there. So the removed line has to move with the class. This module does no I/O.
 """
 
 from __future__ import annotations

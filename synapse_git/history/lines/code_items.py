@@ -1,8 +1,8 @@
-"""Split a few lines of code, in any language, into nested lists of tokens. Pure.
+"""Split a few lines of code, in any language, into nested lists of tokens.
 
 An "item" is a statement, an argument or a list element, as a list of tokens. A pair of brackets is one token, which
 contains further items. A real parser would not do: the lines are a fragment of a file, and their brackets need not
-match. Start at `read`.
+match. Start at `read`. This module does no I/O.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""Recognise the lines that Git adds around the two sides of a conflict, which count as nobody's changes. Pure."""
+"""Recognise the lines that Git adds around the two sides of a conflict, which count as nobody's changes.
+
+This module does no I/O.
+"""
 
 from __future__ import annotations
 

@@ -1,9 +1,9 @@
-"""Keep a rename complete when it also changes a line that another writer has not committed yet. Pure.
+"""Keep a rename complete when it also changes a line that another writer has not committed yet.
 
 Say Ana replaces HEAD's line `f(old)` with `f(old, 1)`. Ben then renames `old` to `new` everywhere, also in her line. A
 rename or reformatting of somebody else's line is a "touch-up". If Ben commits without Ana's edit, HEAD's line must
 become `f(new)`. So the history gets that line, as added by Ben and removed by Ana, although the file never had it. Such
-a line is a "crossing"; see `Line.is_crossing`.
+a line is a "crossing"; see `Line.is_crossing`. This module does no I/O.
 """
 
 from __future__ import annotations

@@ -1,10 +1,11 @@
-"""Find the blocks that removed and added lines have in common, in order to detect moved code. Pure.
+"""Find the blocks that removed and added lines have in common, in order to detect moved code.
 
 A block is at least three equal lines in a row, since two files can have shorter idioms in common by chance. Only lines
 with words count, and layout is ignored. Imports do not count, as files often share those by chance too. The first line
 of a function or class counts twice, since it contains a name.
 
 Start at `pair_lines`. Lines are compared by their "fingerprint": their text without what a formatter changes.
+This module does no I/O.
 """
 
 from __future__ import annotations

@@ -1,9 +1,9 @@
-"""Recognise code that was extracted into a new function. Pure.
+"""Recognise code that was extracted into a new function.
 
 One or two lines that are removed in one place and added in another may be equal by chance. But they were really moved
 if a call has replaced them, and the called function contains them.
 
-This code runs in hooks, so it uses regular expressions and indentation instead of a parser.
+This code runs in hooks, so it uses regular expressions and indentation instead of a parser. This module does no I/O.
 """
 
 from __future__ import annotations

@@ -1,7 +1,8 @@
-"""Diff two versions of a file, and use the lines' owners to place a hunk that fits at several positions. Pure.
+"""Diff two versions of a file, and use the lines' owners to place a hunk that fits at several positions.
 
 Among repeated lines, an insertion or deletion can slide up or down and still give the same text. But its position
 decides whose lines it affects. In both public functions, ``live`` is the file's present lines, each with who added it.
+This module does no I/O.
 """
 
 from __future__ import annotations

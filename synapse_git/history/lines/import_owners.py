@@ -1,4 +1,4 @@
-"""Work out who added or removed each name of an import statement, so that each can be committed alone. Pure.
+"""Work out who added or removed each name of an import statement, so that each can be committed alone.
 
 Say HEAD has `from m import a`. Ana adds `b` to the line, and Ben then adds `c`. A file's line history (a list of
 `Line`) keeps all three versions, each with who added and who removed it. `find` reads from them who added which name.
@@ -6,7 +6,7 @@ An imported name is called an "entry".
 
 Line by line, Ben's version depends on Ana's. But the order of such changes does not matter. So `reordered` can rewrite
 the statement's history as if Ben had added `c` first. The code that works on whole lines can then commit his change, or
-undo hers.
+undo hers. This module does no I/O.
 """
 
 from __future__ import annotations

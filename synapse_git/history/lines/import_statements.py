@@ -1,10 +1,11 @@
-"""Read and edit the import statements of Python, JavaScript, TypeScript, Go, Rust and Java. Pure.
+"""Read and edit the import statements of Python, JavaScript, TypeScript, Go, Rust and Java.
 
 `read` finds the statements and their "entries", which are the things that they import. `with_only` rewrites a statement
 to have other entries.
 
 This uses regular expressions instead of a parser, because it runs in hooks, and must also read removed lines without
 the rest of their file. A statement that the patterns do not match is treated as ordinary lines.
+This module does no I/O.
 """
 
 from __future__ import annotations

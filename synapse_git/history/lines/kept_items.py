@@ -1,4 +1,4 @@
-"""Check that the code which a writer has added is still intact after somebody else's edit. Pure.
+"""Check that the code which a writer has added is still intact after somebody else's edit.
 
 This is the part of `kept_words` that compares code. It works on the "items" that `code_items` reads. An item is a
 statement, an argument or an element of a list. It is a list of tokens, and a pair of brackets is one token that has
@@ -6,6 +6,7 @@ items of its own.
 
 "Own" tokens are those that the writer has added. Say Ana has changed `get(url)` to `get(url, retries=3)`. The tokens of
 `retries=3` are her own. They are intact in `get(url, retries=3, timeout=5)`, but not in `get(url, retries=3 * n)`.
+This module does no I/O.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""Recognise a write that reverts what a landing has changed in a file. Pure.
+"""Recognise a write that reverts what a landing has changed in a file.
 
 A "landing" brings commits into a checkout, and so updates its files. A program that still has a file's earlier content
-may then write that stale content back.
+may then write that stale content back. This module does no I/O.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
-"""Find the user's corrections of an agent's lines, in one hunk of a saved file. Pure.
+"""Find the user's corrections of an agent's lines, in one hunk of a saved file.
 
 A correction replaces an agent's uncommitted lines, or is inserted between two of them. It remains the user's change,
 but it is included in that agent's commit. This can only be seen at the time of the save, so the result is stored with
-each line, in `Line.corrects`.
+each line, in `Line.corrects`. This module does no I/O.
 """
 
 from __future__ import annotations

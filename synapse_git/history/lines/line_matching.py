@@ -1,4 +1,7 @@
-"""Compare two lists of lines: find what changed, and which new line is an old line reformatted or edited. Pure."""
+"""Compare two lists of lines: find what changed, and which new line is an old line reformatted or edited.
+
+This module does no I/O.
+"""
 
 from __future__ import annotations
 

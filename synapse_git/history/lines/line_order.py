@@ -1,4 +1,4 @@
-"""Decide where a removed line goes among the added lines around it. Pure.
+"""Decide where a removed line goes among the added lines around it.
 
 The edit history keeps a file as one list that has the removed lines too (see `line_owners`). Each line records its
 "writers": who added it, and who removed it. Undoing a change brings its removed lines back at their positions in that
@@ -9,7 +9,7 @@ that a "replacement": a run of removed lines, and the added lines that follow it
 and Ana's change is undone. The list `-a -b +A +x +B` gives `a b x`, which is wrong. `-a +A +x -b +B` gives `a x b`.
 
 So a removed line goes directly before the added line that is an edit of it. This is called "pairing" the lines. If
-there is no such edit, a run of removed lines goes before the run that replaces it.
+there is no such edit, a run of removed lines goes before the run that replaces it. This module does no I/O.
 """
 
 from __future__ import annotations

@@ -1,10 +1,10 @@
-"""Find the committed lines that a writer has only reformatted, or in which it has only renamed something. Pure.
+"""Find the committed lines that a writer has only reformatted, or in which it has only renamed something.
 
 A rename or a formatter changes such "refactored lines" all over a project. They belong to that writer, but they contain
 nothing that others could build on or destroy. So they do not make one writer's commit depend on another's.
 
 The functions take a file's line history, which includes removed lines. A "swap" is the replacement of one name by
-another within a line.
+another within a line. This module does no I/O.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
-"""Turn an agent's rename or reformatting of another writer's uncommitted lines into a change of its own. Pure.
+"""Turn an agent's rename or reformatting of another writer's uncommitted lines into a change of its own.
 
 Say Ana adds a line, and Ben renames a variable in it. The line stays Ana's, and Ben's change is only noted on it as a
 `TouchUp`. To commit Ana's work without Ben's rename, the two changes must be told apart. `separated` rewrites the
-file's list of `Line` as if Ben had removed Ana's line and added his own.
+file's list of `Line` as if Ben had removed Ana's line and added his own. This module does no I/O.
 """
 
 from __future__ import annotations

@@ -1,11 +1,11 @@
-"""Decide whether a change of a line is only a touch-up, or a rewrite. Pure.
+"""Decide whether a change of a line is only a touch-up, or a rewrite.
 
 An uncommitted line keeps its owner when another agent only touches it up. A "touch-up" changes only the layout outside
 of strings, the keyword of a declaration (`var` to `const`), or a name that is being renamed.
 
 A "swap" is the replacement of one name by another. It is a rename if the writer makes it in several places. A swap in
 only one place, such as `min` to `max`, is a rewrite. The "shape" of a line is what remains without its names and
-layout. Start reading at `is_touch_up`.
+layout. Start reading at `is_touch_up`. This module does no I/O.
 """
 
 from __future__ import annotations

@@ -1,11 +1,11 @@
-"""Represent a file as a list of lines, each marked with who added it and who removed it. Pure.
+"""Represent a file as a list of lines, each marked with who added it and who removed it.
 
 The list has the lines of HEAD and the uncommitted lines, in order. A removed line can stay in the list, so that one
 writer's changes can be committed or undone without the others'. `with_only` shows how.
 
 A "touch-up" is a change of only a line's layout, its declaration's keyword, or a name that is being renamed. A line's
 "fingerprint" is its text without what a formatter changes. A line is "significant" if it has a letter or digit, unlike
-a blank line or a lone bracket.
+a blank line or a lone bracket. This module does no I/O.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Update who wrote each uncommitted line of a file, after HEAD's version of that file has changed. Pure.
+"""Update who wrote each uncommitted line of a file, after HEAD's version of that file has changed.
 
 The edit history keeps a file as one list of lines, each with the "writers" who added and removed it since HEAD (see
 `line_owners`). Say Ana and Ben have both edited a file, and Ana commits her part. Her lines are now lines of HEAD, and
@@ -10,6 +10,8 @@ the edits that were really made, and then some changes lose their writers. So `r
 1. Find writers whose changes, applied to the old HEAD, give exactly the new HEAD.
 2. Split the changes that two writers have made to one line, and look for such writers again.
 3. Fall back to a diff.
+
+This module does no I/O.
 """
 
 from __future__ import annotations

@@ -1,6 +1,7 @@
-"""Read documentation and comments as plain words, to tell whether a later edit has kept them. Pure.
+"""Read documentation and comments as plain words, to tell whether a later edit has kept them.
 
 `kept_words` compares code by its structure. Prose has no such structure, so its words only have to stay in order.
+This module does no I/O.
 """
 
 from __future__ import annotations

@@ -1,11 +1,11 @@
-"""Diff a file against HEAD again, and keep the owners of the lines that still differ. Pure.
+"""Diff a file against HEAD again, and keep the owners of the lines that still differ.
 
 Line owners are normally updated from the diff of each write against the previous version. `diffed_against` computes
 them from one direct diff against HEAD. `realigned` uses that to repair a list in which a line of HEAD seems to have
 moved.
 
 A "live" line is in the file now. A "dead" line is only on record as removed. `FRESH` marks a change that has no writer
-yet.
+yet. This module does no I/O.
 """
 
 from __future__ import annotations

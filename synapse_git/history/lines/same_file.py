@@ -1,7 +1,7 @@
-"""Decide whether two texts are the same file under two names, as after a rename. Pure.
+"""Decide whether two texts are the same file under two names, as after a rename.
 
 A new file counts as an old one if it has at least half of the old file's lines. Order, layout and lines without words
-are ignored. This is the project's only measure for that question.
+are ignored. This is the project's only measure for that question. This module does no I/O.
 """
 
 from __future__ import annotations

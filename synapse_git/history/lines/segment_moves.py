@@ -1,10 +1,10 @@
-"""Keep the owners of the uncommitted lines that a write moves, within one hunk or from one hunk to another. Pure.
+"""Keep the owners of the uncommitted lines that a write moves, within one hunk or from one hunk to another.
 
 When Ben moves a function that Ana has added, the diff shows a removal and an addition. The functions here pair the two,
 so that the lines stay Ana's. `line_owners.write` calls them.
 
 A `Segment` is one hunk. Its ``leaving`` lines are the old lines that have no partner yet, and its ``arriving`` lines
-are the new lines without one. `Segment.take_over` pairs two lines.
+are the new lines without one. `Segment.take_over` pairs two lines. This module does no I/O.
 """
 
 from __future__ import annotations

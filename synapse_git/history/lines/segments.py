@@ -1,4 +1,4 @@
-"""Work out what one hunk of a write does to the owners of each line. Pure.
+"""Work out what one hunk of a write does to the owners of each line.
 
 When Ben's write replaces an uncommitted line of Ana, there are three outcomes:
 
@@ -11,7 +11,7 @@ When Ben's write replaces an uncommitted line of Ana, there are three outcomes:
 recognizes one kind of change. `Segment.lines` and `Segment.undone` then give the result.
 
 A "foreign" line is an uncommitted line of somebody other than the writing agent. `FRESH` stands for the writer of the
-current write, until `line_owners.assign_fresh` replaces it.
+current write, until `line_owners.assign_fresh` replaces it. This module does no I/O.
 """
 
 from __future__ import annotations

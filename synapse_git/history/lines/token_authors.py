@@ -1,9 +1,9 @@
-"""Work out which tokens of a changed line its writer has added, and which were there before. Pure.
+"""Work out which tokens of a changed line its writer has added, and which were there before.
 
 If Ana changes ``f(a)`` to ``f(a, b)``, the whole line is on record as hers, but she has only added ``b``. `kept_words`
 needs to know that, to judge whether a later edit has kept her work.
 
-A token is a word, a string, a sign or a pair of brackets. A "row" is the index of a line.
+A token is a word, a string, a sign or a pair of brackets. A "row" is the index of a line. This module does no I/O.
 """
 
 from __future__ import annotations

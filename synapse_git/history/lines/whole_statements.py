@@ -1,9 +1,9 @@
-"""Keep removed lines out of the middle of the statement that replaces them. Pure.
+"""Keep removed lines out of the middle of the statement that replaces them.
 
 A file's list of lines includes removed lines. `line_order` puts each one above the new line that is most like it, which
 may be an inner line of a wrapped call. That causes two problems. To undo the wrapping of a line, its pieces must be
 adjacent in the list. And `extensions` must be able to see that a new call was put around a line. So `kept_together`
-moves the removed lines up, above the statement's first line.
+moves the removed lines up, above the statement's first line. This module does no I/O.
 """
 
 from __future__ import annotations

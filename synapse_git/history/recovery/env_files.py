@@ -1,6 +1,7 @@
-"""Merge the lost settings of a file of ``KEY=value`` lines with the template that replaced them. Pure.
+"""Merge the lost settings of a file of ``KEY=value`` lines with the template that replaced them.
 
 After ``cp .env.example .env``, the user wants the old values back, together with any new keys of the template.
+This module does no I/O.
 """
 
 from __future__ import annotations

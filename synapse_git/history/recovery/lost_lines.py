@@ -1,11 +1,11 @@
-"""Merge lost edits back into a text. Pure.
+"""Merge lost edits back into a text.
 
 One write may both discard uncommitted edits and make new changes. A recovery should restore the edits, and keep the new
 changes. `merge_base` works out the text to which the lost edits were made, and `merge` applies those edits to the
 current text.
 
 A difference in line endings does not count as a change here, because some versions come from Git and others from the
-worktree.
+worktree. This module does no I/O.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Track who owns the uncommitted changes of one file. Pure.
+"""Track who owns the uncommitted changes of one file.
 
 A text file has owners for each line, which `line_owners` computes. This module adds the changes that have no lines,
 such as a deletion, a new mode, or an edit of a binary file. Those have owners for the file as a whole.
@@ -8,7 +8,7 @@ A write is recorded in two steps. First, `first_write` or `next_write` marks wha
 
 A "writer" is an agent or the user. An `Undone` is an earlier change that is no longer in the file. It lists the
 "fingerprints" of its lines, which are their texts without formatting. A "touch-up" is a minor change, such as
-reformatting, that leaves a line with its owner.
+reformatting, that leaves a line with its owner. This module does no I/O.
 """
 
 from __future__ import annotations

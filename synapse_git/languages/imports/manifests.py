@@ -1,6 +1,6 @@
-"""Read the files that determine the names by which modules are imported, such as package.json and go.mod. Pure.
+"""Read the files that determine the names by which modules are imported, such as package.json and go.mod.
 
-Malformed content is treated as if it were absent.
+Malformed content is treated as if it were absent. This module does no I/O.
 """
 
 from __future__ import annotations

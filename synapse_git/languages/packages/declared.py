@@ -1,6 +1,6 @@
-"""Read the dependencies that a manifest such as package.json declares, and its other settings for installing. Pure.
+"""Read the dependencies that a manifest such as package.json declares, and its other settings for installing.
 
-The entry points are `packages` and `settings`.
+The entry points are `packages` and `settings`. This module does no I/O.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
-"""Find out whether code imports a given package. Pure.
+"""Find out whether code imports a given package.
 
-The module's name is guessed from the package's name. Nothing that is installed is read.
+The module's name is guessed from the package's name. Nothing that is installed is read. This module does no I/O.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""Split a lock file, such as package-lock.json, into the entries of its packages. Pure.
+"""Split a lock file, such as package-lock.json, into the entries of its packages.
 
 Package managers write these files in a fixed layout. So a regular expression can find the entries, many times faster
-than a parser would.
+than a parser would. This module does no I/O.
 """
 
 from __future__ import annotations

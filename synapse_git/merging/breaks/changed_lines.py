@@ -1,6 +1,7 @@
-"""Collect the words on the lines that a change adds and removes. Pure.
+"""Collect the words on the lines that a change adds and removes.
 
 Parsing is slow. The search for broken merges compares these words first, to decide which files are worth parsing.
+This module does no I/O.
 """
 
 from __future__ import annotations

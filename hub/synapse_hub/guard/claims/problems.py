@@ -1,4 +1,7 @@
-"""Inspect a "problem document", the dictionary that says why the claims do not allow a change. Pure."""
+"""Inspect a "problem document", the dictionary that says why the claims do not allow a change.
+
+This module does no I/O.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,8 @@
-"""Choose and format the changed lines that explain why an agent's edit did not find its text. Pure.
+"""Choose and format the changed lines that explain why an agent's edit did not find its text.
 
 An edit tool quotes the text that it wants to replace. If somebody else has just changed that text, the edit "misses".
 `changed_blocks` finds their changes, `missed_by` picks the changes that the edit ran into, and `numbered` formats them.
+This module does no I/O.
 """
 
 from __future__ import annotations

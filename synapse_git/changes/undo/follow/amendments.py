@@ -1,4 +1,4 @@
-"""Attribute others' amendments of an agent's lines to the turns being undone, so that both are undone together. Pure.
+"""Attribute others' amendments of an agent's lines to the turns being undone, so that both are undone together.
 
 A "turn" is an agent's work on one prompt. Say a turn adds a line, and a commit hook reformats it. Undoing the turn
 should remove the reformatted line too. This always applies to commit hooks, and on request to the user's corrections.
@@ -7,7 +7,7 @@ should remove the reformatted line too. This always applies to commit hooks, and
 The second part has the rest, and keeps its writer.
 
 This module decides by who wrote. `added_layout` decides by what was written, and so also covers a formatter in the
-editor.
+editor. This module does no I/O.
 """
 
 from __future__ import annotations

@@ -1,11 +1,11 @@
-"""Undo a formatter's layout changes together with the lines that they were applied to. Pure.
+"""Undo a formatter's layout changes together with the lines that they were applied to.
 
 Say an agent adds a function, and a formatter puts blank lines around it. Undoing the agent's turn (its work on one
 prompt) should remove the blank lines too, so `given_to_turns` attributes them to that turn. A line that was only
 indented or wrapped is already attributed to the turn before this module sees it.
 
 The "owners" of a line are those who added or removed it. The function ``strip`` removes the turns being undone from a
-set of owners. A "block" is a run of consecutive changed lines.
+set of owners. A "block" is a run of consecutive changed lines. This module does no I/O.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
-"""Divide the undo of one text file into hunks, and work out the file with only some of them undone. Pure.
+"""Divide the undo of one text file into hunks, and work out the file with only some of them undone.
 
 A file is a list of `Line`s, which includes removed lines. Each has "owners": the writers (agents or the user) who added
 or removed it. The function ``strip`` removes the writers being undone from a set of owners. To undo only some hunks,
-`only_at` renames the writer in all other hunks, so that ``strip`` leaves those alone.
+`only_at` renames the writer in all other hunks, so that ``strip`` leaves those alone. This module does no I/O.
 """
 
 from __future__ import annotations

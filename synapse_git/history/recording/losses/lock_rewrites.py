@@ -1,7 +1,7 @@
-"""Distinguish a package manager's rewrite of a lock file from a reset or an overwrite. Pure.
+"""Distinguish a package manager's rewrite of a lock file from a reset or an overwrite.
 
 A command such as ``npm install`` may replace lines of the lock file that another writer has not committed yet. That is
-not a loss of work.
+not a loss of work. This module does no I/O.
 """
 
 from __future__ import annotations

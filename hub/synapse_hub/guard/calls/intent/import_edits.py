@@ -1,7 +1,7 @@
-"""Check an edit of uncommitted import statements name by name, rather than line by line. Pure.
+"""Check an edit of uncommitted import statements name by name, rather than line by line.
 
 One import line may have names from several writers. Say Ana adds `b` to `from m import a`. Ben may rewrite that line to
-add `c`, which does Ana no harm. But if he drops `b`, he removes her change.
+add `c`, which does Ana no harm. But if he drops `b`, he removes her change. This module does no I/O.
 """
 
 from __future__ import annotations

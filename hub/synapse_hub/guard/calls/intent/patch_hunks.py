@@ -1,4 +1,7 @@
-"""Read the hunks of a patch for ``apply_patch``, and find the lines that they change, as Codex does. Pure."""
+"""Read the hunks of a patch for ``apply_patch``, and find the lines that they change, as Codex does.
+
+This module does no I/O.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""Describe where a ref will point after some steps of a command line. Pure.
+"""Describe where a ref will point after some steps of a command line.
 
 The guard checks a command line before it runs, so the commits that it will make have no ids yet. A `Tip` describes such
-a commit in terms of commits that already exist.
+a commit in terms of commits that already exist. This module does no I/O.
 """
 
 from __future__ import annotations

@@ -1,10 +1,10 @@
-"""Turn each finding about a call into an objection, which lists whose work the call would touch and how. Pure.
+"""Turn each finding about a call into an objection, which lists whose work the call would touch and how.
 
 Say Ben runs `git reset --hard` while Ana has changes in a.py. The finding is a `Loss`, and its objection has one
 `Harm`: Ana, `Verb.DISCARD`, a.py. This module does not know whether a harm is allowed. `decision` looks that up in the
 permission table.
 
-A "holder" is whoever owns the work. In names, "person" means the user.
+A "holder" is whoever owns the work. In names, "person" means the user. This module does no I/O.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
-"""Describe what a call would do to the work of another agent whose session is still open. Pure.
+"""Describe what a call would do to the work of another agent whose session is still open.
 
 `of` returns `Impact`s, which the code also calls "deeds". `in_words` turns them into a phrase such as "delete its
 uncommitted work in a.py". That phrase goes into the question for the user, and into the notice for the affected agent,
-the "holder".
+the "holder". This module does no I/O.
 """
 
 from __future__ import annotations

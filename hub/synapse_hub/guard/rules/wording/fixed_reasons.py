@@ -1,7 +1,7 @@
-"""Write the refusals whose text does not depend on who is working in the checkout. Pure.
+"""Write the refusals whose text does not depend on who is working in the checkout.
 
 An example is the refusal of a push to main. `of` selects the function for each kind of fact. Each function returns an
-`Explanation`: a reason, and suggestions ("ways") for what to do instead.
+`Explanation`: a reason, and suggestions ("ways") for what to do instead. This module does no I/O.
 """
 
 from __future__ import annotations

@@ -1,7 +1,8 @@
-"""Write the notices that tell other agents what a call has done to their work, once it has run. Pure.
+"""Write the notices that tell other agents what a call has done to their work, once it has run.
 
 Say the user lets Ben drop a commit of Ana's. Ana, the "holder", has to learn of it, or she might restore the commit.
 This module only covers events that the notices about changed lines do not already report. Start at `of`.
+This module does no I/O.
 """
 
 from __future__ import annotations

@@ -1,7 +1,8 @@
-"""Short phrases that name files, commits and their owners in refusals and questions. Pure.
+"""Short phrases that name files, commits and their owners in refusals and questions.
 
 The user and the agent may both read the same question. So these phrases say "the user", and never "you". In names,
 "person" means the user. Owners are ordered by how strongly their work is protected, so `max` gives the best protected.
+This module does no I/O.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""Keep a refusal or a question from listing the same commits twice. Pure."""
+"""Keep a refusal or a question from listing the same commits twice.
+
+This module does no I/O.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""Make ids for the things that a question shows to the user, such as commits or worktrees. Pure.
+"""Make ids for the things that a question shows to the user, such as commits or worktrees.
 
 An approval stores these ids, and covers nothing else. If the user agrees to drop two commits, a call that would also
-drop a third needs a new approval. Uncommitted work is not identified in this way.
+drop a third needs a new approval. Uncommitted work is not identified in this way. This module does no I/O.
 """
 
 from __future__ import annotations
