@@ -1,6 +1,9 @@
-"""`land --rebase` ends as real `git rebase` does, but for the changelog. No kill loses anything.
+"""`land --rebase` gives the same commits as `git rebase`, and loses nothing if it is killed.
 
-In a clean worktree it rebases in place. A case with "edits" takes the other path, through a temporary worktree.
+The oracle is Git itself, which rebases a copy of the repository (the "twin"). The one intended difference is that
+`land` keeps the changelog entries of both sides, so the twin uses the union merge driver for that file.
+
+In a clean worktree, `land` rebases in place. A case with "edits" makes it use a temporary worktree instead.
 """
 
 import random
@@ -10,7 +13,7 @@ import pytest
 
 from tests.faults.scale import times
 
-# The twin has no guard. Its Git takes both sides of the changelog, in the order that `land` promises.
+# The twin runs without our hooks. Its Git keeps both sides of the changelog, in the order that `land` promises.
 TWIN = """
 cp -R {root} ../twin; cd ../twin; git config core.hooksPath /dev/null
 rm -rf .git/worktrees .git/synapse
@@ -18,7 +21,7 @@ echo 'NEWS merge=union' >.git/info/attributes
 git checkout -q {start}
 """
 RESOLVE = "sed '/^[<=>]\\{7\\}/d' n >new; mv new n; git add n"
-# Stands in for `git`. It sends `land` a signal when a command with these words begins.
+# A wrapper for `git`. It sends $SIGNAL to `land` when `land` starts a Git command that contains $WORDS.
 GIT = """#!/bin/sh
 case "$*" in *"$WORDS"*) [ -z "$LAND" ] || kill -"$SIGNAL" "$LAND" ;; esac
 unset LAND
@@ -43,7 +46,7 @@ def commits(dice, count, lines, entries=0.6):
 
 
 def make_history(project, dice, case):
-    """Make the worktree ``work``, and move its base. Return the arguments of the `git rebase` that must be equal."""
+    """Create the worktree ``work`` and move its base. Return the arguments of the equivalent `git rebase`."""
     own_lines = (5, 10) if "conflicts" in case else (20, 25)
     project.commit("seq 40 >n; echo '- old' >NEWS")
     # A reset may remove these commits. An entry that is removed beside a new one is a conflict, as it is for Git.
@@ -88,11 +91,12 @@ def rebase_with_git(project, work, arguments):
 
 
 def result(project, root, base):
-    """The branch, and the subject and tree of each of its commits."""
+    """Return the branch's name, each commit's subject, author and tree, and the base commit."""
     return project.sh(f"git branch --show-current; git log --format='%s %an %T' {base}..; git log -1 {base}", root)
 
 
 def interrupt(project, dice, work, base, folder):
+    """Run `land --rebase`, and send it SIGKILL or SIGINT if it reaches a randomly chosen Git command."""
     project.box.write("git", GIT.format(git=shutil.which("git")), cwd=folder).chmod(0o755)
     env = {"WORDS": dice.choice(KILLED_AT), "SIGNAL": dice.choice(("KILL", "INT"))}
     env["PATH"] = f"{folder}:{project.box.env['PATH']}"
@@ -101,7 +105,7 @@ def interrupt(project, dice, work, base, folder):
 
 
 def crash_git(project, work):
-    """Kill Git itself in the middle of a pick. `land` must not go on with that rebase, and its advice must work."""
+    """Kill Git in the middle of a pick. `land` must not continue that rebase, and its advice must work."""
     before = project.at("work")
     project.sh("echo 'n merge=crash' >.git/info/attributes")
     project.sh("git config merge.crash.driver 'rm %O %A %B; kill -KILL $PPID'")

@@ -1,4 +1,7 @@
-"""Has main a branch's changes? The test knows, because it has merged them or has not."""
+"""Detecting whether main already has a branch's changes.
+
+Each test merges the changes itself, or leaves them unmerged, so it knows the right answer.
+"""
 
 import os
 import random
@@ -42,7 +45,7 @@ def any_git(request, tmp_path, monkeypatch):
 
 
 @pytest.mark.parametrize("driver", ["ours", "union"])
-def test_a_merge_driver_proves_nothing_and_a_plain_merge_does(box, any_git, driver):
+def test_merge_drivers_are_ignored_when_deciding_what_is_merged(box, any_git, driver):
     root = box.init()
     base = f"git config merge.ours.driver true; echo 'f merge={driver}' | tee .gitattributes >.git/info/attributes"
     topic = "seq 9 >f; c base; git switch -qc topic; seq 8 >f; c topic"
@@ -50,13 +53,14 @@ def test_a_merge_driver_proves_nothing_and_a_plain_merge_does(box, any_git, driv
     assert is_merged(box, root, "seq 0 8 >f; c squash")
 
 
-def test_main_s_commits_from_before_a_merge_do_not_have_a_later_removal(box):
+def test_a_removal_after_the_merged_commit_is_not_merged(box):
+    """The branch adds a line and removes it again. Main has merged only the commit that adds it."""
     topic = "seq 9 >f; c base; git switch -qc topic; echo debug >>f; c topic; seq 9 >f; c removal"
     main = "git switch -q main; seq 0 9 >f; c main; git merge -q --no-edit topic^"
     assert not is_merged(box, box.init(), f"{topic}; {main}")
 
 
-def test_a_reverted_squash_is_not_merged_although_main_keeps_a_part_that_it_had_before(box):
+def test_a_reverted_squash_is_not_merged_despite_an_earlier_cherry_pick(box):
     root = box.init()
     topic = "seq 9 >f; seq 9 >g; c base; git switch -qc topic; echo one >>f; c one; echo two >>g; c two"
     main = "git switch -q main; git cherry-pick -x topic; git merge -q --squash topic; c squash"
@@ -65,7 +69,7 @@ def test_a_reverted_squash_is_not_merged_although_main_keeps_a_part_that_it_had_
     assert is_merged(box, root, "git revert --no-edit HEAD")
 
 
-def test_an_answer_is_remembered_and_a_damaged_memory_is_ignored(project, monkeypatch):
+def test_answers_are_cached_and_a_damaged_cache_is_ignored(project, monkeypatch):
     project.branch("one")
     project.commit("git merge -q --squash one")
     question = (f"{project.root}/.git", *project.at("main one").split())
@@ -76,7 +80,7 @@ def test_an_answer_is_remembered_and_a_damaged_memory_is_ignored(project, monkey
 
 
 @pytest.mark.parametrize("seed", variants([*range(30)], short=[0, 1, 2, 3]))
-def test_a_squash_is_found_among_other_edits_and_a_commit_after_it_is_missed(box, seed):
+def test_a_squash_among_other_edits_counts_until_the_branch_continues(box, seed):
     chance, root = random.Random(seed), box.init()
     places = chance.sample(range(2, 60, 3), 7)
 

@@ -1,7 +1,8 @@
-"""Random histories in which the test knows what is merged, because it has put it into main.
+"""Finding the merged part of a branch, and landing the rest, in random histories.
 
-A file is a row of sections that look alike, and a commit gives some sections new values. The model is a dictionary
-from sections to values. Merging is copying values between such dictionaries, so no diff or merge is in the oracle.
+A file is a series of sections that look alike, and a commit gives some sections new values. The model is a dictionary
+from sections to values. To merge, the test copies values between such dictionaries. It therefore knows what is merged
+without any diff or merge algorithm.
 """
 
 import random
@@ -17,7 +18,7 @@ ALL_SECTIONS = [(file, section) for file in range(FILES) for section in range(SE
 
 
 def text(file, values):
-    """The value 0 is a section without its setting, so edits add, change and remove lines."""
+    """Return a file's content. The value 0 omits the setting, so that edits also add and remove lines."""
     lines = []
     for section in range(SECTIONS):
         value = values[file, section]
@@ -27,9 +28,14 @@ def text(file, values):
 
 
 class History:
-    """Main, and a branch whose commits main takes piece by piece. Commits are numbers, as marks of fast-import.
+    """A random history in which main merges a branch piece by piece, as a `git fast-import` stream.
 
-    ``states``: the branch's values after each commit, the base first. ``merged``: the index of the last merged one.
+    Commits are identified by their fast-import marks.
+
+    Attributes:
+        states: The branch's values after each of its commits, starting with the base.
+        merged: The index in ``states`` of the last merged commit.
+        expected: For each step, the branch's tip, main's tip and the last merged commit.
     """
 
     def __init__(self, seed):
@@ -75,7 +81,7 @@ class History:
         return value
 
     def work(self):
-        """Often a follow-up to an earlier commit. It may also put one of its lines back as it was at the base."""
+        """Commit on the branch, often to a section that it changed before. A line may return to its base value."""
         first, second = self.chance.sample(self.own, 2)
         state = self.states[-1] | {first: self.unused(first)}
         if self.chance.random() < 0.5:
@@ -84,7 +90,7 @@ class History:
         self.commits.append(self.commit("topic", state, self.names, self.commits[-1]))
 
     def unmerged(self):
-        """All unmerged commits, or those of a lower branch in a stack."""
+        """Choose the commits to merge: all unmerged ones, or only the first few, as for a stack's lower branch."""
         waiting = range(self.merged + 1, len(self.states))
         return waiting[: self.chance.randint(1, len(waiting) + 1)]
 
@@ -105,7 +111,7 @@ class History:
             self.before_merge, self.merged = None, self.before_merge
 
     def look_alike(self):
-        """The same edits as the unmerged ones, in other sections of the same files."""
+        """Repeat the branch's unmerged edits on main, but in other sections of the same files."""
         for (file, section), value in self.change(self.merged, -1).items():
             if places := [other for other in self.others if other[0] == file]:
                 place = self.chance.choice(places)
@@ -127,14 +133,14 @@ class History:
         self.on_main({})
 
     def write(self, root, env):
-        """Returns the commit ids by mark."""
+        """Import the history into the repository, and return the commit ids by mark."""
         command = ["git", "-C", root, "fast-import", "--quiet", "--force"]
         done = subprocess.run(command, input="".join(self.stream), env=env, text=True, capture_output=True, check=True)
         return dict(enumerate(done.stdout.split(), 1))
 
 
 @pytest.mark.parametrize("seed", variants([*range(300)], short=[*range(6), 31, 87, 209, 217]))
-def test_exactly_what_was_merged_counts_as_merged(box, seed):
+def test_the_last_merged_commit_is_found_after_every_step(box, seed):
     history, root = History(seed), box.init()
     ids = history.write(root, box.env)
     for step, (tip, main, last) in enumerate(history.expected, 1):

@@ -20,7 +20,12 @@ def text(number, edits, rewrites):
 
 
 class History:
-    """``states``: the branch's files after each commit, the base first. ``merged``: the last merged one's index."""
+    """A random history of a branch and main, as a `git fast-import` stream.
+
+    Attributes:
+        states: The branch's files after each of its commits, starting with the base.
+        merged: The index in ``states`` of the last merged commit.
+    """
 
     def __init__(self, seed):
         self.chance = random.Random(seed)
@@ -69,7 +74,7 @@ class History:
         self.on_branch(number, (self.states[-1][number][0], 1, 0))
 
     def move(self):
-        """Only a file that main has left in its place, and that main then leaves there until this is merged."""
+        """Rename a file on the branch, unless main has changed it. Main then leaves it in place until the merge."""
         number = self.untouched.pop()
         if self.main[number] == self.states[0][number]:
             self.moved_by_branch.add(number)
@@ -125,7 +130,7 @@ class History:
         self.on_main()
 
     def rewrite(self):
-        """After this, Git no longer sees that the file was renamed. The branch has added it, or has deleted it."""
+        """On main, rewrite a file that the branch has added or deleted, so that Git cannot detect its rename."""
         if numbers := [number for number in self.main if (number in self.states[0]) != (number in self.states[-1])]:
             number = self.chance.choice(numbers)
             self.main[number] = (*self.main[number][:2], len(self.stream))
@@ -134,7 +139,7 @@ class History:
 
 
 @pytest.mark.parametrize("seed", variants([*range(100)], short=[*range(12)]))
-def test_a_file_that_main_has_moved_is_neither_deleted_nor_reverted(box, seed):
+def test_files_moved_on_main_do_not_count_as_deleted_or_reverted(box, seed):
     history, root = History(seed), box.init()
     command = ["git", "-C", root, "fast-import", "--quiet", "--force"]
     done = subprocess.run(
@@ -146,7 +151,7 @@ def test_a_file_that_main_has_moved_is_neither_deleted_nor_reverted(box, seed):
 
 
 @pytest.mark.parametrize("later", ["true", "seq 100 130 >lib/debug.py"])
-def test_a_deletion_conflicts_with_main_s_move_of_that_file(project, remote, later):
+def test_a_deletion_conflicts_with_a_move_on_main(project, remote, later):
     project.commit("seq 30 >src/debug.py")
     project.sh("git push -q")
     project.branch("one", "git rm -q src/debug.py; git commit -qm remove; echo >one.txt")
@@ -157,7 +162,7 @@ def test_a_deletion_conflicts_with_main_s_move_of_that_file(project, remote, lat
     assert project.at("one") == before
 
 
-def test_what_an_earlier_release_has_cached_is_not_believed(project):
+def test_a_cache_in_an_older_format_is_ignored(project):
     project.branch("one")
     project.commit("echo >other.txt")
     main, tip, base = project.at("main one main^").split()

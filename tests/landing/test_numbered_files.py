@@ -1,4 +1,4 @@
-"""A number that two sides take."""
+"""Detecting that two branches add files with the same number, such as two migrations `0003_*.sql`."""
 
 import pytest
 
@@ -27,15 +27,15 @@ def added(*paths):
         ("m/20260301120000_a.rb", "m/20260301120000_b.rb", False),
     ],
 )
-def test_which_new_files_take_the_same_number(ours, theirs, twice):
+def test_new_files_with_the_same_number_are_detected(ours, theirs, twice):
     assert numbered_files.taken_twice(added(ours), added(theirs)) == [(ours, theirs)] * twice
 
 
-def test_a_rename_takes_no_number():
+def test_a_renamed_file_does_not_count_as_a_new_number():
     assert not numbered_files.taken_twice({"1_old.sql": "D", "1_new.sql": "A"}, added("1_other.sql"))
 
 
-def test_conflicts_reports_it_between_worktrees_and_against_main(project):
+def test_conflicts_reports_duplicate_numbers_between_worktrees_and_against_main(project):
     project.branch("one", "echo >0002_one.sql; echo >0003_one.sql")
     project.sh("git branch stacked one")
     (project.branch("two") / "0003_two.sql").write_text("not committed\n")

@@ -1,4 +1,4 @@
-"""Git-flow and release branches: each command goes by the branch's own base."""
+"""With git-flow and release branches, each command uses the branch's own base instead of main."""
 
 import re
 
@@ -17,10 +17,11 @@ def flow(project, remote):
 
 
 def commands(refused):
+    """Return the `land` commands that a refusal suggests."""
     return re.findall(r"(?:git branch \S+ \S+ && )?synapse-git land .*?(?= {4}|$)", refused["fix"])
 
 
-def test_a_feature_of_develop_is_proposed_for_it_and_tidied_once_merged_there(project, remote, flow):
+def test_status_diff_land_and_tidy_use_develop_as_the_base(project, remote, flow):
     assert re.search(r"one .* 1 ahead", project.sh("synapse-git status", env={"COLUMNS": "200"}))
     review = project.box.synapse("diff", "one", "--branch", "--json", cwd=project.root).json()
     assert (review["main"], [file["path"] for file in review["files"]]) == ("develop", ["one.txt"])
@@ -42,7 +43,7 @@ def test_a_local_landing_names_the_base_instead_of_moving_main(project, flow):
     assert (project.at("main"), project.files("develop")) == (before, {"one.txt", "unreleased.txt"})
 
 
-def test_an_unclear_base_is_refused_with_a_command_for_each(project, remote):
+def test_an_unclear_base_is_refused_with_a_command_per_candidate(project, remote):
     project.sh("git push -q origin main:develop; git worktree add -q ../one -b one $(git rev-parse main)")
     project.sh("echo >one.txt; git add .; git commit -qm one", project.root.parent / "one")
     remote.colleague("echo >unreleased.txt", "develop")
@@ -54,7 +55,7 @@ def test_an_unclear_base_is_refused_with_a_command_for_each(project, remote):
     assert remote.land("one")["into"] == "origin/develop"
 
 
-def test_a_backport_is_not_tidied_because_main_has_its_change(project, remote):
+def test_tidy_keeps_a_backport_although_main_has_its_change(project, remote):
     project.sh("git push -q origin main:1.x; git fetch -q")
     project.commit("echo >fix.txt")
     project.sh("git push -q; git worktree add -q ../back -b back --no-track origin/1.x")

@@ -15,7 +15,7 @@ from synapse_git.repo import checkout, refs
 from tests.support.box import PROGRAMS
 from tests.support.waiting import until
 
-# A hook. It holds Git up once, until the file $PAUSED, which has its PID, is deleted.
+# A hook that pauses Git once. It writes its PID to the file $PAUSED, and waits until that file is deleted.
 PAUSE = """#!/bin/sh
 [ -n "$PAUSED" ] && mkdir "$PAUSED.once" 2>/dev/null || exit 0
 echo $$ >"$PAUSED"
@@ -38,7 +38,10 @@ def start(project, root, *options, **env):
 
 @contextmanager
 def paused_landing(project, root, *options, hook="post-checkout"):
-    """Yields `land`, and the PID of the hook in which its Git waits. Afterwards, ``said`` is its error output."""
+    """Start `land`, pause its Git in ``hook``, and yield the `land` process and the hook's PID.
+
+    After the block, the process's attribute ``said`` holds its error output.
+    """
     paused = root.parent / "paused"
     project.box.write(f".git/hooks/{hook}", PAUSE, cwd=project.root).chmod(0o755)
     with start(project, root, *options, PAUSED=str(paused)) as first:
@@ -53,7 +56,7 @@ def paused_landing(project, root, *options, hook="post-checkout"):
 
 @pytest.mark.parametrize("is_killed", [False, True])
 @pytest.mark.parametrize("options", [(), ("--merge",), ("--squash",)], ids=["rebase", "merge", "squash"])
-def test_a_second_landing_waits_and_takes_the_branch_of_its_worktree(project, one, options, is_killed):
+def test_a_second_landing_waits_and_lands_the_worktrees_branch(project, one, options, is_killed):
     with paused_landing(project, one, *options) as (first, _):
         if is_killed:
             first.kill()
@@ -78,7 +81,7 @@ def test_a_dry_run_names_the_running_landing(project, one, options, is_behind_li
     assert "has been landing one" in planned.text and "--abort" not in planned.text
 
 
-def test_the_first_checkout_of_a_separate_git_dir_has_its_branch_during_a_rebase(project):
+def test_the_branch_is_found_mid_rebase_with_a_separate_git_dir(project):
     project.sh("git init -q --separate-git-dir ../git-dir; git switch -qc one; git commit -q --allow-empty -m one")
     project.sh(STOPPED_REBASE)
     here = checkout.find(str(project.root), project.box.env)
@@ -87,7 +90,8 @@ def test_the_first_checkout_of_a_separate_git_dir_has_its_branch_during_a_rebase
 
 @pytest.mark.parametrize("failure", ["conflict", "tests"])
 @pytest.mark.parametrize("options", [(), ("--merge",), ("--squash",)], ids=["rebase", "merge", "squash"])
-def test_a_failed_landing_says_how_to_bring_back_a_commit_made_on_its_detached_head(project, one, options, failure):
+def test_a_failed_landing_prints_how_to_recover_a_detached_commit(project, one, options, failure):
+    """Somebody commits in the worktree while the landing has detached its HEAD."""
     project.tests("false")
     if failure == "conflict":
         project.commit("echo other >one.txt")
@@ -142,9 +146,8 @@ def test_a_crash_does_not_hide_later_work_on_the_detached_head(project, one):
     [("true", STOPPED_REBASE), (STOPPED_REBASE, "git rebase --continue")],
     ids=["begins", "ends"],
 )
-def test_a_branch_keeps_its_worktree_if_a_rebase_begins_or_ends_just_after_head_is_read(
-    project, one, monkeypatch, before, meanwhile
-):
+def test_a_branch_keeps_its_worktree_when_a_rebase_races_the_read(project, one, monkeypatch, before, meanwhile):
+    """A rebase begins or ends just after `branches.read` has read the worktree's HEAD."""
     project.sh(before, one)
     here = checkout.find(str(one), project.box.env)
     read_head, pending = refs.branch, [meanwhile]

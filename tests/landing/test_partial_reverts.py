@@ -1,4 +1,4 @@
-"""Main has squashed a branch, and then taken some or all of it back."""
+"""Main has squash-merged a branch, and then reverted some or all of it."""
 
 import pytest
 
@@ -20,12 +20,13 @@ from tests.landing.merged import is_merged
         ("a c d e", "a c d e b", [False]),
     ],
 )
-def test_a_hunk_is_back_only_if_it_was_neither_reworked_nor_moved(new, present, back):
+def test_a_reworked_or_moved_hunk_does_not_count_as_reverted(new, present, back):
     old, new, present = (f"{words} ".replace(" ", "\n").encode() for words in ("a b c d e", new, present))
     assert taken_back.hunks_back(old, new, old, present) == back
 
 
-def test_a_branch_is_reverted_once_its_last_hunk_is_back_although_main_has_edited_beside_it(box):
+def test_a_branch_counts_as_merged_until_its_last_hunk_is_reverted(box):
+    """Main has also renamed the file, and edited the line next to the reverted one."""
     root = box.init()
     topic = "seq 30 >f; c base; git switch -qc topic; seq 30 | sed s/^9/x/ >f; echo new >g; c topic"
     main = "git switch -q main; git merge -q --squash topic; c squash; git mv f moved; c move"
@@ -44,7 +45,7 @@ def cart(project, remote):
     return root
 
 
-def test_it_is_already_landed_and_stays_until_the_printed_command_gives_it_up(project, remote, cart):
+def test_tidy_keeps_a_partly_reverted_branch_until_its_advice_is_run(project, remote, cart):
     assert remote.land("cart", "--remove")["status"] == "already"
     assert "merged, partly taken back" in project.sh("synapse-git status")
     project.sh(project.sh("synapse-git tidy").rpartition(": ")[2])

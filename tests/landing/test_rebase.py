@@ -1,4 +1,4 @@
-"""`land --rebase BASE` updates the current branch, and may stop at a conflict in a worktree of one's own."""
+"""`land --rebase BASE` updates the current branch. In the caller's own worktree it can stop at a conflict."""
 
 import pytest
 
@@ -10,7 +10,7 @@ def _hooks(account):
     account.done("synapse-git", "agents", "install", "claude", "--user")
 
 
-def test_it_lists_what_has_come_in_and_keeps_both_entries_and_uncommitted_edits(project, cart):
+def test_rebase_lists_new_commits_and_keeps_changelog_entries_and_edits(project, cart):
     commit(project, cart, "echo '- mine' >>NEWS")
     upstream(project, f"echo '- theirs' >>NEWS; {change(1, 'theirs')}")
     project.sh("echo edit >>n", cart)
@@ -27,7 +27,8 @@ def test_it_lists_what_has_come_in_and_keeps_both_entries_and_uncommitted_edits(
     assert project.sh(REBASE, cart).startswith("nothing has come in")
 
 
-def test_a_local_base_stays_where_it_is_and_has_no_fork_point(project, cart):
+def test_a_local_base_is_not_moved_and_fork_point_is_not_used(project, cart):
+    """The branch keeps a commit that it got from main, although main has since dropped that commit."""
     project.commit("echo handed >handed")
     project.sh("git reset -q --hard main; git branch -qu main", cart)
     project.sh("git reset -q --hard HEAD^")
@@ -38,7 +39,7 @@ def test_a_local_base_stays_where_it_is_and_has_no_fork_point(project, cart):
     assert "handed" in project.files("cart")
 
 
-def test_it_refuses_shared_commits_a_long_lived_branch_and_wrong_words(project, cart):
+def test_shared_commits_long_lived_branches_and_bad_arguments_are_refused(project, cart):
     commit(project, cart, "echo mine >mine")
     project.sh("git push -q origin cart cart:other", cart)
     upstream(project, "echo theirs >theirs")
@@ -51,7 +52,7 @@ def test_it_refuses_shared_commits_a_long_lived_branch_and_wrong_words(project, 
     assert rebase(project, project.root)["status"] == "landed"
 
 
-def test_a_conflict_stops_in_place_and_the_repeat_says_what_is_missing(project, cart):
+def test_a_conflict_stops_in_place_and_reruns_say_what_is_missing(project, cart):
     conflict(project, cart)
     commit(project, cart, "echo '- mine' >>NEWS", "entry")
     upstream(project, "echo '- theirs' >>NEWS")
@@ -76,7 +77,8 @@ def test_a_conflict_stops_in_place_and_the_repeat_says_what_is_missing(project, 
 
 
 @pytest.mark.parametrize("base", ["origin/main", "main"])
-def test_commit_advises_repeating_the_stopped_command_which_keeps_both_entries(project, cart, base):
+def test_commit_advises_rerunning_the_stopped_rebase(project, cart, base):
+    """Following that advice keeps the changelog entries of both sides."""
     conflict(project, cart)
     commit(project, cart, "echo '- mine' >>NEWS", "entry")
     upstream(project, "echo '- theirs' >>NEWS")
@@ -92,7 +94,7 @@ def test_commit_advises_repeating_the_stopped_command_which_keeps_both_entries(p
     agent.exit()
 
 
-def test_an_earlier_commit_keeps_its_message_when_the_whole_line_is_repeated(project, cart):
+def test_rerunning_the_whole_command_line_keeps_the_conflicting_commits_message(project, cart):
     conflict(project, cart)
     agent = working(project, cart)
     agent.write("second")
@@ -104,7 +106,7 @@ def test_an_earlier_commit_keeps_its_message_when_the_whole_line_is_repeated(pro
     agent.exit()
 
 
-def test_an_agent_may_give_up_its_rebase_and_needs_approval_only_where_a_pull_does(project, cart):
+def test_an_agent_may_abort_and_needs_approval_only_if_configured(project, cart):
     conflict(project, cart)
     agent, before = working(project, cart), project.at("cart")
     agent.run(REBASE, check=False)
@@ -120,7 +122,7 @@ def test_an_agent_may_give_up_its_rebase_and_needs_approval_only_where_a_pull_do
     agent.exit()
 
 
-def test_another_conflict_in_a_changelog_is_marked_and_gits_own_commands_work(project, cart):
+def test_an_unresolvable_changelog_conflict_works_with_gits_abort_and_continue(project, cart):
     commit(project, cart, "echo '- mine' >>NEWS")
     upstream(project, "printf '# 1.0\\n- theirs\\n' >>NEWS")
     before = project.at("cart")
@@ -132,7 +134,7 @@ def test_another_conflict_in_a_changelog_is_marked_and_gits_own_commands_work(pr
     assert rebase(project, cart)["status"] == "already"
 
 
-def test_it_does_not_go_on_with_a_rebase_of_somebody_else(project, cart):
+def test_a_rebase_started_by_somebody_else_is_not_continued(project, cart):
     conflict(project, cart)
     project.sh("! git rebase origin/main; echo both >n; git add n", cart)
     assert rebase(project, cart, agent="ann")["reason"] == "busy"
@@ -145,7 +147,7 @@ def test_it_does_not_go_on_with_a_rebase_of_somebody_else(project, cart):
 
 
 @pytest.mark.parametrize("successor", ["session", "person"])
-def test_somebody_else_goes_on_when_the_session_has_ended(project, cart, successor):
+def test_others_may_continue_the_rebase_of_an_ended_session(project, cart, successor):
     conflict(project, cart)
     first = working(project, cart)
     first.run(REBASE, check=False)
@@ -160,7 +162,7 @@ def test_somebody_else_goes_on_when_the_session_has_ended(project, cart, success
     assert project.at("cart^") == project.at("origin/main")
 
 
-def test_the_advice_works_where_the_checkout_was_named(project, cart):
+def test_the_advice_works_after_selecting_the_checkout_with_dash_c(project, cart):
     conflict(project, cart)
     stopped = project.box.synapse("-C", str(cart), "land", "--rebase", "origin/main", cwd=project.root)
     project.sh("echo both >../cart/n; echo edit >>NEWS")
@@ -171,7 +173,7 @@ def test_the_advice_works_where_the_checkout_was_named(project, cart):
     assert project.status() == before
 
 
-def test_a_lone_marker_stops_it_until_the_printed_override_is_given(project, cart):
+def test_a_lone_conflict_marker_blocks_until_the_printed_override_is_run(project, cart):
     conflict(project, cart)
     agent = working(project, cart)
     agent.run(REBASE, check=False)
@@ -183,7 +185,7 @@ def test_a_lone_marker_stops_it_until_the_printed_override_is_given(project, car
     agent.exit()
 
 
-def test_committed_markers_stop_it(project, cart):
+def test_committed_conflict_markers_block_the_rebase(project, cart):
     conflict(project, cart)
     rebase(project, cart)
     project.sh("git commit -qam mine", cart)
@@ -209,7 +211,7 @@ def test_secret_and_binary_files_are_named_without_their_lines(project, cart):
 
 
 @pytest.mark.parametrize("obstacle", ["first checkout", "edit", "detached edit", "agent"])
-def test_elsewhere_a_conflict_changes_nothing(project, cart, obstacle):
+def test_a_conflict_changes_nothing_in_a_shared_or_dirty_checkout(project, cart, obstacle):
     root = project.root if obstacle == "first checkout" else cart
     conflict(project, root)
     if "detached" in obstacle:
@@ -227,7 +229,7 @@ def test_elsewhere_a_conflict_changes_nothing(project, cart, obstacle):
 
 
 @pytest.mark.parametrize("base", ["origin/main", "main"])
-def test_an_agent_repeats_its_whole_line_and_is_neither_asked_nor_warned(project, cart, base):
+def test_an_agent_reruns_its_command_line_without_questions_or_warnings(project, cart, base):
     project.tests("false")
     neighbour, agent = working(project, project.root), working(project, cart)
     neighbour.write("theirs")
@@ -254,7 +256,7 @@ def test_an_agent_repeats_its_whole_line_and_is_neither_asked_nor_warned(project
     agent.exit()
 
 
-def test_the_advice_goes_on_when_the_resolution_leaves_nothing_to_commit(project, cart):
+def test_the_advice_works_when_the_resolution_leaves_nothing_to_commit(project, cart):
     conflict(project, cart)
     stopped = project.land("--rebase", "origin/main", cwd=cart)
     assert "needs no `git commit`" in stopped.text

@@ -1,4 +1,7 @@
-"""In a clean worktree of one's own, `land --rebase` is `git rebase`. Elsewhere it says how to get at a conflict."""
+"""In the caller's own clean worktree, `land --rebase` runs `git rebase` in place.
+
+In any other checkout, a conflict changes nothing, and `land` prints how to resolve it.
+"""
 
 import subprocess
 
@@ -14,7 +17,7 @@ def _hooks(account):
 
 
 def printed(text, start):
-    """The rest of the first line of advice that has ``start``."""
+    """Return ``text`` from the first occurrence of ``start`` to the end of that line."""
     return start + text.partition(start)[2].splitlines()[0]
 
 
@@ -33,7 +36,7 @@ def test_the_worktrees_settings_and_hooks_apply(project, cart):
 
 
 @pytest.mark.parametrize("landed", ["other", "cart"])
-def test_it_waits_only_for_a_landing_of_its_own_branch(project, cart, landed):
+def test_a_rebase_waits_only_for_a_landing_of_the_same_branch(project, cart, landed):
     commit(project, cart, "echo mine >mine")
     upstream(project, "echo theirs >theirs")
     project.branch("other")
@@ -72,7 +75,7 @@ def test_a_file_that_is_saved_during_a_failing_rebase_is_not_reset(project, cart
 
 
 @pytest.mark.parametrize(("path", "reason"), [("NEWS", "git"), ("mine", None)])
-def test_a_shared_claim_never_stops_it_midway(project, cart, path, reason):
+def test_a_shared_claim_never_stops_the_rebase_midway(project, cart, path, reason):
     commit(project, cart, "echo mine >mine")
     commit(project, cart, "printf -- '- mine\\n- old\\n' >NEWS")
     upstream(project, "echo '- theirs' >>NEWS")
@@ -83,7 +86,7 @@ def test_a_shared_claim_never_stops_it_midway(project, cart, path, reason):
 
 
 @pytest.mark.parametrize(("has_file", "stops"), [(False, True), (True, False)])
-def test_an_idle_agent_counts_only_with_work_of_its_own(project, cart, has_file, stops):
+def test_an_idle_agent_prevents_stopping_in_place_only_with_uncommitted_work(project, cart, has_file, stops):
     conflict(project, cart)
     agent = working(project, cart)
     if has_file:
@@ -119,7 +122,7 @@ def test_the_advice_in_the_main_checkout_rebases_the_branch_itself(project, cart
     assert project.at("feature^") == project.at("origin/main")
 
 
-def test_the_advice_at_a_landings_conflict_stops_there_and_goes_on(project, cart):
+def test_the_advised_rebase_resolves_a_landings_conflict(project, cart):
     commit(project, cart, change(10, "mine"))
     project.commit(change(10, "theirs"))
     advice = project.outcome("cart")["fix"].partition("land again: ")[2]
@@ -129,7 +132,7 @@ def test_the_advice_at_a_landings_conflict_stops_there_and_goes_on(project, cart
 
 
 @pytest.mark.parametrize("is_agent", [False, True])
-def test_it_goes_on_with_the_callers_own_git_rebase_and_keeps_both_entries(project, cart, is_agent):
+def test_the_callers_own_git_rebase_is_continued_with_both_changelog_entries(project, cart, is_agent):
     conflict(project, cart)
     commit(project, cart, "echo '- mine' >>NEWS", "entry")
     upstream(project, "echo '- theirs' >>NEWS")
@@ -145,7 +148,7 @@ def test_it_goes_on_with_the_callers_own_git_rebase_and_keeps_both_entries(proje
 
 
 @pytest.mark.parametrize("start", [REBASE, "git rebase --exec true origin/main"])
-def test_for_another_stopped_rebase_it_prints_how_to_go_on(project, cart, start):
+def test_a_rebase_that_land_cannot_continue_gets_working_advice(project, cart, start):
     conflict(project, cart)
     project.sh(f"! {start}; echo both >n; git add n", cart)
     advice = rebase(project, cart, agent="ann" if start == REBASE else None)["fix"]
@@ -171,7 +174,7 @@ def test_the_advice_stages_a_file_that_one_side_has_deleted(project, cart, resol
     assert (project.at("cart^"), (cart / "a b*").exists()) == (project.at("origin/main"), resolution == "true")
 
 
-def test_the_advice_does_not_take_back_the_update_of_a_submodule(project, cart):
+def test_the_advice_does_not_revert_a_submodule_update(project, cart):
     library = project.box.init(f"{cart.parent.name}/library")
     project.sh(f"git -c protocol.file.allow=always submodule add -q {library} lib; git commit -qm lib", cart)
     project.sh("git push -q origin HEAD:main; git -C lib commit -q --allow-empty -m newer", cart)
@@ -187,7 +190,7 @@ def test_the_advice_does_not_take_back_the_update_of_a_submodule(project, cart):
     ("lower", "setup", "moves"),
     [("lower", "true", True), ("develop", "true", False), ("lower", "echo edit >>n", False)],
 )
-def test_a_lower_branch_moves_along_or_is_named(project, cart, lower, setup, moves):
+def test_update_refs_moves_a_lower_branch_or_reports_it_left_behind(project, cart, lower, setup, moves):
     if "update-refs" not in project.box.git("rebase", "-h", cwd=cart).text:
         pytest.skip("needs Git 2.38")
     commit(project, cart, "echo one >one")

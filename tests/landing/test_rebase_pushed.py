@@ -39,7 +39,7 @@ def test_an_agent_rebases_its_pushed_commits_and_runs_the_printed_push(project, 
     agent.exit()
 
 
-def test_the_push_is_printed_after_a_conflict_and_spares_a_newer_commit(project, cart):
+def test_the_push_printed_after_a_conflict_cannot_overwrite_newer_commits(project, cart):
     conflict(project, cart)
     printed = project.sh(f"git push -q origin cart; ! {REBASE}; echo both >n; git add n; {REBASE}", cart)
     project.sh(f"{COLLEAGUE}; git fetch -q; ! {advised_push(printed)}", cart)
@@ -60,7 +60,7 @@ def test_the_push_is_printed_after_a_conflict_and_spares_a_newer_commit(project,
     ],
 )
 @pytest.mark.parametrize("pull_rebase", ["true", "false"])
-def test_other_pushed_commits_are_merged_by_the_advised_command(project, cart, script, why, pull_rebase):
+def test_a_merge_is_advised_when_pushed_commits_must_not_be_rewritten(project, cart, script, why, pull_rebase):
     commit(project, cart, "echo '- mine' >>NEWS")
     upstream(project, "echo earlier >earlier")
     project.sh(f"git push -q origin cart; {script}; git config pull.rebase {pull_rebase}", cart)
@@ -85,7 +85,7 @@ def test_another_agents_pushed_commit_is_rewritten_only_after_its_session_has_en
     agent.exit()
 
 
-def test_the_advised_copy_can_be_pushed(project, cart):
+def test_a_rebase_in_the_advised_extra_worktree_can_be_pushed(project, cart):
     conflict(project, cart)
     project.sh("git push -qu origin cart; echo edit >>NEWS", cart)
     rebasing, pushing = (line.partition(":  ")[2] for line in rebase(project, cart)["fix"].splitlines()[1:])

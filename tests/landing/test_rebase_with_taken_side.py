@@ -1,4 +1,7 @@
-"""`land --rebase` refuses an agent once to go on with a file that lacks what had merged cleanly."""
+"""An agent resolves a conflict by taking one side's whole file, and so drops cleanly merged changes.
+
+`land --rebase` refuses once to continue, and accepts the repeated command.
+"""
 
 import pytest
 
@@ -39,7 +42,7 @@ def agent(project, cart):
 
 
 @pytest.mark.parametrize(("side", "line", "commits_left"), [("--ours", 2, "0"), ("--theirs", 18, "1")])
-def test_the_repeat_goes_on_also_past_the_commits_hook(project, agent, side, line, commits_left):
+def test_the_repeated_command_is_allowed_by_land_and_the_commit_hook(project, agent, side, line, commits_left):
     refused = agent.run(f"git checkout {side} n && git add n && {REBASE}", check=False)
     assert f"{REFUSAL}: n:{line}" in refused.result.text
     agent.run(REBASE)
@@ -54,6 +57,6 @@ def test_the_printed_commands_keep_both_sides(project, agent):
     assert {"feature", "mine", "fix"} <= set(project.sh("git show cart:n").split())
 
 
-def test_a_person_is_not_stopped(project, cart):
+def test_the_user_may_take_one_side_without_a_refusal(project, cart):
     project.sh(f"! {REBASE}; git checkout --ours n; git add n; {REBASE}", cart)
     assert project.at("cart") == project.at("main")

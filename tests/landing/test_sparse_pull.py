@@ -38,7 +38,7 @@ def assert_combined(project, cart):
 
 
 @pytest.mark.parametrize("command", [REBASE, MERGE], ids=["rebase", "merge"])
-def test_other_files_are_not_written_and_attributes_still_count(project, cart, command):
+def test_unneeded_files_are_not_checked_out_but_attributes_apply(project, cart, command):
     written = cart.parent / "written"
     project.sh(f"git config filter.spy.smudge 'pwd >>{written}; cat'")
     project.sh("echo 'untouched filter=spy' >.git/info/attributes")
@@ -50,7 +50,7 @@ def test_other_files_are_not_written_and_attributes_still_count(project, cart, c
 
 @pytest.mark.parametrize("folder", [".git/hooks", "$(git rev-parse --git-path hooks)"])
 def test_a_hook_sees_all_files(project, cart, folder):
-    """The second folder is the guard's own, where the line is appended to our script."""
+    """The second folder is the guard's hooks directory. There the test appends to the guard's own script."""
     seen, hook = cart.parent / "seen", f"{folder}/prepare-commit-msg"
     project.sh(f"[ -e {hook} ] || echo '#!/bin/sh' >{hook}; echo 'ls >{seen}' >>{hook}; chmod +x {hook}")
     project.sh(REBASE, cart)
@@ -87,7 +87,7 @@ def test_a_sparse_checkout_of_the_user_stays_as_it_is(project, cart):
 
 
 @pytest.mark.parametrize("hook", ["", "sleep 1"], ids=["sparse", "full"])
-def test_an_agents_pull_is_not_recorded_or_taken_for_the_persons_work(project, cart, hook):
+def test_an_agents_temporary_worktree_is_not_recorded_or_attributed_to_the_user(project, cart, hook):
     if hook:
         project.box.write(".git/hooks/post-commit", f"#!/bin/sh\n{hook}\n", cwd=project.root).chmod(0o755)
     agent = SimulatedAgent.started(project.box, cart, route=OwnProcess)

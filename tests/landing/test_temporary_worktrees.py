@@ -30,7 +30,7 @@ def test_a_marked_worktree_of_a_killed_landing_is_removed(project):
     assert "killed" not in project.sh("git worktree list")
 
 
-def test_a_folder_that_has_taken_the_place_of_a_marked_worktree_stays(project):
+def test_a_folder_that_replaced_a_marked_worktree_is_kept(project):
     project.sh(f"{ADD_MARKED} ../killed")
     shutil.rmtree(project.root.parent / "killed")
     project.sh("git init -q ../killed; echo draft >../killed/notes")
@@ -67,7 +67,7 @@ def test_only_marked_scratch_folders_of_trial_merges_are_removed(project, tmp_pa
     assert (users.exists(), abandoned.exists()) == (True, False)
 
 
-def test_prepare_keeps_a_users_folder_with_the_name_of_its_own(project):
+def test_prepare_keeps_a_users_folder_named_like_its_staging_folder(project):
     root = project.branch("one")
     project.sh("mkdir .synapse-git-staging; echo draft >.synapse-git-staging/notes", root)
     assert "Move it away" in project.box.synapse("prepare", cwd=root).text

@@ -1,4 +1,7 @@
-"""`land --pr` forces a push only if the branch continues what was pushed, and `--all` leaves copies alone."""
+"""`land --pr` forces a push only if the branch keeps the work that was pushed before.
+
+`--all` skips local copies of other people's branches.
+"""
 
 import pytest
 
@@ -13,12 +16,16 @@ RESOLVE = f"seq 20 | sed 's/^5$/both/' >long.txt; {CONTINUE}"
 
 
 def todo(edit):
+    """Return a `git rebase -i` command that edits its todo list with the sed script ``edit``."""
     return f"GIT_EDITOR=true GIT_SEQUENCE_EDITOR=\"sed -i.bak '{edit}'\" git rebase -i"
 
 
 @pytest.fixture
 def one(project, remote):
-    """A pushed worktree with the commits five, two and three. Main has since changed the line of the first."""
+    """A pushed worktree with three commits, whose subjects are five, two and three.
+
+    `with_conflict` makes main change the same line as the first commit.
+    """
     project.commit("seq 20 >long.txt")
     project.sh("git push -q; git worktree add -q ../one -b one")
     root = project.root.parent / "one"
@@ -61,7 +68,7 @@ WITH_CONFLICT = {
 
 
 @pytest.mark.parametrize("name", [*REWRITES, *WITH_CONFLICT])
-def test_a_rewrite_that_keeps_the_work_is_pushed_and_names_what_it_replaced(project, remote, one, name):
+def test_a_rewrite_that_keeps_the_work_is_force_pushed_with_a_note(project, remote, one, name):
     pushed = remote.branches()["one"]
     if name in WITH_CONFLICT:
         with_conflict(project, remote)
@@ -97,7 +104,7 @@ LOSSES = {
 
 
 @pytest.mark.parametrize("name", LOSSES)
-def test_a_push_that_would_drop_work_is_refused_and_names_it(project, remote, one, name):
+def test_a_push_that_would_drop_commits_is_refused_and_lists_them(project, remote, one, name):
     script, dropped = LOSSES[name]
     pushed = remote.branches()["one"]
     if name.startswith("skipped"):
@@ -109,7 +116,7 @@ def test_a_push_that_would_drop_work_is_refused_and_names_it(project, remote, on
 
 
 @pytest.mark.parametrize("rebase", ["git rebase -q", "git rebase -q --rebase-merges"])
-def test_what_was_written_in_a_merge_is_not_dropped(project, remote, one, rebase):
+def test_edits_made_in_a_merge_commit_are_not_dropped(project, remote, one, rebase):
     remote.colleague("echo >theirs.txt")
     remote.colleague("git merge -q --no-commit origin/main; echo 2b >>two.txt", "one")
     remote.colleague("echo >later.txt")
@@ -117,7 +124,7 @@ def test_what_was_written_in_a_merge_is_not_dropped(project, remote, one, rebase
     assert '"colleague"' in remote.land("one")["detail"]
 
 
-def test_a_rebase_may_drop_a_merge_in_which_nothing_was_written(project, remote, one):
+def test_a_rebase_may_drop_a_merge_commit_without_edits(project, remote, one):
     remote.colleague("echo 21 >>long.txt")
     remote.colleague("git merge -q --no-edit origin/main", "one")
     remote.colleague("git mv long.txt moved.txt")
@@ -125,7 +132,8 @@ def test_a_rebase_may_drop_a_merge_in_which_nothing_was_written(project, remote,
     assert remote.land("one")["status"] == "pushed"
 
 
-def test_a_clean_merge_is_not_blamed_for_a_later_conflict_in_a_file_that_it_merged(project, remote, one):
+def test_a_clean_merge_may_be_dropped_despite_a_later_conflict(project, remote, one):
+    """The conflict is in a file that the merge had brought up to date."""
     remote.colleague("echo 21 >>long.txt")
     project.sh("git fetch -q; git merge -q --no-edit origin/main; git push -q", one)
     with_conflict(project, remote)
@@ -133,7 +141,7 @@ def test_a_clean_merge_is_not_blamed_for_a_later_conflict_in_a_file_that_it_merg
     assert remote.land("one")["status"] == "pushed"
 
 
-def test_a_branch_is_used_again_once_its_pull_request_is_merged(project, remote, one):
+def test_a_branch_can_be_reused_after_its_pull_request_is_merged(project, remote, one):
     remote.colleague("git merge -q --squash origin/one")
     project.sh("git fetch -q; " + NEXT_TASK.replace("main", "origin/main"), one)
     assert remote.land("one")["status"] == "pushed"
@@ -168,7 +176,7 @@ COPIES = {
 
 
 @pytest.mark.parametrize("name", COPIES)
-def test_all_skips_and_names_a_copy_and_takes_an_own_branch(project, remote, name):
+def test_land_all_skips_copies_of_others_branches_and_pushes_its_own(project, remote, name):
     remote.colleague("git switch -qc live; echo >live.txt; git add .; git commit -qm live; git push -qu origin live")
     if "pull/" in COPIES[name]:
         remote.sh("git update-ref refs/pull/7/head live; git branch -qD live")
@@ -183,7 +191,7 @@ def test_all_skips_and_names_a_copy_and_takes_an_own_branch(project, remote, nam
     assert remote.branches() == before | {"own": project.at("own")}
 
 
-def test_a_fetch_touches_no_ref_that_only_begins_with_the_same_name(project, remote, one):
+def test_the_fetch_leaves_refs_with_the_same_prefix_alone(project, remote, one):
     project.sh("for name in one-old one-more main-old; do git push -q origin one:$name; done")
     remote.sh("git branch -qD one one-old main-old; git branch -qf one-more main")
     remote.colleague("echo >theirs.txt")
@@ -193,7 +201,7 @@ def test_a_fetch_touches_no_ref_that_only_begins_with_the_same_name(project, rem
 
 
 @pytest.mark.parametrize("before", ["true", "git switch -qc new; git branch -M one"])
-def test_a_tip_that_the_branch_never_had_is_not_forced_and_the_printed_pull_keeps_it(project, remote, one, before):
+def test_an_unseen_remote_tip_is_kept_by_the_advised_pull(project, remote, one, before):
     clone = f"git clone -q -b one {remote.root} ../second; cd ../second"
     project.sh(f"{clone}; git rm -q two.txt; git commit -q --amend --no-edit; git push -qf")
     project.sh(f"{before}; echo >more.txt; git add .; git commit -qm more", one)
@@ -203,7 +211,7 @@ def test_a_tip_that_the_branch_never_had_is_not_forced_and_the_printed_pull_keep
     assert project.files("one") == {"long.txt", "three.txt", "more.txt"}
 
 
-def test_the_net_change_counts_once_the_pushed_tip_has_expired_from_the_reflog(project, remote, one):
+def test_an_equal_net_change_allows_forcing_without_the_reflog_entry(project, remote, one):
     project.sh("git commit -q --amend -m other; git reflog delete one@{1}", one)
     assert remote.land("one")["status"] == "pushed"
 
@@ -224,7 +232,8 @@ def test_a_restacked_branch_may_drop_only_what_its_base_has_replaced(project, re
     assert remote.land("upper", "--into", "one")["status"] == status
 
 
-def test_a_squash_with_a_colleague_s_commit_gets_the_push_and_one_without_it_the_merge(project, remote, one):
+def test_a_forced_push_is_advised_only_if_a_colleagues_change_is_kept(project, remote, one):
+    """If the squashed commit lacks the colleague's change, the advice is to merge."""
     remote.colleague("echo >theirs.txt", "one")
     project.sh("git pull -q; git reset -q --soft main; git commit -qm all", one)
     assert "git push" in remote.land("one")["fix"]
@@ -232,13 +241,13 @@ def test_a_squash_with_a_colleague_s_commit_gets_the_push_and_one_without_it_the
     assert "git merge origin/one" in remote.land("one")["fix"]
 
 
-def test_a_fixup_by_git_history_is_an_amend(project, remote, one):
+def test_a_git_history_fixup_counts_as_an_amend(project, remote, one):
     fixed = "$(git commit-tree -p HEAD^ -m three $(git write-tree))"
     project.sh(f"echo x >three.txt; git add .; git update-ref -m 'fixup: updating HEAD' HEAD {fixed}", one)
     assert remote.land("one")["status"] == "pushed"
 
 
-def test_an_agent_forces_dev_only_after_a_yes(project, remote):
+def test_an_agent_force_pushes_dev_only_after_approval(project, remote):
     root = project.branch("dev")
     project.sh("git push -qu origin dev; synapse-git agents install claude --user")
     remote.colleague("echo >theirs.txt")
@@ -252,7 +261,7 @@ def test_an_agent_forces_dev_only_after_a_yes(project, remote):
     assert remote.branches()["dev"] == project.at("dev") != pushed
 
 
-def test_a_change_that_a_rebase_took_out_of_a_colleague_s_commit_is_not_called_kept(project, remote, one):
+def test_the_advised_comparison_shows_a_change_removed_from_a_colleagues_commit(project, remote, one):
     remote.colleague("echo kept >kept.txt; echo lost >lost.txt", "one")
     project.sh(f"git pull -q; {todo('s/^pick/edit/')} HEAD^", one)
     project.sh("git rm -q lost.txt; git commit -q --amend --no-edit; git rebase --continue", one)

@@ -14,7 +14,7 @@ from tests.support.waiting import until
 
 
 @pytest.mark.parametrize("program", variants(["gh", "glab"], short=["gh"]))
-def test_the_tested_commit_is_pushed_and_a_second_run_updates_the_same_pull_request(project, remote, program):
+def test_the_tested_commit_is_pushed_and_reruns_update_the_pull_request(project, remote, program):
     remote.forge(program)
     one = project.branch("one")
     project.sh("git commit -q --amend -m 'Add $(one)' -m 'Because.'", one)
@@ -42,7 +42,7 @@ def test_the_tested_commit_is_pushed_and_a_second_run_updates_the_same_pull_requ
     ("program", "template"),
     [("gh", ".github/PULL_REQUEST_TEMPLATE.md"), ("glab", ".gitlab/merge_request_templates/Default.md")],
 )
-def test_a_new_pull_request_has_the_template_or_the_user_s_own_text(project, remote, program, template):
+def test_a_new_pull_request_uses_the_template_or_the_given_text(project, remote, program, template):
     remote.forge(program)
     remote.colleague(f"mkdir -p {os.path.dirname(template)}; printf 'Checklist\\r\\n' >{template}")
     project.sh("git commit -q --amend -m one -m Because.", project.branch("one"))
@@ -55,7 +55,7 @@ def test_a_new_pull_request_has_the_template_or_the_user_s_own_text(project, rem
     assert opened == [("one", "Because.\n\nChecklist", False), ("My title", "Größe\nzwei", True)]
 
 
-def test_nothing_is_pushed_if_the_tests_fail_and_the_advice_keeps_to_pull_requests(project, remote):
+def test_failing_tests_prevent_the_push_and_the_advice_fits_pull_requests(project, remote):
     one = project.branch("one")
     remote.colleague("echo >theirs.txt")
     project.tests("test ! -e one.txt")
@@ -67,7 +67,7 @@ def test_nothing_is_pushed_if_the_tests_fail_and_the_advice_keeps_to_pull_reques
     assert "synapse-git land --pr one" in project.box.done("synapse-git", "status", cwd=project.root)
 
 
-def test_work_that_went_on_after_a_squash_merge_is_told_how_to_resolve_only_its_own_conflict(project, remote):
+def test_the_advised_rebase_after_a_squash_merge_replays_only_new_commits(project, remote):
     one = project.branch("one")
     project.sh("echo second >>one.txt; git commit -qam second", one)
     remote.land("one")
@@ -80,7 +80,7 @@ def test_work_that_went_on_after_a_squash_merge_is_told_how_to_resolve_only_its_
     assert remote.sh("git log --format=%s main..one") == "third"
 
 
-def test_a_colleague_s_commit_is_neither_overwritten_nor_rewritten(project, remote):
+def test_a_colleagues_commit_is_neither_overwritten_nor_rewritten(project, remote):
     one = project.branch("one")
     remote.land("one")
     remote.colleague("echo >review.txt", "one")
@@ -98,7 +98,7 @@ def test_a_colleague_s_commit_is_neither_overwritten_nor_rewritten(project, remo
 
 
 @pytest.mark.parametrize("then", ["true", "git fetch -q"])
-def test_a_commit_that_is_pushed_during_the_tests_stays(project, remote, then):
+def test_a_commit_pushed_during_the_tests_is_not_overwritten(project, remote, then):
     project.branch("one")
     remote.land("one")
     remote.colleague("echo >theirs.txt")
@@ -107,7 +107,7 @@ def test_a_commit_that_is_pushed_during_the_tests_stays(project, remote, then):
     assert (remote.land("one")["reason"], remote.branches()["one"]) == ("remote", theirs)
 
 
-def test_no_main_is_pushed_whatever_the_upstream_or_the_target(project, remote):
+def test_main_is_never_pushed_whatever_the_upstream_or_target(project, remote):
     project.sh("git config push.default upstream; git worktree add -q ../one -b one origin/main")
     project.commit("echo >unpushed.txt")
     project.sh("git merge -q main; git commit -q --allow-empty -m empty; echo >one.txt", project.root.parent / "one")
@@ -121,7 +121,7 @@ def test_no_main_is_pushed_whatever_the_upstream_or_the_target(project, remote):
     assert remote.branches() == before | {"one": project.at("one")}
 
 
-def test_without_a_login_the_push_counts_and_the_remote_s_words_are_shown(project, remote):
+def test_without_a_login_the_push_succeeds_and_shows_the_remotes_output(project, remote):
     remote.forge("gh")
     project.branch("one")
     hook = "#!/bin/sh\necho Visit https://forge.invalid/new/one\n"
@@ -142,7 +142,7 @@ def test_a_fork_gets_the_branch_and_the_upstream_gets_the_pull_request(project, 
     assert ([*remote.branches()], project.sh("git rev-parse one", fork)) == (["main"], project.at("one"))
 
 
-def test_the_setting_makes_it_the_default_and_a_typo_moves_nothing(project, remote):
+def test_land_by_pr_sets_the_default_and_rejects_a_typo(project, remote):
     project.branch("one")
     before = project.at("main")
     project.sh("git config synapse.land.by pull")
@@ -173,14 +173,15 @@ def test_without_a_terminal_nothing_can_ask_for_a_password(project, remote):
     assert "cannot ask for a password" in found["fix"]
 
 
-def test_a_program_that_does_not_answer_is_ended_with_its_children(tmp_path):
+def test_an_unresponsive_program_is_killed_with_its_children(tmp_path):
     began = time.monotonic()
     done = network.run(["/bin/sh", "-c", "sleep 60 & echo $! >pid; wait"], str(tmp_path), os.environ, 0.5)
     assert not done.ok and "no answer" in done.errors[-1] and time.monotonic() - began < 30
     until(lambda: processes.look_up(int((tmp_path / "pid").read_text())) is None)
 
 
-def test_a_person_at_a_terminal_can_be_asked_and_a_script_cannot(tmp_path):
+def test_only_a_command_without_a_timeout_stays_in_the_terminals_session(tmp_path):
+    """Only in that session can a program ask the user for a password."""
     same_session = [sys.executable, "-c", f"import os; exit(os.getsid(0) != {os.getsid(0)})"]
     assert network.run(same_session, str(tmp_path), os.environ, None).ok
     assert not network.run(same_session, str(tmp_path), os.environ, 30.0).ok

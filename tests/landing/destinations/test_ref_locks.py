@@ -1,4 +1,4 @@
-"""Of Git's ref locks, only those of a landing's dead transaction are removed."""
+"""Git's ref locks are removed only if a landing's own transaction died and left them behind."""
 
 import os
 import subprocess
@@ -17,6 +17,7 @@ def new(project):
 
 @contextmanager
 def prepared_update(project, commit):
+    """Yield a Git process that has prepared an update of HEAD to ``commit``, and so holds the locks."""
     command = ["git", "-c", "core.hooksPath=/dev/null", "update-ref", "--stdin"]
     with subprocess.Popen(command, cwd=project.root, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0) as git:
         git.stdin.write(f"start\nupdate HEAD {commit}\nprepare\n".encode())
@@ -32,7 +33,7 @@ def recorded(project, commit):
     return ref_locks.recorded(str(project.root), "refs/heads/main", commit)
 
 
-def test_the_locks_go_only_once_their_git_is_dead(project, new):
+def test_locks_are_removed_only_after_their_git_process_dies(project, new):
     with ExitStack() as running:
         with recorded(project, new):
             git = running.enter_context(prepared_update(project, new))
@@ -42,13 +43,13 @@ def test_the_locks_go_only_once_their_git_is_dead(project, new):
     assert not locks(project)
 
 
-def test_the_locks_of_another_move_stay(project, new):
+def test_the_locks_of_another_ref_update_are_kept(project, new):
     with recorded(project, project.at("main")), prepared_update(project, new) as git:
         git.kill()
     assert locks(project) == ["HEAD.lock", "main.lock"]
 
 
-def test_a_later_lock_on_head_stays(project, new):
+def test_a_later_lock_on_head_is_kept(project, new):
     with recorded(project, new):
         project.sh(f"git update-ref HEAD {new}; touch .git/HEAD.lock")
         later = time.time() + 1

@@ -1,4 +1,4 @@
-"""`land --pr` takes a pull request's base and push target from the facts of its branch."""
+"""How `land --pr` chooses a pull request's base, and the remote and branch to push to."""
 
 import re
 
@@ -16,7 +16,7 @@ def worktree(project, name, start):
 
 
 def follow(project, remote, refused, word):
-    """Run the command of a refusal that has ``word``."""
+    """Run the command in a refusal's advice that contains ``word``."""
     command = next(one for one in re.split(r": | {4}", refused["fix"]) if word in one)
     project.sh(command, env=remote.env)
 
@@ -38,7 +38,7 @@ def release(project, remote):
         "git config remote.pushDefault {fork}",
     ],
 )
-def test_a_fork_is_pushed_to_again_after_the_project_has_moved(project, remote, setup):
+def test_a_fork_is_pushed_to_again_after_upstream_advances(project, remote, setup):
     fork = remote.root.parent / "fork.git"
     one = worktree(project, "one", "origin/main")
     project.sh(f"git clone -q --bare {remote.root} {fork}; {setup.format(fork=fork)}; git branch -qu origin/main")
@@ -50,7 +50,7 @@ def test_a_fork_is_pushed_to_again_after_the_project_has_moved(project, remote, 
     assert [*remote.branches()] == ["main"]
 
 
-def test_a_branch_is_updated_under_the_name_that_it_was_pushed_as(project, remote):
+def test_a_branch_pushed_under_another_name_keeps_that_name(project, remote):
     one = project.branch("one")
     project.sh("git push -qu origin HEAD:feature/cart", one)
     for name in ("first", "second"):
@@ -61,7 +61,7 @@ def test_a_branch_is_updated_under_the_name_that_it_was_pushed_as(project, remot
 
 
 @pytest.mark.parametrize(("word", "name"), [("git branch", "backup"), ("git push", "one")])
-def test_a_name_that_it_does_not_track_is_not_overwritten_on_a_guess(project, remote, word, name):
+def test_an_untracked_remote_copy_is_refused_until_the_user_chooses(project, remote, word, name):
     project.sh("git push -q origin HEAD:backup", project.branch("one"))
     remote.colleague("echo >theirs.txt")
     before, refused = remote.branches(), remote.land("one")
@@ -70,7 +70,7 @@ def test_a_name_that_it_does_not_track_is_not_overwritten_on_a_guess(project, re
     assert remote.land("one")["pushed_to"] == f"origin/{name}"
 
 
-def test_the_branch_that_it_was_created_from_stays_its_base(project, remote, release):
+def test_a_branchs_starting_point_remains_its_base(project, remote, release):
     fix = worktree(project, "fix", "origin/v1")
     assert "into origin/v1" in project.land("--pr", "--dry-run", "fix").out
     assert remote.land("fix")["into"] == "origin/v1"
@@ -82,7 +82,7 @@ def test_the_branch_that_it_was_created_from_stays_its_base(project, remote, rel
 @pytest.mark.parametrize(
     ("start", "then"), [("origin/v1", "git push -q origin HEAD:v1"), ("origin/v1^0", "git branch -qu origin/v1")]
 )
-def test_an_upstream_that_may_be_base_or_target_is_asked_about(project, remote, release, start, then):
+def test_an_upstream_that_could_be_base_or_push_target_is_refused(project, remote, release, start, then):
     fix = worktree(project, "fix", start)
     project.sh(then, fix)
     more(project, fix)
@@ -93,7 +93,8 @@ def test_an_upstream_that_may_be_base_or_target_is_asked_about(project, remote, 
     assert "unreleased.txt" not in project.files("fix")
 
 
-def test_the_last_into_holds_after_red_tests_and_for_a_branch_without_commits(project, remote):
+def test_into_is_remembered_after_failing_tests(project, remote):
+    """The chosen base has no commits of its own."""
     remote.sh("git branch next main")
     remote.colleague("echo >unreleased.txt")
     project.branch("one")
@@ -103,7 +104,7 @@ def test_the_last_into_holds_after_red_tests_and_for_a_branch_without_commits(pr
     assert remote.land("one")["into"] == "origin/next"
 
 
-def test_the_base_of_a_pull_request_that_was_opened_by_hand_counts(project, remote, release):
+def test_the_base_of_a_manually_opened_pull_request_is_used(project, remote, release):
     remote.forge("gh")
     one = project.branch("one")
     project.sh("git push -qu origin one; gh pr create --head one --base v1", one, env=remote.env)
@@ -112,7 +113,7 @@ def test_the_base_of_a_pull_request_that_was_opened_by_hand_counts(project, remo
 
 
 @pytest.mark.parametrize("afterwards", ["true", "git push -q origin :schema"])
-def test_a_stack_is_not_torn_and_moves_to_main_once_its_base_is_merged(project, remote, afterwards):
+def test_a_stack_stays_intact_and_targets_main_once_its_base_merges(project, remote, afterwards):
     project.branch("schema")
     worktree(project, "top", "schema")
     project.sh("git push -qu origin schema top")
@@ -140,7 +141,7 @@ def test_a_tagged_release_is_skipped_by_all_and_never_rewritten(project, remote)
     assert project.at("origin/old^") == before["old"]
 
 
-def test_an_untagged_release_with_a_new_commit_does_not_get_main(project, remote):
+def test_main_is_not_brought_into_an_untagged_release_branch(project, remote):
     root = project.branch("release-1.x")
     project.sh("git push -qu origin release-1.x")
     more(project, root)
@@ -150,7 +151,7 @@ def test_an_untagged_release_with_a_new_commit_does_not_get_main(project, remote
     follow(project, remote, refused, "--into")
 
 
-def test_the_remote_names_its_main_where_no_local_branch_does(project, remote):
+def test_the_remotes_default_branch_is_used_without_a_local_main(project, remote):
     project.branch("one")
     remote.sh("git branch -m main production")
     project.sh("git remote set-head origin -d; git branch -m spike")
@@ -185,7 +186,7 @@ def test_a_reverted_branch_keeps_its_feature(project, remote):
 
 
 @pytest.mark.parametrize("other", ["release/2.1", "develop"])
-def test_a_failed_lookup_does_not_bring_main_into_a_branch_that_may_have_another_base(project, remote, other):
+def test_a_failed_base_lookup_is_refused_if_another_base_is_plausible(project, remote, other):
     remote.forge("gh")
     remote.sh(f"git branch {other} main")
     project.branch("one")

@@ -11,7 +11,7 @@ def _hooks(account):
     account.done("synapse-git", "agents", "install", "claude", "--user")
 
 
-def test_a_fetch_that_another_has_overtaken_is_repeated(project, remote):
+def test_a_fetch_is_retried_after_a_concurrent_fetch_wins(project, remote):
     project.branch("one")
     remote.colleague("echo new >new.txt")
     # The remote runs this while it serves our fetch, which has by then read the old value of origin/main.

@@ -1,4 +1,4 @@
-"""The merge by hand that `land` prints when uncommitted work on main is in the way."""
+"""The manual merge command that `land` prints when uncommitted work on main blocks the landing."""
 
 import pytest
 
@@ -7,7 +7,10 @@ PLAIN_ADVICE = "Land again once that is committed or moved away"
 
 @pytest.fixture
 def edited(project):
-    """The branch changes the first line of a file, and main's checkout has an edit of its last. It is exclusive."""
+    """The branch changes the first line of a file, and main's checkout has an uncommitted edit of the last.
+
+    File sharing is turned off, so that edit blocks the landing.
+    """
     project.commit("seq 9 >n; echo other >other")
     project.branch("one", "(echo one; seq 2 9) >n")
     project.sh("(seq 8; echo mine) >n; git config synapse.guard.share false")
@@ -28,7 +31,7 @@ def test_the_printed_merge_lands_the_branch_and_keeps_the_edit(edited):
     run_printed_merge(edited, fix)
 
 
-def test_a_branch_behind_main_is_merged_as_it_was_rebased_and_tested(edited):
+def test_the_printed_merge_uses_the_rebased_and_tested_commit(edited):
     edited.sh("git commit -q --allow-empty -m later; mv n ../mine; git checkout -q n")
     edited.sh("echo more >>other; echo new >new; git add other new")
     edited.tests(f"cp {edited.root.parent}/mine {edited.root}/n")

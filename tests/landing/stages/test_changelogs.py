@@ -1,4 +1,7 @@
-"""Entries that two branches add at the same place of a changelog are both kept. Other conflicts go back."""
+"""Entries that two branches add at the same place of a changelog are both kept.
+
+Any other conflict in a changelog is reported as a conflict.
+"""
 
 import random
 
@@ -39,7 +42,7 @@ def test_only_entries_are_merged(ours, theirs, both):
     assert merged(TOP + REST, TOP + ours + REST, TOP + theirs + REST) == (both and TOP + both + REST)
 
 
-def test_a_release_or_a_reworded_neighbour_is_a_conflict_and_an_edit_elsewhere_is_not():
+def test_a_release_or_reworded_neighbour_conflicts_but_distant_edits_merge():
     theirs = TOP + "- B\n" + REST
     assert merged(TOP + REST, TOP.replace("Unreleased", "1.1") + "- A\n" + REST, theirs) is None
     assert merged(TOP + REST, TOP + REST.replace("Old", "Older"), theirs) is None
@@ -48,7 +51,7 @@ def test_a_release_or_a_reworded_neighbour_is_a_conflict_and_an_edit_elsewhere_i
 
 
 @pytest.mark.parametrize("end", ["\n", "\r\n"])
-def test_line_ends_stay_also_without_a_last_one(end):
+def test_line_endings_are_kept_even_without_a_final_newline(end):
     base = f"- 1{end}- 2"
     assert merged(base, f"{base}{end}- A", f"{base}{end}- B") == f"{base}{end}- A{end}- B"
 

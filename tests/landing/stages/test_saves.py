@@ -1,4 +1,4 @@
-"""A save in the branch's worktree survives a landing that has to be taken back."""
+"""A file that is saved in the branch's worktree during a landing survives the landing's rollback."""
 
 
 def test_a_save_during_a_rebase_survives_its_abort(project):

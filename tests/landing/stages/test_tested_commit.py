@@ -1,4 +1,4 @@
-"""What lands is what was tested, and tests that hang hold nobody up unseen."""
+"""`land` lands exactly the commit that it tested, and hanging tests do not block others unnoticed."""
 
 import os
 import subprocess
@@ -12,7 +12,8 @@ from tests.support.box import PROGRAMS
 from tests.support.waiting import until
 
 
-def test_main_is_tested_alone_elsewhere_and_its_new_commits_are_named(project):
+def test_after_a_failure_main_is_tested_in_another_worktree(project):
+    """The result also names the commits that are new on main."""
     project.sh("echo node_modules >.git/info/exclude")
     one = project.branch("one", "echo >one.txt; mkdir node_modules; echo >node_modules/x.js")
     project.sh("git mv src/b.py src/c.py; git commit -qm 'Rename b to c'")
@@ -23,7 +24,7 @@ def test_main_is_tested_alone_elsewhere_and_its_new_commits_are_named(project):
     assert found["notes"][-1].endswith("Rename b to c")
 
 
-def test_a_file_that_was_saved_during_red_tests_is_work(project):
+def test_a_file_saved_during_failing_tests_counts_as_uncommitted_work(project):
     one = project.branch("one")
     project.tests(f"test ! -e one.txt || test -e helper.py || {{ echo >{one}/helper.py; false; }}")
     assert project.outcome("one")["reason"] == "tests"
@@ -32,14 +33,14 @@ def test_a_file_that_was_saved_during_red_tests_is_work(project):
 
 
 @pytest.mark.parametrize("path", ["helper.py", "src/a.py"])
-def test_tests_that_pass_only_with_a_save_land_nothing(project, path):
+def test_nothing_lands_if_the_tests_pass_only_with_an_uncommitted_edit(project, path):
     one = project.branch("one")
     project.tests(f"echo fix >>{one}/{path}; grep -q fix {path}")
     found = project.outcome("one")
     assert (found["reason"], found["paths"], project.files()) == ("uncommitted", [path], set())
 
 
-def test_the_tests_own_output_costs_one_more_run_only_once(project):
+def test_files_written_by_the_tests_cause_only_one_extra_run(project):
     project.branch("one")
     project.branch("two")
     project.tests("echo run >report.xml")
@@ -47,7 +48,7 @@ def test_the_tests_own_output_costs_one_more_run_only_once(project):
 
 
 @pytest.mark.parametrize("language", ["node", "python"])
-def test_a_worktree_in_the_checkout_is_not_tested_with_main_s_code(project, language):
+def test_a_nested_worktree_is_not_tested_against_mains_code(project, language):
     project.commit("printf '.venv\\nnode_modules\\ntrees\\n' >.gitignore; echo 'x = 1' >src/shop.py")
     env = {}
     if language == "node":
@@ -65,7 +66,7 @@ def test_a_worktree_in_the_checkout_is_not_tested_with_main_s_code(project, lang
 
 
 @pytest.mark.parametrize(("side", "options"), [("main", ()), ("main", ("--squash",)), ("one", ())])
-def test_a_checkout_that_fails_half_way_is_put_back(project, side, options):
+def test_a_checkout_that_fails_halfway_is_rolled_back(project, side, options):
     project.commit("echo 'z.txt filter=large' >.gitattributes; echo old >z.txt")
     change = "echo new >src/a.py; echo new >added.txt; echo missing >z.txt"
     one = project.branch("one", change if side == "one" else "")
@@ -79,7 +80,7 @@ def test_a_checkout_that_fails_half_way_is_put_back(project, side, options):
 
 
 @pytest.mark.parametrize("then", ["true", "git worktree remove ../one"])
-def test_the_push_runs_the_hook_of_the_user_s_own_with_the_same_input(project, remote, then):
+def test_the_users_pre_push_hook_gets_the_same_input_as_from_git(project, remote, then):
     project.branch("one")
     project.box.write(".husky/_/pre-push", '#!/bin/sh\necho "$@"; cat; exit 1\n', cwd=project.root).chmod(0o755)
     project.sh(f"echo '*' >.husky/_/.gitignore; git config core.hooksPath .husky/_; synapse-git install; {then}")
@@ -87,7 +88,7 @@ def test_the_push_runs_the_hook_of_the_user_s_own_with_the_same_input(project, r
     assert (remote.land("one")["output"][:2], [*remote.branches()]) == (by_hand, ["main"])
 
 
-def test_tests_are_ended_at_the_time_limit_whatever_status_they_give(project):
+def test_tests_that_time_out_fail_even_with_exit_status_zero(project):
     one = project.branch("one")
     project.tests("trap 'exit 0' TERM; sleep 600 & echo $! >../pid; wait")
     project.sh("git config synapse.land.timeout soon")
@@ -98,7 +99,7 @@ def test_tests_are_ended_at_the_time_limit_whatever_status_they_give(project):
     until(lambda: processes.look_up(int((one.parent / "pid").read_text())) is None)
 
 
-def test_whoever_waits_sees_for_whom_and_a_silent_landing_needs_the_person(project):
+def test_a_hanging_landing_is_named_to_waiters_and_flagged_in_status(project):
     def start(*arguments):
         words = [PROGRAMS / "synapse-git", "land", *arguments]
         return subprocess.Popen(words, cwd=project.root, env=project.box.env, stderr=subprocess.PIPE, text=True)

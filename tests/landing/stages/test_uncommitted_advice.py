@@ -30,7 +30,7 @@ def test_only_tracked_files_and_those_of_agents_are_offered_for_a_commit(project
     assert "Commit or remove the changes in one.txt, then" in tracked
 
 
-def test_an_untracked_file_that_the_landing_would_overwrite_is_to_be_moved(project):
+def test_the_advice_is_to_move_an_untracked_file_in_the_way(project):
     project.branch("one")
     project.sh("echo mine >one.txt")
     assert project.outcome("one")["fix"].endswith("Move one.txt away, then land again")

@@ -4,7 +4,7 @@ from synapse_git.isolation.prepare import missing
 from tests.isolation.dependencies import virtualenv
 
 
-def test_a_worktree_lacks_and_gets_the_active_virtualenv_outside_the_checkout(project):
+def test_an_active_virtualenv_outside_the_checkout_is_prepared_for_a_worktree(project):
     outside = project.root.parent / "venv"
     (virtualenv(project.box, outside) / "shop.pth").write_text(f"{project.root}/src\n")
     one, env = str(project.branch("one")), project.box.env
@@ -17,7 +17,7 @@ def test_a_worktree_lacks_and_gets_the_active_virtualenv_outside_the_checkout(pr
     assert project.sh(". .venv/bin/activate; command -v python", one) == f"{one}/.venv/bin/python"
 
 
-def test_an_environment_that_leads_to_the_main_checkout_is_named(project):
+def test_land_warns_of_an_environment_that_imports_the_main_checkout(project):
     project.commit("printf '.venv\\nnode_modules\\n' >.gitignore")
     project.sh("mkdir -p node_modules/@shop; ln -s ../../src node_modules/@shop/app")
     (virtualenv(project.box, project.root / ".venv") / "shop.pth").write_text(f"{project.root}/src\n")

@@ -1,7 +1,7 @@
-"""tidy --branches: merged local branches that have no worktree."""
+"""`tidy --branches` deletes merged local branches that have no worktree."""
 
 
-def test_only_merged_branches_go_and_their_commits_are_printed(project, remote):
+def test_only_merged_branches_are_deleted_and_their_tips_are_printed(project, remote):
     for name in ("squashed", "merged", "old", "open", "continued"):
         project.sh(f"git switch -qc {name} main; echo >{name}.txt; git add .; git commit -qm {name}")
     project.sh("git switch -q main; git push -q origin --all; git branch mark; git branch release/1.x")
@@ -21,7 +21,8 @@ def test_only_merged_branches_go_and_their_commits_are_printed(project, remote):
     assert left() == ["alias", "bookmark", "continued", "main", "open", "release/1.x"]
 
 
-def test_permanent_and_listed_branches_stay_and_all_do_while_a_list_is_unreadable(project, remote):
+def test_permanent_branches_and_configured_bases_are_kept(project, remote):
+    """While the configuration with the list of bases cannot be read, every branch is kept."""
     names = ["customer", "dev", "release/spring", "topic"]
     for name in names:
         project.sh(f"git push -q origin main:{name}; git branch -qt {name} origin/{name}")
@@ -45,7 +46,8 @@ def test_a_renamed_default_branch_is_followed(project, remote):
     assert remote.land("two")["into"] == "origin/stem"
 
 
-def test_the_last_ref_to_the_commits_of_a_deleted_default_branch_stays(project, remote):
+def test_the_tracking_ref_of_a_deleted_default_branch_is_kept(project, remote):
+    """It is the last ref to that branch's commits."""
     project.commit("git switch -q --detach; echo unreleased >d.txt")
     project.sh("git push -q origin HEAD:refs/heads/develop; git remote set-head origin develop; git switch -q main")
     remote.sh("git branch -qD develop")

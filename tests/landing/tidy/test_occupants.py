@@ -3,7 +3,7 @@
 from tests.simulated_agent.agent import SimulatedAgent
 
 
-def test_an_agent_tidies_the_worktree_that_it_has_used_in_this_turn(box, repo):
+def test_an_agent_may_tidy_a_worktree_it_used_this_turn(box, repo):
     box.done("synapse-git", "agents", "install", "claude", "--user")
     agent = SimulatedAgent.started(box, repo)
     agent.event("UserPromptSubmit", prompt="mend it in a worktree")

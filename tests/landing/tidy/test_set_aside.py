@@ -13,6 +13,7 @@ REBUILDABLE = ["node_modules/x/i.js", "src/__pycache__/a.pyc", "target/CACHEDIR.
 
 
 def merged_with(project, paths):
+    """Create the merged worktree ``one`` with ignored files at ``paths``, and return its root."""
     project.sh("printf '%s\\n' out logs build '*.log' .venv node_modules target 'dev.db*' >.git/info/exclude")
     one = project.branch("one")
     project.sh("git merge -q one")
@@ -21,7 +22,7 @@ def merged_with(project, paths):
     return one
 
 
-def test_what_only_looks_like_output_is_kept_for_two_weeks(project):
+def test_doubtful_build_output_is_set_aside_for_two_weeks(project):
     one = merged_with(project, DOUBTFUL + REBUILDABLE)
     assert "would move" in project.sh("synapse-git tidy --dry-run")
     printed = project.sh("synapse-git tidy")
@@ -53,7 +54,7 @@ def test_the_worktree_stays_if_its_output_cannot_be_moved(project):
     assert all((one / path).exists() for path in DOUBTFUL)
 
 
-def test_a_database_with_rows_in_its_log_is_no_unchanged_copy(project):
+def test_a_database_with_rows_in_its_wal_keeps_the_worktree(project):
     one = merged_with(project, [])
     with closing(sqlite3.connect(project.root / "dev.db")) as original:
         original.executescript("pragma journal_mode=wal; create table t(x)")
@@ -63,19 +64,19 @@ def test_a_database_with_rows_in_its_log_is_no_unchanged_copy(project):
         assert tidy(project)["one"].endswith("nowhere else: dev.db")
 
 
-def test_a_file_to_which_main_only_links_is_no_copy(project):
+def test_a_file_that_main_only_symlinks_to_keeps_the_worktree(project):
     one = merged_with(project, ["dev.db"])
     (project.root / "dev.db").symlink_to(one / "dev.db")
     assert tidy(project)["one"].endswith("nowhere else: dev.db")
 
 
-def test_a_worktree_that_has_landed_only_here_is_named_with_the_command_that_removes_it(project, remote):
+def test_tidy_prints_how_to_remove_a_worktree_merged_only_locally(project, remote):
     one = merged_with(project, ["out/results.csv"])
     assert "moved out to" in project.sh(tidy(project)["one"].partition("now: ")[2])
     assert not one.exists()
 
 
-def test_our_own_hooks_keep_no_worktree_but_the_users_settings_beside_them_do(project):
+def test_user_settings_keep_a_worktree_but_our_hooks_do_not(project):
     one = merged_with(project, [])
     project.box.done("synapse-git", "agents", "install", "claude", "cursor", "opencode", cwd=one)
     file = one / ".claude/settings.local.json"

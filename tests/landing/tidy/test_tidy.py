@@ -17,7 +17,7 @@ MERGES = ["merge -q --squash origin/one", "merge -q --no-ff --no-edit origin/one
 
 
 @pytest.mark.parametrize("merge", variants(MERGES, short=MERGES[:1]))
-def test_a_branch_is_followed_until_it_is_merged_and_then_removed(project, remote, merge):
+def test_status_tracks_a_branch_until_it_is_merged_and_tidied(project, remote, merge):
     one = project.branch("one")
     project.branch("open")
     project.sh("git worktree add -q ../new; git push -q origin one open")
@@ -36,7 +36,7 @@ def test_a_branch_is_followed_until_it_is_merged_and_then_removed(project, remot
     assert "one" in remote.branches()
 
 
-def test_whatever_would_be_lost_keeps_a_worktree(project, remote):
+def test_a_worktree_is_kept_if_anything_would_be_lost(project, remote):
     project.sh(f"echo .env >.git/info/exclude; echo DB={project.root}/db >.env")
     afterwards = {
         "later": "echo ' later' >later.txt; git commit -qam indent",
@@ -57,7 +57,7 @@ def test_whatever_would_be_lost_keeps_a_worktree(project, remote):
     assert [name for name, root in roots.items() if not root.exists()] == ["copied"]
 
 
-def test_a_branch_to_which_a_reviewer_added_a_commit_is_merged(project, remote):
+def test_a_branch_counts_as_merged_despite_a_reviewers_extra_commit(project, remote):
     project.branch("one")
     project.sh("git push -qu origin one")
     remote.colleague("echo better >one.txt", "one")
@@ -66,7 +66,7 @@ def test_a_branch_to_which_a_reviewer_added_a_commit_is_merged(project, remote):
     assert tidy(project) == {"one": "removed"}
 
 
-def test_offline_it_goes_by_the_last_fetch_and_without_a_remote_by_the_local_main(project, remote):
+def test_tidy_uses_the_last_fetch_offline_and_local_main_without_a_remote(project, remote):
     project.branch("one")
     project.sh(f"git merge -q one; git remote set-url origin {remote.root}.gone")
     ended = project.box.synapse("tidy", cwd=project.root)
@@ -95,7 +95,8 @@ def test_a_submodule_keeps_a_worktree_only_if_it_has_work(project):
     }
 
 
-def test_conflicts_are_in_status_without_any_agent_and_a_changelog_counts_for_pull_requests(project, remote):
+def test_changelog_conflicts_appear_in_status_only_with_pull_requests(project, remote):
+    """A local landing would keep both entries. No agent has to be running for the conflict to appear."""
     project.commit("printf '# Changes\\n\\n- old\\n' >CHANGELOG.md")
     project.sh("git push -q")
     for name in ("one", "two"):
@@ -116,7 +117,7 @@ def test_conflicts_are_in_status_without_any_agent_and_a_changelog_counts_for_pu
     assert progress(project)["one"] == "merged; its new changes conflict with main"
 
 
-def test_what_git_does_not_list_keeps_a_worktree(project):
+def test_work_that_git_status_does_not_show_keeps_a_worktree(project):
     library = project.box.init(str(project.root.parent / "library"))
     project.commit(f"{SUBMODULE} add {library} lib")
     inside = {
@@ -143,7 +144,7 @@ def test_what_git_does_not_list_keeps_a_worktree(project):
     assert (tidy(project)["ref"], project.sh("git log -1 --format=%s NAME")) == ("removed", "saved")
 
 
-def test_a_branch_goes_with_the_last_worktree_that_has_it(project):
+def test_a_branch_is_deleted_only_with_its_last_worktree(project):
     project.branch("one")
     project.sh("git merge -q one; git worktree add -qf ../twice one; git worktree add -qf ../busy one")
     project.sh("echo >../busy/notes.txt")
