@@ -1,4 +1,8 @@
-"""What each harness takes for an answer, field by field: an unknown one makes some of them run the tool."""
+"""Parse a hook's answer as each agent program would, and reject fields that the program does not expect.
+
+The check is strict because some programs run the tool despite a denial if the answer has an unknown field. Start at
+`read`.
+"""
 
 from __future__ import annotations
 
@@ -11,11 +15,11 @@ from tests.simulated_agent.programs import OPENCODE
 
 
 class _Exact(msgspec.Struct, forbid_unknown_fields=True, rename="camel"):
-    """No other member than these."""
+    """Base of all answer types. Decoding fails on an unknown field."""
 
 
 class _Showing(_Exact, kw_only=True):
-    """Claude Code, Codex and Gemini CLI show this member to the person."""
+    """An answer that may have ``systemMessage``, which Claude Code, Codex and Gemini CLI show to the user."""
 
     system_message: str = ""
 
@@ -44,7 +48,7 @@ class ClaudePermission(_Exact):
 
 
 class ClaudePermits(_Showing):
-    """Spares the permission question. Only Claude Code may get this."""
+    """Lets the tool run without the usual permission dialog. Only Claude Code may get this."""
 
     hook_specific_output: ClaudePermission
 
@@ -82,7 +86,7 @@ class ClaudeTold(_Showing):
 
 
 class CodexBefore(ClaudeBefore):
-    """The members of its schema that are ours; it has others that change what it does."""
+    """The fields of Codex's schema that we use. Its other fields change what Codex does, so they are rejected."""
 
 
 class GeminiBefore(_Showing):
@@ -128,10 +132,11 @@ ANSWERS: dict[str, dict[str, type[_Exact]]] = {
 
 
 def read(program: str, event: str, raw: str) -> Outcome:
-    """What an answer says. Raises where the program would not take it."""
+    """Parse a hook's answer to ``event``. Raises if ``program`` would not accept the answer."""
     if not raw:
         return Outcome()
-    if program in OPENCODE:  # its plugin throws the reason, or adds to what the model reads
+    # The plugin throws the text as an error before a tool, and otherwise adds it to what the model reads.
+    if program in OPENCODE:
         return Outcome(Decision.DENY, raw) if event == "before" else Outcome(told=raw)
     shown = msgspec.json.decode(raw).get("systemMessage", "")
     match msgspec.json.decode(raw, type=_shape(program, event, raw)):

@@ -1,4 +1,4 @@
-"""A command that a simulated agent with a process of its own leaves running."""
+"""Run a background command for a simulated agent. The agent must have a process of its own."""
 
 import os
 import re
@@ -10,7 +10,7 @@ _numbers = count()
 
 
 def printed_wait(text):
-    """The wait that a refusal advises, or None."""
+    """Return the ``synapse-git … --wait`` command that a refusal suggests, or None."""
     found = re.search(r"synapse-git (check|claim) .*--wait.*", text)
     return found and found[0]
 
@@ -40,7 +40,7 @@ class BackgroundCommand:
         return self
 
     def output(self):
-        """What it has printed by its end. The last line is ``exit STATUS``."""
+        """Wait for the command to end, and return its output. The last line is ``exit STATUS``."""
         until(lambda: self.has_ended)
         return self._log.read_text()
 

@@ -1,4 +1,4 @@
-"""What comes of an event or a tool call of the simulated agent."""
+"""The result of a hook event or a tool call of the simulated agent."""
 
 from __future__ import annotations
 
@@ -17,10 +17,16 @@ class Decision(StrEnum):
 
 @dataclass(frozen=True)
 class Outcome:
-    """``reason``: why a hook asks or denies; ``told``: what else the hooks say to the agent.
+    """What the hooks answered, and what the tool returned.
 
-    ``confirmed``: the person has said yes; ``result``: what the tool gave; ``payload``: what the first hook got.
-    ``shown``: what the hooks show to the person. ``permitted``: a hook has spared the permission question.
+    Attributes:
+        reason: Why a hook asks for approval or denies the call.
+        told: Any other text that the hooks give to the agent.
+        confirmed: The user has approved the call.
+        result: What the tool returned.
+        payload: The input of the first hook.
+        shown: The text that the hooks show to the user.
+        permitted: A hook has let the call run without the usual permission dialog.
     """
 
     decision: Decision = Decision.ALLOW
@@ -37,7 +43,7 @@ class Outcome:
 
     @property
     def refusal(self) -> str:
-        """Why the tool must not run: a denial, or a question that got no yes."""
+        """The reason why the call was denied or not approved. Empty if the tool may run."""
         return "" if self.confirmed else self.reason
 
     @property
@@ -64,7 +70,7 @@ class Outcome:
         return _lines(self.refusal, output, self.told)
 
     def followed_by(self, later: Outcome) -> Outcome:
-        """With the answer of another hook. The first objection counts."""
+        """Combine this outcome with the answer of a later hook. The first denial or question decides."""
         first = later if self.decision is Decision.ALLOW else self
         told, shown = _lines(self.told, later.told), _lines(self.shown, later.shown)
         permitted = self.permitted or later.permitted

@@ -32,7 +32,7 @@ EVENTS = {
     **dict.fromkeys(OPENCODE, Events("before", "after", "start", "end")),
 }
 AGENT_PROGRAMS = [program for program in EVENTS if NODE or program not in OPENCODE]
-"""Those that can be simulated on this machine."""
+"""The programs that can be simulated on this machine. OpenCode needs Node.js."""
 EDIT_TOOLS = {
     "claude": ("edit", "write", "notebook"),
     "codex": ("edit", "patch"),
@@ -45,7 +45,7 @@ EDIT_TOOLS = {
 
 
 def recorded(program: str, kind: str, **values: str) -> dict[str, Any]:
-    """The payload ``kind``, with ``path`` in the place of ``$PATH``, and so on."""
+    """Load the recorded payload ``kind``, and fill in its placeholders: ``path`` for ``$PATH``, and so on."""
     values["shell_tool"] = "shell" if program == "opencode2" else "bash"
     text = (PAYLOADS / installed_as(program) / f"{kind}.json").read_text()
     return json.loads(re.sub(r"\$([A-Z_]+)", lambda name: json.dumps(values[name[1].lower()])[1:-1], text))
@@ -56,10 +56,10 @@ def tool_of(payload: dict[str, Any]) -> str:
 
 
 def installed_as(program: str) -> str:
-    """What `agents install` calls it: one plugin serves both versions of OpenCode."""
+    """Return the program's name for `agents install`. One plugin serves both versions of OpenCode."""
     return program.removesuffix("2")
 
 
 def named(box: Box, program: str, session: str) -> str:
-    """What everybody calls that session."""
+    """Return the agent name that synapse-git gives to the session."""
     return agent_names.of_agent(installed_as(program), session, box.env)

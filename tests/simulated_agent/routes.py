@@ -1,4 +1,4 @@
-"""The ways from the simulated agent to the hub, the cheapest first."""
+"""The ways in which the simulated agent's hook events can reach the hub, from the cheapest to the most real."""
 
 from __future__ import annotations
 
@@ -25,7 +25,10 @@ _running: list[_Child] = []
 
 
 class Route(ABC):
-    """Unless it has a process of its own, the guard takes the test's process for the agent's."""
+    """Delivers an agent's hook events, and runs its commands.
+
+    Unless the route has a process of its own, the guard treats the test's process as the agent's.
+    """
 
     has_own_process = False
 
@@ -36,7 +39,7 @@ class Route(ABC):
 
     @abstractmethod
     def fire(self, event: str, raw: bytes, tool: str, env: dict[str, str]) -> list[Result]:
-        """How each hook for ``event`` and ``tool`` ends."""
+        """Run the hooks for ``event`` and ``tool``, and return the result of each."""
 
     def run(self, argv: list[str], env: dict[str, str], stdin: bytes = b"") -> Result:
         """Run a child of the agent's process."""
@@ -46,7 +49,7 @@ class Route(ABC):
         """End the agent's process, if it has one."""
 
     def _configuration(self) -> Path:
-        """The one in the agent's directory, else in the box's, else the user's."""
+        """Find the hook configuration: in the agent's directory, else in the box's, else the user's."""
         known = PROGRAMS[installed_as(self._program)]
         names = [name for name in (known.untracked, known.project) if name]
         files = [place / name for place in (self._cwd, self._box.cwd) for name in names]
@@ -54,7 +57,7 @@ class Route(ABC):
 
 
 class StraightToHub(Route):
-    """Sends the request that the hook script would. It starts no process, and so no hub either."""
+    """Sends the hook script's request directly to the hub. It starts no process, so the hub must be running."""
 
     def fire(self, event: str, raw: bytes, tool: str, env: dict[str, str]) -> list[Result]:
         sender = (hook_protocol.AGENT_HOOK, str(os.getpid()), str(self._cwd))
@@ -79,9 +82,10 @@ class InstalledHooks(Route):
 
 
 class OwnProcess(InstalledHooks):
-    """Hooks and commands are children of a process that can end before the test does.
+    """Runs hooks and commands as children of a separate process, which can end before the test does.
 
-    ``terminal``: the path of its controlling terminal, '' for none; by default it has that of the tests.
+    ``terminal`` is the path of that process's controlling terminal, or '' for none. By default it inherits the terminal
+    of the tests.
     """
 
     has_own_process = True
@@ -95,7 +99,7 @@ class OwnProcess(InstalledHooks):
         return Result(*self._child.ask(["run", argv, env, os.fsdecode(stdin)]))
 
     def start_job(self, argv: list[str], env: dict[str, str]) -> Result:
-        """Leave it running in the background."""
+        """Start a command, and leave it running in the background."""
         return Result(*self._child.ask(["start_job", argv, env]))
 
     def stop_jobs(self) -> None:
@@ -106,7 +110,7 @@ class OwnProcess(InstalledHooks):
         self._child.close()
 
     def below(self, box: Box, program: str, cwd: Path) -> Route:
-        """The route of an agent that this one has started."""
+        """Return a route for an agent that runs as a child process of this agent."""
         return _Below(box, program, cwd, self._child)
 
 
@@ -120,7 +124,7 @@ class Server(OwnProcess):
 
 
 class Teammate(OwnProcess):
-    """A process whose command line names the session of its lead, as Claude Code starts one in a pane."""
+    """A process whose command line names its lead's session, like a teammate that Claude Code starts in a pane."""
 
     def __init__(self, box: Box, program: str, cwd: Path, lead: str) -> None:
         InstalledHooks.__init__(self, box, program, cwd)
@@ -162,7 +166,7 @@ class OpenCodePlugin(Route):
 
 
 class _Child:
-    """A process that answers each line of JSON with one."""
+    """A helper process that answers each line of JSON with a line of JSON."""
 
     def __init__(self, argv: list[Any], cwd: Path, env: dict[str, str]) -> None:
         pipe = subprocess.PIPE
@@ -180,6 +184,6 @@ class _Child:
 
 
 def close_all() -> None:
-    """End the agents' processes that are left. No hook hears of it."""
+    """Kill all remaining agent processes, without running any hook."""
     while _running:
         _running[-1].close()

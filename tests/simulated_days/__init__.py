@@ -1,13 +1,18 @@
-"""Days against Git: a seeded simulation of people and coding agents, judged by plain Git.
+"""A seeded simulation of a working day of people and coding agents, whose results are checked with plain Git.
 
-A seed draws a world (`worlds`) and then steps (`steps`). They run through the command line and the installed hooks,
-with real hubs. Every line that somebody writes has a unique mark, and each branch's base is recorded when it is made.
-The `properties` use only those facts and Git (`oracle`). Nothing here imports the product.
+A seed picks a kind of repository and team (`worlds`), and then a random sequence of `steps`, such as an edit, a commit
+or an undo. The steps run through the command line and the installed hooks, with real hubs. Start reading at
+`play.play`.
 
-The hooks see a joined command as one line, but its parts run in separate shells, so that the oracle sees the states
-between them. Not played: a declined question that ends the turn, and a save during a script, a formatter or a
-background command. A run also fails if `land` and `tidy` refuse more than half of what plain Git could do.
+The simulation keeps its own record of what is true. Every line that somebody writes has a unique *mark*, such as
+``ann_0042``, and each branch's base is recorded when the branch is made. The `properties` compare the product's
+behaviour with only those facts and with Git (`oracle`). Nothing here imports the product. A run also fails if `land`
+and `tidy` refuse more than half of what plain Git could do.
 
-Goals: no violation on ordinary days, and on at most 1 % of the others; doubt in at most 2 % of the turns; at most 15 %
-of the questions needless.
+The hooks see a joined command (``a && b``) as one line, but its parts run in separate shells, so that the oracle sees
+the states between them. Not simulated: a declined question that ends the turn, and a user's save during a script, a
+formatter or a background command.
+
+Goals: no violation on ordinary days, and on at most 1 % of the others; doubt about who made a change in at most 2 % of
+the turns; at most 15 % of the approval questions needless.
 """

@@ -62,7 +62,10 @@ def _seeds(given: argparse.Namespace) -> Iterator[int]:
 
 
 def _play_all(given: argparse.Namespace, directory: Path, outcomes: list[Outcome]) -> None:
-    """Each day has a process of its own. After Ctrl-C, wait until each has stopped its hubs."""
+    """Play each day in its own process, and append to ``outcomes``.
+
+    After Ctrl-C, wait until each process has stopped its hubs.
+    """
     seeds = _seeds(given)
     running: dict[Connection, multiprocessing.Process] = {}
     try:

@@ -1,8 +1,10 @@
-"""The process of a coding agent. The hub knows a session by it, so hooks and commands must be its children.
+"""A stand-in for a coding agent's process, which runs commands on request.
+
+The hub recognises a session by its process, so the session's hooks and commands must be children of this one.
 
 Each line of input is ``[action, command, standard input, further variables]``, and each answer ``[status, out, err]``.
 The action is ``run``, ``start`` for a background job, or ``wait``, which closes the job's input and awaits its end.
-With the argument ``terminal`` the process gets one, as a chat has.
+With the argument ``terminal`` the process gets a controlling terminal, as an interactive chat has.
 """
 
 import fcntl

@@ -1,4 +1,8 @@
-"""Blocks: runs of lines that one call writes. The first and last have marks, and those between are boilerplate."""
+"""Blocks of code whose inner lines are not unique, like the boilerplate in real code.
+
+One tool call writes a block. Its first and last lines have marks. The lines between them are the same in several
+blocks, so a diff can confuse one block's lines with another's.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +14,10 @@ from tests.simulated_days import marks
 
 @dataclass(eq=False)
 class Family:
-    """Blocks that share their boilerplate, which no other family has. ``ends``: the two marks of each."""
+    """Blocks that have the same boilerplate, which no other family has.
+
+    ``ends`` has the first and the last mark of each block.
+    """
 
     number: int
     ends: list[tuple[str, str]] = field(default_factory=list)
@@ -29,7 +36,7 @@ class Family:
         return "\n".join([marks.line(first), *self.boilerplate, marks.line(last)]) + "\n"
 
     def loose_lines(self, texts: Iterable[str]) -> list[str]:
-        """The family's lines that are in no whole block. A line with a mark is given as that mark."""
+        """Return the family's lines that are not part of a complete block. A marked line is given as its mark."""
         loose = []
         for text in texts:
             outline = "".join(f"{_short(line)}\n" for line in text.splitlines() if line.strip())

@@ -1,4 +1,8 @@
-"""A session of Codex. It edits with patches, and has no dialog for a hook's question: the person types ``allow``."""
+"""A simulated session of Codex.
+
+Codex edits with patches, and has no dialog for a hook's question. The hook denies the call, the user approves it by
+typing ``allow`` in the chat or by a command in a terminal, and Codex repeats the call.
+"""
 
 from __future__ import annotations
 
@@ -12,11 +16,12 @@ from typing import Any
 from tests.simulated_days.machine import Machine, Result
 from tests.simulated_days.session import Answer, Call, Edit, Session, Tool, Way
 
-# Its approval policy "never": the person gets no dialog of its own in which to decline a patch.
+# Codex reports this mode for its approval policy "never". It then shows no dialog in which the user could decline a
+# patch.
 _NEVER_ASKS = "bypassPermissions"
 _ASKS = "synapse-git allow"
 _OFFERS_THE_PROMPT = "type just `allow`"
-# A word that comes sooner was typed ahead, and approves nothing.
+# The product ignores an `allow` that comes too soon after the question, since it was typed ahead.
 _READING_S = 3.2
 
 
@@ -43,7 +48,10 @@ class Codex(Session):
         return self.patch_tool([edit])
 
     def patch_tool(self, edits: Sequence[Edit]) -> Tool:
-        """The patch stops at the first file that lacks its old line. What it has written by then stays."""
+        """Return a patch that makes ``edits``. It stops at the first file that lacks the old text.
+
+        The files that it has written by then stay changed.
+        """
 
         def run() -> Result:
             for edit in edits:
@@ -56,7 +64,7 @@ class Codex(Session):
         return Tool("apply_patch", {"command": f"*** Begin Patch\n{sections}*** End Patch\n"}, run)
 
     def call(self, tool: Tool, answer: Answer) -> Call:
-        """If the denial asks for approval and the person gives it, repeat the call."""
+        """Run the tool. If a denial asks for approval and the user gives it, repeat the call."""
         heard = len(self.heard)
         first = super().call(tool, answer)
         takes_the_offer = _OFFERS_THE_PROMPT in first.told and answer.way is Way.PROMPT
@@ -71,14 +79,14 @@ class Codex(Session):
         return second._replace(asked=True, approved=answer.way, question=question, told=question + second.told)
 
     def finish(self, tool: Tool, result: Result, **fields: Any) -> str:
-        """No hook follows a patch that has failed."""
+        """Report the end of a call to the hooks. Codex runs no hook after a failed patch."""
         if tool.name == "apply_patch" and result.code:
             return ""
         response = f"Exit code: {result.code}\n"
         return self.event("PostToolUse", **self._about(tool), tool_response=response, **fields).text
 
     def _allow_by_prompt(self, answer: Answer) -> str:
-        """Return what the end of the turn has shown."""
+        """End the turn, and type ``allow`` as the next prompt. Return the text shown at the turn's end."""
         shown = self.event("Stop", stop_hook_active=False, last_assistant_message="Please type allow.").text
         read_at = time.monotonic() + _READING_S
         answer.wait()
@@ -87,7 +95,7 @@ class Codex(Session):
         return shown
 
     def _allow_in_a_terminal(self, answer: Answer) -> str:
-        """Return the list of waiting calls, as the person read it before approving the last."""
+        """Approve the last call in ``synapse-git allow --list``. Return the text that the user read about it."""
         shown = self.machine.output("synapse-git allow --list", self.root).rpartition("\n\n")[2]
         question, _, command = shown.rpartition("To allow it: ")
         answer.wait()
@@ -105,7 +113,7 @@ class Codex(Session):
 
 
 def _section(edit: Edit) -> str:
-    """One file of a patch. A line that stays is quoted as context."""
+    """Format one file's part of a patch. Unchanged lines become context."""
     old, new = edit.old.splitlines(), edit.new.splitlines()
     lines = [f"*** Update File: {edit.path}\n@@" if old else f"*** Add File: {edit.path}"]
     lines += [row[0] + row[2:] for row in difflib.ndiff(old, new) if not row.startswith("?")]

@@ -1,4 +1,8 @@
-"""A day in progress: who is there, what has happened, and how a step has somebody do something."""
+"""The state of a simulated day, and the methods through which steps run commands.
+
+Each command or tool call is recorded as an `Act`, with snapshots of all repositories before and after it. The
+properties then check that act. Start at `Day.run`.
+"""
 
 from __future__ import annotations
 
@@ -34,14 +38,23 @@ _FIRST_PAUSE_S = 0.1
 
 
 class Violation(Exception):
-    """A property does not hold. It ends the day, except in `Day.going_on`."""
+    """Raised when a property does not hold. It ends the day, except inside `Day.going_on`."""
 
     def __init__(self, finding: Finding) -> None:
         self.finding = finding
 
 
 class Day:
-    """``now``: the state after the last act. ``watchers`` are called with each act. ``focus``: where work was last."""
+    """A simulated day in progress.
+
+    Attributes:
+        now: The snapshot after the latest act.
+        focus: The worktree in which work was last done.
+        script: A readable log of the day, for the report.
+        counts: The statistics for the summary, by table and name.
+
+    Each of ``watchers`` is called with every act.
+    """
 
     def __init__(self, seed: int, project: Project, watchers: Sequence[Callable[[Day, Act], None]]) -> None:
         self.project = project
@@ -91,9 +104,10 @@ class Day:
         meanwhile: Callable[[], object] | None = None,
         says_yes: bool = True,
     ) -> Act:
-        """Have an agent run a command that the person has asked for, so it repeats a call that is refused once.
+        """Have an agent run a command that the user has asked for.
 
-        ``meanwhile`` plays other acts while the question waits. ``tool``: by default the shell.
+        Since the user wants it, the agent repeats the call if a refusal invites that (except on basic days).
+        ``meanwhile`` plays other acts while an approval question is open. ``tool`` defaults to the shell.
         """
 
         def let_others_act() -> None:
@@ -118,10 +132,11 @@ class Day:
         return act
 
     def synapse(self, machine: Machine, root: Path, arguments: str) -> Act:
+        """Have the machine's user run ``synapse-git`` with ``arguments``."""
         return self.run(machine, root, f"synapse-git {arguments}", Kind.PRODUCT)
 
     def perform(self, actor: Actor, root: Path, command: str, kind: Kind, do: Callable[[Answer], Call]) -> Act:
-        """Record and check what ``do`` does. It gets the person's answer, in case a hook asks."""
+        """Run ``do`` as one act, record it and check it. ``do`` gets the user's answer, in case a hook asks."""
         act = self._record(actor, root, command, kind, do)
         self._watch(act)
         return act
@@ -160,21 +175,24 @@ class Day:
         return acts
 
     def query(self, machine: Machine, arguments: str, root: Path | None = None) -> Result:
-        """Ask the product for JSON. This changes nothing, so it is not in the script."""
+        """Run a read-only command with ``--json``. It changes nothing, so it is left out of the script."""
         result = machine.run(f"synapse-git {arguments} --json", root)
         if "Traceback" in result.text or not result.out:
             self.fail("a command crashed", f"synapse-git {arguments} --json", result.text)
         return result
 
     def listed(self, turn: Turn) -> dict | None:
-        """The turn's row in ``turns --json``."""
+        """Return the turn's row in ``turns --json``, or None."""
         for row in self.query(turn.session.machine, "turns --all").json()["turns"]:
             if row["prompt"] == turn.prompt:
                 return row
         return None
 
     def patiently(self) -> Iterator[None]:
-        """Yield until the hub has had ample time for its background work. The caller leaves the loop when content."""
+        """Drive a polling loop that waits for the hub's background work.
+
+        Yields with growing pauses until a timeout. The caller leaves the loop once it sees what it expects.
+        """
         deadline = time.monotonic() + _PATIENCE_S
         pause_s = _FIRST_PAUSE_S
         while time.monotonic() < deadline:
@@ -192,10 +210,11 @@ class Day:
         self.counts[table, name] += times
 
     def exempt(self, exemption: Exemption, times: int = 1) -> None:
+        """Count a case that a property has deliberately not judged."""
         self.count("exemption", exemption.value, times)
 
     def fail(self, kind: str, detail: str, said: str = "", paths: Sequence[str] | set[str] = ()) -> None:
-        """Raises: Violation, unless a stated limit covers the finding."""
+        """Raise `Violation`, unless a documented limit excuses the finding (see `limits`)."""
         circumstances = self.facts.circumstances
         for circumstance in sorted({circumstances[mark] for mark in marks.find(detail) & circumstances.keys()}):
             detail += f" ({circumstance})"
@@ -207,7 +226,10 @@ class Day:
 
     @contextmanager
     def going_on(self) -> Iterator[None]:
-        """Record a violation in this block, and go on after it. For checks that leave the facts true."""
+        """Record a violation in this block, and continue the day after the block.
+
+        Use it for checks whose failure leaves the recorded facts true.
+        """
         try:
             yield
         except Violation as violation:
@@ -244,7 +266,11 @@ class Day:
         return act
 
     def _is_repeated(self, call: Call, *, is_wanted: bool) -> bool:
-        """Does a refusal invite the agent to repeat the call, and did the person ask for that call?"""
+        """Decide whether the agent repeats a refused call.
+
+        It does so only if the refusal invites it, and never on a basic day. It then always repeats a call that the user
+        asked for, and other calls at random.
+        """
         is_invited = not call.ran and not call.asked and _INVITATION.search(call.told)
         if not is_invited or self.world.mix is Mix.BASIC:
             return False
@@ -258,7 +284,7 @@ class Day:
             watcher(self, act)
 
     def _count_call(self, act: Act) -> None:
-        """Count refusals and questions. Only a call that ran shows what was at stake."""
+        """Count refusals and approval questions. Only for a call that ran can we tell if its question was needed."""
         self.count("rate", "calls")
         self.count("rate", "calls, refused", not act.call.ran and not act.call.asked)
         self.count("rate", "calls, with a question", act.call.asked)
@@ -293,7 +319,7 @@ class Day:
             self.note(textwrap.indent(line, "    # "))
 
     def _name_new_branches(self, act: Act) -> None:
-        """A detached worktree that is put on a new branch keeps its base."""
+        """Record where new branches started. A detached worktree that is put on a new branch keeps its base."""
         for worktree in act.after.worktrees.values():
             self.facts.started_at.setdefault(worktree.name, worktree.head)
             base = self.facts.bases.get(worktree.root.name)

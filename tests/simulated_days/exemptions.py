@@ -1,4 +1,4 @@
-"""What the properties let pass without a verdict. The summary counts each, so that a blind spot shows."""
+"""The cases that the properties deliberately do not judge. The summary counts each, to show blind spots."""
 
 from __future__ import annotations
 

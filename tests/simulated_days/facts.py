@@ -1,4 +1,4 @@
-"""What the generator knows because it did it. The properties compare the product's answers with this."""
+"""The simulation's own record of who did what. The properties compare the product's answers with it."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ Actor = Machine | Session
 
 
 class Part(NamedTuple):
-    """One command of a joined line, or one that the person runs during that line."""
+    """One part of a joined command (``a && b``), or a command that the user runs between two such parts."""
 
     command: str
     kind: Kind = Kind.GIT
@@ -38,9 +38,10 @@ class Part(NamedTuple):
 
 @dataclass(frozen=True)
 class Act:
-    """One command or tool call, with the state before and after it. ``began``: in Unix seconds.
+    """One command or tool call, with the state before and after it.
 
-    ``seen``: the state when its question was asked. It is ``before``, unless others acted while the question waited.
+    ``began`` is in Unix seconds. ``seen`` is the state at the moment when a hook asked for approval. It equals
+    ``before``, unless others acted while the question was open.
     """
 
     actor: Actor
@@ -97,18 +98,21 @@ class Act:
 
 @dataclass(eq=False)
 class Turn:
-    """``either``: marks that its discards and resolutions touched. Git wrote those, but at the agent's wish.
+    """What an agent did for one prompt.
 
-    ``moved``: marks that it took from one file to another.
-    ``withdrawn``: marks that it wrote, and removed again after they were committed.
-    ``earlier``: the content of each file before the turn first changed it, or None if there was no such file.
-    ``disturbed_by``: the first act that changed or committed one of those files, and was no write of this turn.
-    ``overwritten_by``: the same, if commits do not count.
-    ``common_lines``: how many lines without a mark it has added, not counting blank ones.
-    ``has_a_save``: the person has changed a file of its worktree while it ran.
-    ``doubtable``: the files about which it has given cause for doubt.
-    ``granted``: for each verb, the further marks that a question of this turn said its yes would cover.
-    ``agent`` and ``number`` are what the product calls the turn, once it has ended.
+    Attributes:
+        either: Marks that its discards and conflict resolutions touched. Git wrote those, but at the agent's request.
+        moved: Marks that it moved from one file to another.
+        withdrawn: Marks that it wrote, and removed again after they were committed.
+        earlier: The content of each file before the turn first changed it, or None if there was no such file.
+        disturbed_by: The first act that changed or committed one of those files, and was not a write of this turn.
+        overwritten_by: Like ``disturbed_by``, but commits do not count.
+        common_lines: How many lines without a mark it has added, not counting blank ones.
+        has_a_save: The user changed a file of its worktree while it ran.
+        doubtable: The files in which the product has a reason to be unsure who made a change.
+        granted: For each verb of an approval question in this turn, the further marks that approval was said to cover.
+        agent: The product's name for the agent, once the turn has ended.
+        number: The product's number for the turn, once it has ended.
     """
 
     session: Session
@@ -133,7 +137,8 @@ class Turn:
 class Loss:
     """Marks that are gone, and the commands that were printed to bring them back.
 
-    ``follows_a_yes``: the question was about something else. The person notices such a loss only in the evening.
+    ``follows_a_yes`` is true if the user approved the call, but the question was about something else. The user notices
+    such a loss only in the evening.
     """
 
     machine: Machine
@@ -145,7 +150,7 @@ class Loss:
 
 @dataclass
 class Facts:
-    """
+    """Everything that the simulation has recorded about the day so far.
     ``bases``: what each branch or detached worktree was started from, by its name.
     ``written_in``: the path under which each mark was first seen.
     ``given_up``: marks that somebody removed on purpose, although a commit or stash entry may still have them.
@@ -214,7 +219,10 @@ class Facts:
         return {self.written_in[mark] for mark in wanted}
 
     def chain(self, name: str) -> list[str]:
-        """The branch's base, that one's base, and so on. The last is long-lived. Empty for a long-lived branch."""
+        """Return the branch's base, the base of that base, and so on, up to a long-lived branch.
+
+        The list is empty for a long-lived branch.
+        """
         base = self.bases.get(name)
         return [base, *self.chain(base)] if base else []
 

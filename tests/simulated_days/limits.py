@@ -1,7 +1,8 @@
-"""The findings that are no fault: the manual states the limit, and the product admits it at the time.
+"""Known limits of the product, which excuse a finding.
 
-Nothing else may excuse a finding. Each entry names the place in the manual, and is counted in the summary.
-See `exemptions` for what the properties do not judge.
+A limit belongs here only if the manual states it and the product's output admits it when it occurs. Nothing else may
+excuse a finding. Each entry names its page of the manual, and is counted in the summary. See `exemptions` for the cases
+that the properties do not judge.
 """
 
 from __future__ import annotations
@@ -18,7 +19,10 @@ _NOT_MOVED = re.compile(r"\.txt: it has content that its clean filter keeps out.
 
 
 class Finding(NamedTuple):
-    """``kind``: a short fixed phrase. ``said``: what the product printed. ``paths``: the files concerned."""
+    """A violation of a property.
+
+    ``kind`` is a short fixed phrase, ``said`` is what the product printed, and ``paths`` are the files concerned.
+    """
 
     kind: str
     detail: str
@@ -30,7 +34,10 @@ Limit = Callable[[World, Finding], bool]
 
 
 def _base_is_not_clear(world: World, finding: Finding) -> bool:
-    """`git worktree add --detach` does not log where it started, and main's tip may be a commit of develop too."""
+    """Return true for a false conflict of a detached worktree whose base the product called unclear.
+
+    `git worktree add --detach` does not log where it started, and main's tip may be a commit of develop too.
+    """
     has_no_log = "--detach" in world.layout.start and "develop" in world.flow.bases
     return has_no_log and finding.kind == "false conflict" and '"caveat": "unclear_base"' in finding.said
 
@@ -53,7 +60,7 @@ def _undo_keeps_hidden_content(world: World, finding: Finding) -> bool:
 
 
 def _split_keeps_hidden_content(world: World, finding: Finding) -> bool:
-    """The split was refused for such a file."""
+    """The split was refused for a file whose trailing blanks Git does not store."""
     is_left = finding.kind == "a split's removal lacks its writer's change"
     return "filter=trim" in world.attributes.rule and is_left and bool(_NOT_MOVED.search(finding.said))
 

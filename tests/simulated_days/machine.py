@@ -44,7 +44,10 @@ class Result(NamedTuple):
 
 
 class Machine:
-    """``name`` is also its person's. ``clone`` is the first checkout, and worktrees are made beside it."""
+    """A simulated machine, which also stands for its user: ``name`` is the name of both.
+
+    ``clone`` is the first checkout, and worktrees are made beside it.
+    """
 
     def __init__(self, top: Path, name: str, programs: Path, config: str) -> None:
         self.name = name
@@ -65,7 +68,7 @@ class Machine:
         }
 
     def run(self, command: str, cwd: Path | None = None) -> Result:
-        """Run a shell command as the person. It is ended with its children after Ctrl-C or a timeout."""
+        """Run a shell command as the user. Ctrl-C or a timeout kills the command and its children."""
         pipes = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
         place = {"cwd": cwd or self.clone, "env": self.env, "start_new_session": True}
         with subprocess.Popen(["sh", "-c", command], text=True, errors="replace", **pipes, **place) as shell:

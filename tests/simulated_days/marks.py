@@ -1,4 +1,8 @@
-"""Marks: each line that somebody writes has one, such as ``ann_0042``. It names the writer, and is never used again."""
+"""Marks: unique identifiers, such as ``ann_0042``, in the lines that the simulation writes.
+
+A mark names the line's writer and is never used again. So a text search shows whose lines a file, a commit or a patch
+contains.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +29,10 @@ def in_order(text: str) -> Order:
 
 
 def line(mark: str) -> str:
-    """Lines have no word in common. Otherwise one that replaces another would look like a rename."""
+    """Return the line of code for a mark.
+
+    Different lines have no word in common. Otherwise a line that replaces another would look like a rename.
+    """
     digest = hashlib.sha256(mark.encode()).hexdigest()
     return f"{mark} = f{digest[:4]}(a{digest[4:8]}, b{digest[8:12]})"
 
@@ -39,6 +46,7 @@ def union(sets: Iterable[Marks]) -> Marks:
 
 
 def repeated(files: Iterable[Iterable[str]]) -> Marks:
+    """Return the marks that occur more than once in all of ``files`` together."""
     counts = Counter(mark for file in files for mark in file)
     return frozenset(mark for mark, count in counts.items() if count > 1)
 

@@ -53,11 +53,11 @@ class Oracle:
         return self.merge_base(commit, ancestor) == ancestor
 
     def share_a_patch(self, one: str, other: str) -> bool:
-        """Does each have a copy of one commit, as after a rebase or a cherry-pick?"""
+        """Return true if both histories have a copy of the same commit, as after a rebase or a cherry-pick."""
         return "=" in self._git("rev-list", "--cherry-mark", "--no-merges", f"{one}...{other}").stdout
 
     def change(self, commit: str, since: str) -> Change:
-        """What ``commit`` has done since it parted from ``since``."""
+        """Return the marks that ``commit`` has added and removed since its merge base with ``since``."""
         start = self.marks(self.merge_base(commit, since))
         return Change(self.marks(commit) - start, start - self.marks(commit))
 
@@ -66,7 +66,7 @@ class Oracle:
         return [line.split()[0] for line in lines if line.partition(" ")[2] == subject]
 
     def added_by(self, commit: str) -> Marks:
-        """The marks that a commit or a stash entry has over its first parent."""
+        """Return the marks that a commit or a stash entry adds to the history of its first parent."""
         return self.history(commit) - self.history(f"{commit}^")
 
     def differences(self, one: str, other: str) -> set[str]:
@@ -81,7 +81,7 @@ class Oracle:
         return self._git("commit-tree", "-m", "Merge", "-p", one, "-p", other, merged.stdout.strip()).stdout.strip()
 
     def commit_files(self, root: Path, head: str) -> str:
-        """A commit of all that is in the worktree, or ``head`` if nothing is uncommitted."""
+        """Commit the worktree's files in the oracle's repository. Return ``head`` if nothing is uncommitted."""
         (self._git_dir / "index").unlink(missing_ok=True)
         self._git("read-tree", head)
         self._git("-C", str(root), "--work-tree=.", "add", "-A")
@@ -134,7 +134,7 @@ class Oracle:
         return kind, self._objects.stdout.read(int(size) + 1)[:-1]
 
     def _git(self, *words: str) -> subprocess.CompletedProcess[str]:
-        """Exit status 1 is an answer. Any higher one is an error."""
+        """Run Git in the oracle's repository. Exit status 1 is an answer, such as "conflict". A higher one raises."""
         ran = subprocess.run(["git", *words], cwd=self._top, env=self._env, capture_output=True, text=True)
         if ran.returncode > 1:
             raise RuntimeError(f"the oracle's git {' '.join(words)} failed: {ran.stderr}")

@@ -15,7 +15,10 @@ _LFS_POINTER = re.compile(r"^([-+])oid sha256:(\w+)\n", re.MULTILINE)
 
 
 def without_pointers(patch: str, oracle: Oracle, texts: Iterable[str]) -> str:
-    """Replace each pointer of Git LFS by its lines. ``texts``: the present files, which LFS may not have stored."""
+    """Replace each Git LFS pointer in the patch by the lines of the file that it points to.
+
+    ``texts`` has the contents of the current files, which LFS may not have stored yet.
+    """
     present = {hashlib.sha256(text.encode()).hexdigest(): text for text in texts}
 
     def lines(pointer: re.Match[str]) -> str:
@@ -27,14 +30,14 @@ def without_pointers(patch: str, oracle: Oracle, texts: Iterable[str]) -> str:
 
 
 def net_change(patch: str) -> Change:
-    """A line that is removed as often as it is added has only moved."""
+    """Return the marks that the patch adds and removes. A line that is removed as often as added has only moved."""
     added = Counter(_marks(patch, "+"))
     removed = Counter(_marks(patch, "-"))
     return Change(frozenset(added - removed), frozenset(removed - added))
 
 
 def sides(patch: str) -> Iterator[marks.Order]:
-    """What the patch shows of each file, before and after."""
+    """Yield the marks that the patch shows of each file: first of the old version, then of the new one."""
     for section in _FILE_HEADER.split(patch):
         yield _marks(section, " ", "-")
         yield _marks(section, " ", "+")

@@ -28,7 +28,7 @@ _MAX_DRAWS = 1000
 
 
 class Outcome(NamedTuple):
-    """``counts``: by table and name. ``findings``: the violations, in order."""
+    """The result of one day. ``counts`` is keyed by table and name. ``findings`` has the violations, in order."""
 
     seed: int
     mix: Mix
@@ -69,6 +69,7 @@ def play(
 
 
 def theme_of(seed: int) -> Theme:
+    """Return the seed's theme. Its steps are drawn more often, except on an ordinary day."""
     return random.Random(f"{seed} theme").choice(list(Theme))
 
 
@@ -90,7 +91,7 @@ def _position(step: Step) -> int:
 
 
 def _play(day: Day, seed: int, choices: Sequence[dict[Play, float]]) -> None:
-    """``choices``: for each step of the day, what it is drawn from."""
+    """Play the morning, the steps and the evening. ``choices`` has the weighted candidates for each step."""
     try:
         day.note("\n# morning")
         with contextlib.suppress(Impossible):
@@ -112,7 +113,7 @@ def _play(day: Day, seed: int, choices: Sequence[dict[Play, float]]) -> None:
 
 
 def _play_a_step(day: Day, number: int, weights: dict[Play, float]) -> None:
-    """Draw until a step has done something. A planned one may never find anything to do."""
+    """Draw steps until one does something. Give up after many draws, as a planned step may never be possible."""
     for _ in range(_MAX_DRAWS):
         [drawn] = day.dice.choices(list(weights), list(weights.values()))
         name = drawn.__name__

@@ -20,13 +20,13 @@ _READING = re.compile(r"(synapse-)?git (-C \S+ )?(diff|show|log|status|turns|che
 
 
 def commands(text: str) -> list[str]:
-    """Those with a placeholder such as PATH are left out."""
+    """Return the commands in ``text``, without those that have a placeholder such as PATH."""
     found = [command for command in _COMMAND.findall(text) if not _PLACEHOLDER.search(command)]
     return list(dict.fromkeys(found))
 
 
 def remedies(text: str) -> list[str]:
-    """The commands that change something without force. A commit gets a message."""
+    """Return the commands in ``text`` that change something and lack ``--force``. Commits get a message."""
     found = []
     for command in commands(_MESSAGE.sub("-m Advised", text)):
         if _READING.match(command) or "--force" in command:
@@ -38,7 +38,10 @@ def remedies(text: str) -> list[str]:
 
 
 def orders(text: str) -> list[str]:
-    """The remedies that an agent is told to run. A list of commands, or one with a condition, is no order."""
+    """Return the remedies that ``text`` tells an agent to run.
+
+    A remedy with a condition ("If the user wants…") does not count, and neither does an indented list of commands.
+    """
     found = []
     for line in text.splitlines():
         if not _NO_ORDER.search(line):
@@ -47,7 +50,7 @@ def orders(text: str) -> list[str]:
 
 
 def names(text: str, path: str) -> bool:
-    """Is the path a word of the text, or the end of a longer path there?"""
+    """Return true if ``text`` mentions the path, alone or as the end of a longer path."""
     return bool(re.search(rf"(?<![\w.-]){re.escape(path)}(?!\.?[\w/-])", text))
 
 

@@ -21,7 +21,10 @@ _LINES = 8
 
 @dataclass(frozen=True)
 class Project:
-    """``colleague`` has a full clone without the guard, and stands in for the forge too."""
+    """The repositories and machines of one day.
+
+    ``colleague`` has a full clone without the guard. It also does what the forge would, such as merging pull requests.
+    """
 
     world: World
     top: Path
@@ -33,7 +36,7 @@ class Project:
 
 @contextmanager
 def built(world: World, top: Path, programs: Path) -> Iterator[Project]:
-    """The hubs are stopped when the block ends."""
+    """Build the project below ``top``, and yield it. The hubs are stopped when the block ends."""
     config = world.attributes.config
     colleague = Machine(top, "cy", programs, config)
     machines = tuple(Machine(top, name, programs, config) for name in world.machines)
@@ -58,7 +61,10 @@ def _attributes(world: World) -> str:
 
 
 def _write_history(world: World, colleague: Machine, top: Path) -> None:
-    """Each long-lived branch gets a commit of its own, and main goes on after the releases have left it."""
+    """Write the initial history.
+
+    Each long-lived branch gets a commit of its own, and main gets another commit after each release branch is made.
+    """
     root = colleague.clone
     numbers = itertools.count(1)
 

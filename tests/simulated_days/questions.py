@@ -1,6 +1,6 @@
-"""Which marks a question has named, by their file, commit or stash entry. A yes covers only those.
+"""Read the guard's approval questions: which marks did a question mention, and was it needed?
 
-Also whether the question was needed.
+A question mentions marks by naming their file, commit or stash entry. The user's approval covers only those marks.
 """
 
 from __future__ import annotations
@@ -19,6 +19,7 @@ _MORE = re.compile(r" and (\d+) more")
 
 
 def named(oracle: Oracle, act: Act) -> Marks:
+    """Return the marks in the files, commits and stash entries that the act's question named."""
     stakes = _stakes(act)
     found = marks.NONE
     for path, held in _files(oracle, act).items():
@@ -36,7 +37,10 @@ def named(oracle: Oracle, act: Act) -> Marks:
 
 
 def counted(oracle: Oracle, act: Act, unnamed: Marks) -> Marks:
-    """Those of the marks that "and N more" stands for. They existed at the question, and in no more than N files."""
+    """Return those ``unnamed`` marks that the question's "and N more" can stand for.
+
+    They must have existed when the question was asked, and be in no more than N files.
+    """
     left_out = sum(map(int, _MORE.findall(_stakes(act))))
     files = [held for held in act.seen.worktrees[act.root].files.values() if held & unnamed]
     if left_out < max(len(files), 1):
@@ -45,7 +49,10 @@ def counted(oracle: Oracle, act: Act, unnamed: Marks) -> Marks:
 
 
 def _stakes(act: Act) -> str:
-    """What the call is said to do. A file that only the command or some advice names is not at stake."""
+    """Return what the question says the call "would" do.
+
+    A file that is named only in the command or in some advice is not at stake.
+    """
     return "\n".join(line.partition(" would ")[2] for line in act.call.question.splitlines())
 
 
@@ -59,7 +66,7 @@ def _files(oracle: Oracle, act: Act) -> dict[str, Marks]:
 
 
 def is_needless(oracle: Oracle, act: Act, given_up: Marks) -> bool:
-    """Did the call leave others' lines alone? None went, was committed, or changed branches."""
+    """Return true if the call did not remove or commit others' lines, or carry them to another branch."""
     gone = act.before.all_marks(oracle) - act.after.all_marks(oracle) - given_up
     before, after = act.before.worktrees[act.root], act.after.worktrees[act.root]
     uncommitted = before.marks - oracle.marks(before.head)
@@ -83,7 +90,11 @@ def subject(act: Act, facts: Facts) -> str:
 
 
 def had_other_stakes(oracle: Oracle, act: Act, facts: Facts) -> bool:
-    """Did the call drop a named commit or a stash entry, or commit or discard another's removal or move?"""
+    """Return true if the question had a reason that `is_needless` does not see.
+
+    That is so if the call dropped a named commit or a stash entry, or if it committed or discarded somebody else's
+    removal or move of a line.
+    """
     before, after = act.before.worktrees[act.root], act.after.worktrees[act.root]
     if _SUBJECT.search(_stakes(act)) and not oracle.contains(after.head, before.head):
         return True

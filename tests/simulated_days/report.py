@@ -12,14 +12,15 @@ from tests.simulated_days.play import Outcome
 from tests.simulated_days.steps import STEPS
 
 Counts = Counter[tuple[str, str]]
-# A guard that refuses everything breaks no property, so these fail a run if most of them are refused.
+# A product that refuses everything would violate no property. So a run also fails if most of these operations are
+# refused. Each key counts the attempts, and its value counts the refusals.
 _CHANCES = {
     "landings that plain Git could push": "landings that plain Git could push, refused",
     "worktrees that tidy could remove": "worktrees that tidy could remove, kept",
 }
 _MIN_CHANCES = 5
 _VIOLATED = "days, with a violation"
-# Each is a part of the count that is named before its comma.
+# Each of these is printed as a share of the count that is named before its first comma.
 _SHARES = (
     _VIOLATED,
     "turns during which nobody saved, with doubt",
@@ -51,6 +52,7 @@ def total(outcomes: Sequence[Outcome]) -> Counts:
 
 
 def mostly_refused(counts: Counts) -> list[str]:
+    """Return the operations that were tried often enough to judge, and refused more than half of the time."""
     found = []
     for chances, refusals in _CHANCES.items():
         if counts["rate", chances] >= _MIN_CHANCES and 2 * counts["rate", refusals] > counts["rate", chances]:
@@ -59,7 +61,7 @@ def mostly_refused(counts: Counts) -> list[str]:
 
 
 def summary(outcomes: Sequence[Outcome]) -> str:
-    """Ordinary days and the others each have a column."""
+    """Format the statistics of a run, with one column for ordinary days and one for the others."""
     ordinary = _with_days([outcome for outcome in outcomes if outcome.mix is worlds.Mix.ORDINARY])
     others = _with_days([outcome for outcome in outcomes if outcome.mix is not worlds.Mix.ORDINARY])
     counts = ordinary + others

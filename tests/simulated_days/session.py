@@ -1,4 +1,4 @@
-"""A session of Claude Code, as the installed hooks see it."""
+"""A simulated session of Claude Code. It runs the installed hooks around each tool call, as the real one does."""
 
 from __future__ import annotations
 
@@ -41,9 +41,9 @@ class Way(enum.Enum):
 
 
 class Answer(NamedTuple):
-    """What the person does if a hook asks.
+    """How the user responds if a hook asks for approval.
 
-    ``way``: for an agent without a dialog. ``meanwhile``: what happens between the question and the answer.
+    ``way`` applies only to an agent without a dialog. ``meanwhile`` runs between the question and the answer.
     """
 
     is_yes: bool
@@ -51,17 +51,21 @@ class Answer(NamedTuple):
     meanwhile: Callable[[], None] | None = None
 
     def wait(self) -> None:
-        """Let the others act. The person does not answer in the instant in which they have saved."""
+        """Run ``meanwhile``, if any, and then pause: a real user does not answer in the instant of saving a file."""
         if self.meanwhile:
             self.meanwhile()
             time.sleep(_TURNING_TO_THE_CHAT_S)
 
 
 class Call(NamedTuple):
-    """How a command or a tool call went. ``told``: all that the hooks said. ``question``: what they asked.
+    """The result of a command or a tool call.
 
-    ``approved``: how the person said yes, if they did. ``is_repeat``: a refusal has invited the agent to try again.
-    ``goes_on``: it has started a background command, which has done nothing yet.
+    Attributes:
+        told: All that the hooks said.
+        question: The approval question, if the hooks asked one.
+        approved: How the user approved the call, or None.
+        is_repeat: The agent repeated the call, since a refusal invited it to.
+        goes_on: The call has started a background command, which has done nothing yet.
     """
 
     result: Result
@@ -91,7 +95,10 @@ class Edit(NamedTuple):
 
 @dataclass
 class Tool:
-    """A tool with its input, as the hooks see it. ``run`` does what it does. ``call_id``: that of its latest call."""
+    """A tool's name and input, as the hooks see them.
+
+    ``run`` performs the tool's action. ``call_id`` is the ID of its latest call.
+    """
 
     name: str
     given: dict[str, Any]
@@ -104,9 +111,10 @@ class Tool:
 
 
 class Session:
-    """It stays in the worktree ``root``. ``name`` is ours, for marks; the hub gives it another.
+    """An agent's session, which stays in the worktree ``root``.
 
-    ``heard``: the notices and denials that reached the model, and that it has not acted on yet.
+    ``name`` is the simulation's name for the agent, and is used in marks. The hub uses a different name. ``heard`` has
+    the notices and denials that reached the model, and that it has not acted on yet.
     """
 
     _SETTINGS = ".claude/settings.json"
@@ -137,7 +145,7 @@ class Session:
         return Tool("Bash", {"command": command}, lambda: self.shell(command))
 
     def background_tool(self, command: str) -> Tool:
-        """The call returns at once. The job's standard input stays open until `wait_for_job`."""
+        """Return a tool that starts ``command`` and returns at once. Its input stays open until `wait_for_job`."""
         given = {"command": command, "run_in_background": True}
         return Tool("Bash", given, lambda: self._request("start", command, variables={self._ID_VARIABLE: self._id}))
 
@@ -194,7 +202,7 @@ class Session:
         return after.text + self.event("PostToolBatch", tool_calls=[about]).text
 
     def decline(self, tool: Tool, reply: Reply) -> None:
-        """If the hooks have asked, write the person's no to the transcript. No hook reports it."""
+        """If the hooks asked for approval, write the user's rejection to the transcript. No hook reports it."""
         if reply.decision != "ask":
             return
         file = self._transcript
@@ -230,7 +238,7 @@ class Session:
             kill_group(self._process.pid)
 
     def _variables(self) -> dict[str, str]:
-        """Those that the program sets for its hooks and commands."""
+        """Return the environment variables that the program sets for its hooks and commands."""
         return {"CLAUDECODE": "1", "CLAUDE_PROJECT_DIR": str(self.root), "CLAUDE_CODE_SESSION_ATTENDED": "1"}
 
     def _payload(self, event: str) -> dict[str, Any]:
@@ -252,7 +260,7 @@ class Session:
             print(json.dumps(entry), file=log)
 
     def _commands(self, event: str, tool: str) -> list[str]:
-        """Hooks that run in the background only wake an idle session, and are left out."""
+        """Return the hook commands for an event. Background hooks only wake an idle session, and are left out."""
         commands = []
         for group in self._hooks.get(event, ()):
             matcher = group.get("matcher") or "*"

@@ -83,7 +83,7 @@ class Snapshot:
         return {path for one in self.worktrees.values() for path, found in one.files.items() if found & wanted}
 
     def all_marks(self, oracle: Oracle) -> Marks:
-        """The marks in any file, index, stash entry or branch. What only a reflog has is gone."""
+        """Return the marks in any file, index, stash entry or branch. A mark that only a reflog has counts as lost."""
         commits = list(self.remote.values())
         for clone in self.clones.values():
             commits += clone.stashes + clone.rebased

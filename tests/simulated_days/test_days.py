@@ -1,4 +1,8 @@
-"""Fixed days that together have every value of every row. `python -m tests.simulated_days` plays new ones."""
+"""Play the fixed days, and test the simulation's parsing of advice and its summary.
+
+Together the fixed days cover every value of each setting in `worlds.ROWS`. `python -m tests.simulated_days` plays new
+days.
+"""
 
 import functools
 import shutil
@@ -28,7 +32,7 @@ def can_be_played(seed):
 
 
 @pytest.mark.parametrize("row", worlds.ROWS)
-def test_the_seeds_cover_every_value(row):
+def test_the_seeds_cover_every_value_of_each_world_setting(row):
     assert {worlds.draw(seed, basic=True).names[row] for seed in SEEDS} == set(worlds.ROWS[row])
 
 
@@ -68,7 +72,7 @@ def test_the_simulation_imports_nothing_of_the_product():
         ("Ask them: synapse-git send --to claude-1 TEXT", []),
     ],
 )
-def test_printed_commands_are_told_from_prose_and_placeholders(text, commands):
+def test_printed_commands_are_extracted_without_prose_or_placeholders(text, commands):
     assert printed.commands(text) == commands
 
 
@@ -82,11 +86,11 @@ def test_printed_commands_are_told_from_prose_and_placeholders(text, commands):
         ("Instead:\n  synapse-git commit -m MESSAGE  # commits your lines", []),
     ],
 )
-def test_an_agent_obeys_only_a_remedy_without_a_condition(text, orders):
+def test_only_unconditional_remedies_count_as_orders(text, orders):
     assert printed.orders(text) == orders
 
 
-def test_the_summary_gives_ordinary_days_and_the_others_apart():
+def test_the_summary_separates_ordinary_days_from_the_others():
     outcomes = [Outcome(seed, worlds.draw(seed).mix, [], report.Counts(), []) for seed in range(4)]
     outcomes[1].findings.append(Finding("a fault", "its detail"))
     summary = " ".join(report.summary(outcomes).split())

@@ -1,4 +1,7 @@
-"""The properties can fail: a day notices a command that was replaced by one which does too little or too much."""
+"""Test the simulation's own checks, above all that they can fail.
+
+A day must notice when a command of the product is replaced by one that does too little or too much.
+"""
 
 import shlex
 
@@ -43,16 +46,16 @@ def test_a_fixed_day_catches_a_substituted_command(command, substitute, seed, ki
     ("order", "fault"),
     [("ac", ""), ("adbc", ""), ("abdc", ""), ("acb", "c is above b"), ("abb", "b is there 2 times")],
 )
-def test_lines_keep_the_order_of_the_versions_that_had_them(order, fault):
+def test_reordered_and_duplicated_lines_are_detected(order, fault):
     assert disorder(tuple(order), {tuple("abc"), tuple("adc")}) == fault
 
 
-def test_a_line_that_one_patch_adds_and_the_next_moves_is_added():
+def test_a_line_that_is_added_and_then_moved_counts_as_added():
     change = patches.net_change("+ann_0001\n-ann_0001\n-old_0002\n+ann_0001\n+old_0002\n")
     assert change == ({"ann_0001"}, set())
 
 
-def test_boilerplate_is_loose_outside_of_a_whole_block():
+def test_lines_outside_a_complete_block_are_reported_as_loose():
     family = Family(7)
     first = family.add("agent1_0001", "agent1_0002")
     second = family.add("agent2_0003", "agent2_0004")
@@ -62,6 +65,6 @@ def test_boilerplate_is_loose_outside_of_a_whole_block():
     assert family.loose_lines([first + head + tail]) == ["agent2_0003", "agent2_0004"]
 
 
-def test_a_path_is_not_named_by_one_that_begins_with_it():
+def test_a_path_does_not_match_a_longer_name_with_the_same_prefix():
     assert printed.names("would overwrite /app/.env.", ".env")
     assert not printed.names("would overwrite .env.example", ".env")

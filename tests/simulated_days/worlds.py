@@ -1,4 +1,7 @@
-"""The kinds of repository and team that a day is played in. A seed draws one value of each row."""
+"""The kinds of repository and team that a day is played in.
+
+`ROWS` lists the settings, such as the branching model and the kind of clone. A seed draws one value for each.
+"""
 
 from __future__ import annotations
 
@@ -8,7 +11,10 @@ from typing import NamedTuple
 
 
 class Mix(enum.Enum):
-    """Which steps a day draws. New steps stay out of ``BASIC``, so its seeds keep their scripts."""
+    """The set of steps that a day draws from.
+
+    Do not add new steps to ``BASIC``, so that its seeds keep playing the same days.
+    """
 
     ORDINARY = "ordinary"
     VARIED = "varied"
@@ -107,7 +113,10 @@ class World(NamedTuple):
 
 
 def draw(seed: int, *, basic: bool = False) -> World:
-    """Each row has its own generator, so a new row or value leaves the other rows of a seed as they are."""
+    """Return the world of a seed. Unless ``basic`` is set, even seeds are ordinary days and odd ones are varied.
+
+    Each row has its own random generator, so a new row or value does not change the other rows of a seed.
+    """
     names = {row: random.Random(f"{seed} {row}").choice(list(values)) for row, values in ROWS.items()}
     if basic:
         mix = Mix.BASIC

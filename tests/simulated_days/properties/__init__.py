@@ -1,4 +1,8 @@
-"""The properties. `WATCHERS` see every act; the steps that type a command call the other checks."""
+"""The properties that must hold on every simulated day.
+
+The functions in `WATCHERS` are called after every act. The other checks are called by the steps that run the command
+concerned.
+"""
 
 from tests.simulated_days.properties import (
     commands_run,

@@ -1,4 +1,8 @@
-"""6. When all is merged and tidied, nothing needs the person, and the hub holds nothing of it."""
+"""Property 6: the day ends cleanly.
+
+Once all work is merged and tidied, no problem needs the user's attention, no claim is left, and the hub forgets the
+removed worktrees.
+"""
 
 from __future__ import annotations
 
@@ -8,7 +12,7 @@ from tests.simulated_days.day import Day
 from tests.simulated_days.exemptions import Exemption
 from tests.simulated_days.machine import Machine
 
-# These tell what has happened, and wait until the person has read them.
+# These kinds of item only report what has happened. They stay until the user has read them.
 _NEWS = ("finished", "loss")
 
 
@@ -31,7 +35,10 @@ def _left_over(status: dict) -> list[str]:
 
 
 def _check_forgotten(day: Day, machine: Machine) -> None:
-    """A hub looks for removed worktrees when it starts, so a restart is quicker than waiting for its next round."""
+    """Check that the hub forgets removed worktrees.
+
+    A hub looks for them when it starts, so a restart is quicker than waiting for its next periodic check.
+    """
     day.count("property", "6 clean end: machines with removed worktrees")
     day.run(machine, machine.clone, "synapse-git hub stop && synapse-git hub start")
     for _ in day.patiently():

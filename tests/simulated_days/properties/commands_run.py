@@ -1,4 +1,4 @@
-"""5. A printed command runs, and no command ends in a traceback."""
+"""Property 5: the commands that the product suggests can be run, and no command ends in a traceback."""
 
 from __future__ import annotations
 
@@ -10,7 +10,8 @@ from tests.simulated_days.facts import Act, Kind
 
 _BUG = 70
 _WRONG_USAGE = 2
-# How the shell and Git reject a command itself. One that stops at a conflict or at uncommitted work has run.
+# The messages with which the shell or Git rejects a command as invalid. A command that stops at a conflict or at
+# uncommitted work is valid.
 _REJECTED = re.compile(
     r"not found|[Ss]yntax error|^usage: |is not a git command|not something we can merge|unknown revision"
     r"|invalid (upstream|reference)|bad revision|cannot change to|did not match any|unknown option",
@@ -28,7 +29,7 @@ def watch(day: Day, act: Act) -> None:
 
 
 def check_printed(day: Day, act: Act) -> None:
-    """``act`` has run a command that the product printed."""
+    """Check that a command which the product suggested, and ``act`` ran, was valid."""
     day.count("property", "5 commands run: printed ones")
     if act.succeeded:
         return

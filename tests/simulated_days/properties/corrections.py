@@ -1,4 +1,7 @@
-"""Part of 7: which of the person's lines are corrections, and so go with an agent's commit."""
+"""Part of property 7: which of the user's lines are corrections of an agent's work.
+
+If the user rewrites a line that an agent has just written, the new line belongs in that agent's commit.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +14,7 @@ from tests.simulated_days.snapshot import Worktree
 
 
 def watch(day: Day, act: Act) -> None:
-    """Record each line of the person that replaces an agent's uncommitted line, or a correction."""
+    """Record each line of the user that replaces an agent's uncommitted line, or an earlier correction."""
     if act.kind is not Kind.EDIT or act.actor is not act.machine or act.root not in act.before.worktrees:
         return
     for mark in act.removed - day.oracle.marks(act.before.worktrees[act.root].head):
@@ -22,7 +25,10 @@ def watch(day: Day, act: Act) -> None:
 
 
 def _note_enclosed(day: Day, act: Act) -> None:
-    """Record new lines between two of one agent's. They may stay corrections when a neighbour goes."""
+    """Record the user's new lines that stand between two uncommitted lines of one agent.
+
+    They may still count as corrections after one of those neighbours is removed.
+    """
     worktree = act.after.worktrees[act.root]
     for above, run, below in _persons_runs(day, worktree):
         is_uncommitted = day.oracle.marks(worktree.head).isdisjoint((above, below))
@@ -31,9 +37,9 @@ def _note_enclosed(day: Day, act: Act) -> None:
 
 
 def taken_along(day: Day, worktree: Worktree, own: set[str]) -> tuple[set[str], set[str]]:
-    """The person's changes that may go with an agent's ``own``, and those that must.
+    """Return the user's changes that may accompany an agent's ``own`` changes, and those that must.
 
-    A line must go if it is between two of the agent's, or has replaced one and touches another.
+    A line must accompany them if it is between two of the agent's lines, or if it replaced one and adjoins another.
     """
     optional, needed = set(), set()
     for above, run, below in _persons_runs(day, worktree):

@@ -1,4 +1,7 @@
-"""8. Advice brings back nothing that the person removed, and touches only the files that it is about."""
+"""Property 8: the commands that the product suggests do no harm.
+
+They bring back nothing that the user removed, and touch only the files that the advice is about.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,10 @@ _CUT_SHORT = re.compile(r"\d+ more")
 
 
 def watch(day: Day, act: Act) -> None:
-    """Record who has removed which marks. A stash or a switch rejects nothing."""
+    """Record who removed which marks, and which uncommitted marks the user removed on purpose.
+
+    A stash or a branch switch does not count as removing on purpose.
+    """
     for mark in act.removed:
         day.facts.removers.setdefault(mark, set()).add(act.actor)
     day.facts.rejected -= act.removed
@@ -24,7 +30,10 @@ def watch(day: Day, act: Act) -> None:
 
 
 def check(day: Day, act: Act, message: str, wanted: Collection[str] = ()) -> None:
-    """``act`` has run a command from ``message``. ``wanted``: the files that the refused command was for."""
+    """Check the effects of ``act``, which ran a command that ``message`` suggested.
+
+    ``wanted`` has the files that the refused command was meant for.
+    """
     day.count("property", "8 good advice: commands")
     if act.kind is Kind.GIT:
         day.exempt(Exemption.ADVICE_BY_GIT)

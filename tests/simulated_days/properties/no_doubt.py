@@ -1,8 +1,12 @@
-"""Part of 4 and 7: a change is called "the agent's or yours" only with a cause.
+"""Part of properties 4 and 7: the product is unsure who made a change only when it has a reason.
 
-The causes: one call both has Git bring lines into a file and writes it. The person saves during a program that could
-write anything, or types a line of a patch that has no reported end. A background command writes when no call is open.
-The steps that do so record it here.
+It then calls the change "the agent's or yours". These reasons are accepted, and the steps that cause one record it
+here:
+
+- One call both has Git bring lines into a file and writes to that file.
+- The user saves while a program runs that could write anything.
+- The user types a line of a patch whose end no hook has reported.
+- A background command writes while no call is open.
 """
 
 from __future__ import annotations
@@ -20,7 +24,7 @@ _KIND = "doubt without a cause"
 
 
 def note_cause(day: Day, turn: Turn, act: Act, paths: set[str]) -> None:
-    """What the act did to these files may be in doubt."""
+    """Record that the product may be unsure who made the act's changes to ``paths``."""
     before, after = act.before.worktrees[act.root], act.after.worktrees[act.root]
     turn.doubtable |= paths
     for path in paths:
@@ -51,7 +55,7 @@ def without_doubtable(day: Day, changes: Collection[str]) -> Marks:
 
 
 def check_turn(day: Day, turn: Turn, listed: dict) -> None:
-    """``listed``: the turn's row in ``turns --json``."""
+    """Check that each uncertain file of a turn has a reason. ``listed`` is the turn's row in ``turns --json``."""
     doubted = listed.get("uncertain", ())
     if not turn.has_a_save:
         day.count("rate", "turns during which nobody saved")
@@ -63,7 +67,7 @@ def check_turn(day: Day, turn: Turn, listed: dict) -> None:
 
 
 def check_diff(day: Day, changes: Mapping[str, set[str]], said: str) -> None:
-    """``changes``: those that ``diff`` gives to one writer or another, each with its files."""
+    """Check that each change whose writer ``diff`` is unsure of has a reason. ``changes`` has the files of each."""
     if not day.facts.doubtable:
         day.fail(_KIND, f"diff doubts {marks.show(frozenset(changes))}", said)
     for change in sorted(without_doubtable(day, changes)):
@@ -71,7 +75,11 @@ def check_diff(day: Day, changes: Mapping[str, set[str]], said: str) -> None:
 
 
 def check_undo(day: Day, turn: Turn, answer: dict) -> None:
-    """``answer``: that of ``undo --json``. The file may have been renamed since the turn."""
+    """Check that an undo leaves a change as doubtful only if the turn gave a reason.
+
+    ``answer`` is the output of ``undo --json``. Paths are not compared, since a file may have been renamed after the
+    turn.
+    """
     for place in answer.get("left", ()):
         if place["why"] == "doubtful" and not turn.doubtable:
             day.fail(_KIND, f"undo leaves {place['path']}", json.dumps(answer))
