@@ -1,4 +1,4 @@
-"""Claims that wait on a running hub."""
+"""Helpers for testing claims that wait in a running hub."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from tests.hub.services import Rig, give
 
 
 class Asker:
-    """A claim that waits, and whether it was answered."""
+    """Submits a claim that waits for up to ``seconds``. Set ``there`` to false to simulate a client that has left."""
 
     def __init__(self, rig: Rig, command: TakeClaim, seconds: float = 60.0) -> None:
         self.answered: list[Answered] = []
@@ -20,6 +20,7 @@ class Asker:
 
     @property
     def word(self) -> str:
+        """The outcome so far: "waiting", "granted", or the reason of the refusal."""
         if not self.answered:
             return "waiting"
         outcome = self.answered[0].outcome
@@ -27,6 +28,6 @@ class Asker:
 
 
 def settle(rig: Rig) -> None:
-    """Two trips through the writer: whatever was due between them has been done."""
+    """Let the hub's writer finish the work that is due, by sending two commands that have no effect."""
     for _ in range(2):
         rig.do(give("no such task"))

@@ -1,4 +1,4 @@
-"""A journal's store that fails on demand, and the wait for the writer's recovery."""
+"""A journal store that fails on demand, and a helper that waits for the hub's writer to recover."""
 
 from __future__ import annotations
 
@@ -12,7 +12,10 @@ from synapse_hub.writer import Hub
 
 
 class FailingStore(SqliteStore):
-    """Raises at the next append: before the rows are written, or after they are committed."""
+    """A store whose next append raises if ``fail`` is set.
+
+    With "after", it raises after the rows are committed. With any other value, it raises before they are written.
+    """
 
     fail = ""
 
@@ -26,7 +29,10 @@ class FailingStore(SqliteStore):
 
 
 def wait_until_granting(hub: Hub) -> ProbeJournal:
-    """The writer recovers right after it answered, so the next command finds it granting again."""
+    """Wait up to five seconds for the writer to recover, and return a command that probes the journal.
+
+    The writer recovers just after it has answered the failed command.
+    """
     pause = threading.Event()
     for _ in range(500):
         if hub.granting:

@@ -1,4 +1,4 @@
-"""Whether a holder still shows signs of life: refusals say so where it does not, and to people what to type then."""
+"""A refusal says if the holder has been inactive, and then tells a human how to release the claim by force."""
 
 from __future__ import annotations
 
@@ -28,14 +28,17 @@ HOUR_S = 3600.0
 
 @pytest.fixture
 def rig(tmp_path: Path) -> Iterator[Rig]:
-    """Ana has just claimed ``src`` for an hour, in a session where a test binds her name."""
+    """A hub in which Ana has just claimed ``src`` for an hour. A test may bind her name to a session."""
     with running(tmp_path, FakeClock()) as made:
         made.answer(take("t1", ttl_s=HOUR_S))
         yield made
 
 
 def quiet(rig: Rig, after_s: float) -> float:
-    """What the guard's refusal says of it, and that of a claim."""
+    """Advance the clock, and return for how many seconds Ana is reported to be inactive.
+
+    Also check that the guard's refusal and the refusal of a claim give the same number.
+    """
     rig.clock.at += after_s
     verdict = Verdict(rig.hub.state, Query("ben", "", "wt:1", "commit"), rig.clock.at)
     verdict.judge(["src/a"])
@@ -47,7 +50,7 @@ def quiet(rig: Rig, after_s: float) -> float:
 
 
 def test_a_holder_that_may_have_worked_a_moment_ago_is_not_quiet(rig: Rig) -> None:
-    """Work does not move the end of a lease at first; after that its end tells."""
+    """Activity does not extend a lease in its first 15 minutes, so inactivity is counted only from then on."""
     assert quiet(rig, 900 + 59) == 0.0
     assert quiet(rig, 1) == 60.0
     assert quiet(rig, 600) == 660.0
@@ -55,8 +58,8 @@ def test_a_holder_that_may_have_worked_a_moment_ago_is_not_quiet(rig: Rig) -> No
     assert quiet(rig, 900 + 59) == 0.0
 
 
-def test_a_session_tells_at_once(rig: Rig) -> None:
-    """Connected it is there however little it does; gone it is gone, unless its holder has worked since."""
+def test_a_holder_with_a_session_is_quiet_from_the_sessions_end(rig: Rig) -> None:
+    """A connected holder is never quiet. Activity after the session's end resets the count."""
     rig.answer(BIND)
     assert quiet(rig, 3000) == 0.0
     rig.answer(END)
@@ -66,8 +69,10 @@ def test_a_session_tells_at_once(rig: Rig) -> None:
 
 
 @pytest.mark.parametrize(("agent", "known"), [("", True), ("CLAUDECODE", True), ("CLAUDE_CODE_CHILD_SESSION", False)])
-def test_a_person_is_told_how_to_take_it_away(agent: str, known: bool, capsys: pytest.CaptureFixture[str]) -> None:
-    """That the holder is quiet is said to all, what to type to people; by hooks and by commands."""
+def test_only_a_human_is_shown_the_command_for_a_forced_release(
+    agent: str, known: bool, capsys: pytest.CaptureFixture[str]
+) -> None:
+    """Everybody sees that the holder is inactive. Both rules apply to hooks and to commands."""
     around = ChangeContext(Operation("commit", "", "git commit …"), ["a"], ["a"], by_agent=not known)
     held: dict[str, Any] = {"owner": "ana", "task_id": "my task", "paths": ["a"], "changed": ["a"], "worktree": "wt:1"}
     env = {"HOME": "/nowhere", agent: "1"}

@@ -1,4 +1,4 @@
-"""Every bounded thing keeps to its number, live and after a replay. Spec: INV-RR-2."""
+"""The hub's collections stay within their limits, both live and after a replay. Spec: INV-RR-2."""
 
 from __future__ import annotations
 
@@ -16,10 +16,10 @@ from synapse_hub.journal.rows_and_snapshots import capture, restore
 from tests.hub.services import FakeClock, give, keyed, running, take
 
 
-def test_inv_rr_2_keyed_commands_are_refused_at_the_bound_and_no_key_is_forgotten_early(
+def test_inv_rr_2_new_idempotency_keys_are_refused_at_the_limit(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Until the oldest has had its day; commands without a key go on."""
+    """No key is dropped before it is a day old. Commands without a key still work."""
     monkeypatch.setattr(decide, "MAX_IDEMPOTENCY_KEYS", 3)
     clock = FakeClock()
     with running(tmp_path, clock) as rig:
@@ -33,7 +33,7 @@ def test_inv_rr_2_keyed_commands_are_refused_at_the_bound_and_no_key_is_forgotte
 
 
 def test_inv_rr_2_releases_have_room_beyond_the_bound(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """That room is bounded too, and using it drops no other key."""
+    """That reserve is limited too, and using it drops no other key."""
     for module in (decide, constants):
         monkeypatch.setattr(module, "MAX_IDEMPOTENCY_KEYS", 3)
         monkeypatch.setattr(module, "RESERVED_RELEASE_KEYS", 2)
@@ -50,8 +50,10 @@ def test_inv_rr_2_releases_have_room_beyond_the_bound(tmp_path: Path, monkeypatc
         assert "Try again in 2 h" in rig.hub.transact(claims[3]).outcome.fix
 
 
-def test_inv_rr_2_keys_of_a_clock_gone_wild_make_room(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Their day would never be over."""
+def test_inv_rr_2_keys_dated_in_the_far_future_are_dropped_to_make_room(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """They were stored while the clock was decades ahead, and would otherwise not expire until then."""
     for module in (decide, constants):
         monkeypatch.setattr(module, "MAX_IDEMPOTENCY_KEYS", 3)
     with running(tmp_path, FakeClock(4_000_000_000.0)) as rig:
@@ -66,7 +68,7 @@ def test_inv_rr_2_keys_of_a_clock_gone_wild_make_room(tmp_path: Path, monkeypatc
 def test_inv_rr_2_remembered_denials_names_and_checkpoints_are_bounded(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The oldest goes first, and a replay or a snapshot remembers no more."""
+    """The oldest entry is dropped first. A replay or a snapshot keeps no more entries than the live state."""
     for name in ("MAX_REMEMBERED_DENIALS", "MAX_REMEMBERED_NAMES", "MAX_RETAINED_CHECKPOINTS"):
         monkeypatch.setattr(constants, name, 5)
     clock = FakeClock()
@@ -92,7 +94,7 @@ def sizes(found: state.State) -> tuple[int, int, int]:
 
 
 def test_inv_rr_2_a_checkpoint_outlives_its_claim_for_a_month_at_most(tmp_path: Path) -> None:
-    """Then it makes room, when the next one comes."""
+    """An older checkpoint is dropped when the next one is retained."""
     clock = FakeClock()
     fields: dict[str, Any] = {"agent": "ana", "namespace": "", "data": 1}
     with running(tmp_path, clock) as rig:

@@ -1,4 +1,7 @@
-"""A state directory of the first release: its journal is replayed, whatever was written into it."""
+"""The journal and the configuration file of the first release can still be read.
+
+That release could transfer a namespace to another hub, so its journals may contain events of such transfers.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +24,7 @@ NAMESPACE = "acme/api"
 
 
 def replayed(directory: Path, *events: dict[str, Any]) -> State:
-    """The state after a journal with these events, as they lie on the disk."""
+    """Write a journal with these raw events, and return the state that results from replaying it."""
     records, head = list[Record](), GENESIS
     for seq, event in enumerate(events, 1):
         kind, body = event["kind"], json.dumps({"at": 1.0, **event}).encode()
@@ -49,8 +52,7 @@ GOVERNED: dict[str, Any] = msgspec.to_builtins(
 ) | {"term": 3}
 
 
-def test_who_gave_a_namespace_away_does_not_own_it(tmp_path: Path) -> None:
-    """And holds nothing in it."""
+def test_replay_of_a_ceded_namespace_drops_its_ownership_and_claims(tmp_path: Path) -> None:
     ceded = {"kind": "namespace_ceded", "namespace": NAMESPACE, "owner": "b", "term": 4, "deed": {"deed": "d"}}
     delivered = {"kind": "namespace_delivered", "namespace": NAMESPACE, "term": 4}
     state = replayed(tmp_path, GOVERNED, granted("t", 7, "new"), ceded, delivered)
@@ -58,8 +60,8 @@ def test_who_gave_a_namespace_away_does_not_own_it(tmp_path: Path) -> None:
     assert (known.owner, known.mine, state.seq) == ("b", False, 4) and not state.claims
 
 
-def test_who_was_given_a_namespace_owns_it_with_all_that_was_held(tmp_path: Path) -> None:
-    """Epochs go on above those of the owner before."""
+def test_replay_of_an_inherited_namespace_keeps_its_ownership_and_claims(tmp_path: Path) -> None:
+    """Epochs continue from the last epoch of the previous owner."""
     inherited = {
         "kind": "namespace_inherited", "namespace": NAMESPACE, "owner": "a", "giver": "b", "term": 4, "epoch": 41,
     }  # fmt: skip
@@ -69,7 +71,7 @@ def test_who_was_given_a_namespace_owns_it_with_all_that_was_held(tmp_path: Path
     assert (known.owner, known.mine, state.epoch) == ("a", True, 41) and list(state.claims) == [(NAMESPACE, "t")]
 
 
-def test_the_file_of_the_first_release_is_read(tmp_path: Path) -> None:
-    """It counted how often a namespace had changed hands."""
+def test_a_configuration_file_of_the_first_release_is_read(tmp_path: Path) -> None:
+    """Such a file has a ``term``, which counted how often a namespace had changed its owner."""
     text = f'id = "a"\n\n[namespaces."{NAMESPACE}"]\nowner = "a"\nterm = 2\n'
     assert hub_config.parse(text).namespaces[NAMESPACE].owner == "a"

@@ -1,4 +1,4 @@
-"""Who waits for what is being taken away."""
+"""Waiting for a claim that is being taken by force from an agent on another hub."""
 
 from __future__ import annotations
 
@@ -10,8 +10,11 @@ from tests.hub.services import FakeClock, running, take
 from tests.invariants.askers import Asker, settle
 
 
-def test_what_is_taken_away_is_waited_for_until_its_holders_hub_knows(tmp_path: Path) -> None:
-    """Or until its leases have run out; even if its holder waits for the one who waits: it ends by itself."""
+def test_a_waiter_gets_a_revoked_claim_after_its_release_or_expiry(tmp_path: Path) -> None:
+    """The wait ends when the holder's hub releases the claim, or when that hub's leases have run out.
+
+    Waiting is allowed even if the holder is itself waiting for the waiter, because a revoked claim ends by itself.
+    """
     clock = FakeClock()
     with running(tmp_path, clock) as rig:
         rig.answer(take("t1", "ana", ("docs",)))

@@ -1,4 +1,7 @@
-"""A member's wait at the owner: it blocks nobody, outlasts a restart, and ends with its process."""
+"""Commands with ``--wait`` on a member's machine, which wait at the team's owner.
+
+Such a wait blocks no other command, survives a restart of the owner, and ends with its process.
+"""
 
 import subprocess
 from contextlib import contextmanager
@@ -11,6 +14,7 @@ from tests.support.waiting import until
 
 @contextmanager
 def waiting(host, agent, *words):
+    """Run a command with ``--wait`` in the background, and kill it at the end of the block."""
     command = [PROGRAMS / "synapse-git", *words, "--wait", "90", "--agent", agent]
     with subprocess.Popen(command, cwd=host.repo, env=host.env, stderr=subprocess.PIPE, text=True) as process:
         try:
@@ -23,7 +27,7 @@ def waits(host):
     return host.synapse("status", "--json").json()["waits"]
 
 
-def test_the_holder_goes_on_with_a_task_for_which_another_waits(shared):
+def test_the_holder_can_still_use_a_task_that_another_agent_waits_for(shared):
     owner, member = shared
     member.done("synapse-git", "claim", "src", "-t", "basket", agent="ana")
     with waiting(member, "bob", "claim", "src", "-t", "basket") as waiter:

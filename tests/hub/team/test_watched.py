@@ -1,4 +1,4 @@
-"""The watcher covers what a team holds, also where the guard came before the team."""
+"""The watcher covers a team's claims, even if the guard was installed before the team was set up."""
 
 from __future__ import annotations
 
@@ -15,13 +15,13 @@ from tests.support.waiting import until
 
 
 def listed(host: Host, root: Path) -> dict[str, Any]:
-    """What the hub's register has of a worktree."""
+    """Return the hub's record of the worktree at ``root``."""
     known = hub_client.query(host.env, "/v2/worktrees").document["worktrees"]
     return next(dict(item) for item in known if item["root"] == str(root))
 
 
-def test_who_joins_after_the_installation_is_watched(team: tuple[Host, Host]) -> None:
-    """On both hosts, as soon as somebody holds something in what they share."""
+def test_worktrees_installed_before_joining_a_team_are_watched(team: tuple[Host, Host]) -> None:
+    """Watching starts on both hosts as soon as there are claims in the shared namespace."""
     for host in team:
         assert listed(host, host.repo)["namespace"] == NAMESPACE
         assert host.synapse("claim", f"src/{host.name}.py", agent="ana").code == 0
@@ -29,8 +29,8 @@ def test_who_joins_after_the_installation_is_watched(team: tuple[Host, Host]) ->
         until(lambda host=host: listed(host, host.repo)["watch"]["state"] == "live", PROMPTLY_S)  # type: ignore[misc]  # mypy infers no such lambda
 
 
-def test_other_clones_are_listed_anew_by_the_next_that_looks(box: Box, tmp_path: Path) -> None:
-    """A claim, a look at status, an edit that claims; each in a clone that knew nothing of the team."""
+def test_other_clones_get_the_teams_namespace_at_their_next_use(box: Box, tmp_path: Path) -> None:
+    """The clones are older than the team. A claim, ``status`` and an agent's edit each update one of them."""
     upstream = origin(box)
     with Host(tmp_path, "a") as host:
         clones = []
@@ -53,7 +53,7 @@ def test_other_clones_are_listed_anew_by_the_next_that_looks(box: Box, tmp_path:
         assert [listed(host, root)["namespace"] for root in clones] == [NAMESPACE] * 4
 
 
-def test_a_holder_on_another_machine_gets_no_path_of_this_one(team):
+def test_notices_to_a_holder_on_another_machine_contain_no_local_path(team):
     owner, member = team
     member.done("synapse-git", "claim", "src/a.py", "-t", "far", agent="cleo")
     until(lambda: listed(owner, owner.repo)["watch"]["state"] == "live")
@@ -69,7 +69,7 @@ def test_a_holder_on_another_machine_gets_no_path_of_this_one(team):
     assert str(owner.repo) not in str(heard) and "recover" not in str(heard)
 
 
-def test_a_members_agent_is_told_once_that_it_has_changed_a_colleagues_file(team):
+def test_a_members_agent_is_warned_once_about_changing_a_colleagues_file(team):
     owner, member = team
     owner.done("synapse-git", "claim", "src/b.py", "-t", "parser", agent="dora")
     until(lambda: "parser" in member.synapse("status", "--all-hosts").out)

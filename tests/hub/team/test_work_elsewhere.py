@@ -9,7 +9,7 @@ from tests.support.waiting import until
 REPORTED_S = 40
 
 
-def test_a_team_without_outlines_is_not_said_to_merge_cleanly(team):
+def test_conflicts_across_hosts_fails_with_advice_if_no_outlines_are_shared(team):
     owner, member = team
     for host in team:
         host.write("src/a.py", f"by {host.name}\n")

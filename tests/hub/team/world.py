@@ -1,8 +1,12 @@
-"""A team in one process: an owner and two members, a network of messages, clocks that drift and jump.
+"""A randomised simulation of a team, which checks that members never trust a lease for too long.
 
-Every choice is drawn. The owner has the real core and the real feed, the members have the real lease cache. True time
-is known to the world alone. After every step it is checked that no cached lease covers a path which, in truth, another
-agent holds.
+A member caches its leases from the team's owner, so that it can decide without asking. If it trusted a lease after the
+owner had granted the path to another agent, two agents could write the same file.
+
+`World` simulates one owner and two members ("edges") in one process. Messages get lost, repeated and reordered, and
+clocks drift and jump. The owner runs the real core and the real feed, and the members run the real lease cache. Every
+choice comes from a seeded random generator, and only the world knows the true time. After each step, `World.check`
+verifies that no trusted lease covers a path that another agent really holds.
 """
 
 from __future__ import annotations
@@ -56,7 +60,7 @@ class Violation(Exception):
 
 
 class Play(Protocol):
-    """A history, made of the choices that a seed stands for."""
+    """A simulation whose random choices are determined by a seed."""
 
     def __init__(self, seed: int) -> None: ...
 
@@ -65,7 +69,7 @@ class Play(Protocol):
 
 
 def violates(kind: type[Play], seeds: range, steps: int) -> int | None:
-    """The first seed with a history of so many steps that breaks a rule."""
+    """Return the first seed whose simulation breaks a rule within ``steps`` steps, or None."""
     for seed in seeds:
         try:
             kind(seed).run(steps)
@@ -75,9 +79,9 @@ def violates(kind: type[Play], seeds: range, steps: int) -> int | None:
 
 
 class Machine:
-    """Its clocks: both drift, and the wall clock jumps.
+    """A machine's lease clock and wall clock. Both drift, and the wall clock can jump.
 
-    ``drift``: the share by which they run fast or slow, from the beginning to the end.
+    ``drift`` is the fraction by which both run fast or slow, throughout the simulation.
     """
 
     def __init__(self, name: str, chance: random.Random, drift: float = 0.0) -> None:
@@ -88,7 +92,7 @@ class Machine:
         self._last = 0.0
 
     def lease(self, true: float) -> float:
-        """The lease clock, which never goes back."""
+        """Return the lease clock's reading at the true time ``true``. This clock never goes back."""
         self._last = max(self._last, self._drifted(true) - self._behind)
         return self._last
 
@@ -99,11 +103,11 @@ class Machine:
         return _START + self.rate * (true - _START)
 
     def jump(self, seconds: float) -> None:
-        """Somebody sets the wall clock."""
+        """Set the wall clock's offset to ``seconds``, as if somebody had adjusted the clock."""
         self._wall_ahead = seconds
 
     def freeze(self, seconds: float) -> None:
-        """The lease clock stood still for so long, as a restored image's does; the wall clock was put right."""
+        """Delay the lease clock by ``seconds``, as in a restored machine image. The wall clock stays right."""
         self._behind += seconds
 
     def moment(self, true: float) -> ClockReading:
@@ -111,14 +115,14 @@ class Machine:
 
 
 class Owner(Machine):
-    """A core and its journal, which outlives a crash; and the feed that it tells members."""
+    """The team's owner: a real core, a journal that survives crashes, and the feed that members read."""
 
     def __init__(self, name: str, chance: random.Random) -> None:
         super().__init__(name, chance)
         self.state = State()
         self._journal: list[Event] = []
         self.true = 0.0
-        # What `Feed` asks of a hub and of its membership.
+        # The attributes that `Feed` needs from a hub and from its membership.
         self.hub_id = "h"
         self.id = name
         self.names = Names(name, ("b", "c"))
@@ -157,13 +161,19 @@ class Owner(Machine):
         return outcome
 
     def crash(self) -> None:
-        """Nobody listens to its feed any more."""
+        """Rebuild the state from the journal, and drop all connections to the feed."""
         self.state = apply_all(State(), self._journal)
         self.feed = Feed(self, self, OutlineBoard(self))  # type: ignore[arg-type]  # as above
 
 
 class Request:
-    """On its way to the owner. ``created``: as its signature says; ``answer``: what becomes of the owner's word."""
+    """A request on its way to the owner.
+
+    Attributes:
+        created: The time in its signature.
+        act: Runs the request at the owner, and returns the answer.
+        take: Handles that answer at the member.
+    """
 
     def __init__(
         self, edge: Edge, created: int, nonce: str, act: Callable[[float], Any], take: Callable[[Any, float], None]
@@ -176,7 +186,7 @@ class Request:
 
 
 class Turn:
-    """A forwarded request: until when an answer is waited for, and how many copies of it were sent."""
+    """A forwarded request in progress: the deadline for its answer, and how many copies were sent."""
 
     def __init__(self, until: float) -> None:
         self.until = until
@@ -184,7 +194,12 @@ class Turn:
 
 
 class Stream:
-    """A connection to the feed. ``told``: batches that are on their way; ``opened``: by the member, once."""
+    """A member's connection to the owner's feed.
+
+    Attributes:
+        opened: True once the member has started to use the connection, which it does only once.
+        told: The batches that the owner has sent and the member has not read yet.
+    """
 
     def __init__(self, feed: Feed, state: State, cursor: str) -> None:
         self.feed = feed
@@ -194,9 +209,14 @@ class Stream:
 
 
 class Edge(Machine):
-    """``lives``: of its process; an answer to an earlier one reaches nobody. ``turns``: requests by task.
+    """A member of the team.
 
-    Either its wall clock is set about, or its lease clock stands still at times: with both wrong there is no clock.
+    Either its wall clock jumps, or its lease clock freezes at times. With both clocks wrong, it could not measure time
+    at all.
+
+    Attributes:
+        lives: How often its process has started. An answer to an earlier process is dropped.
+        turns: The requests in progress, by task.
     """
 
     def __init__(self, name: str, chance: random.Random, drift: float) -> None:
@@ -206,7 +226,7 @@ class Edge(Machine):
         self.freezes = chance.random() < 0.5
 
     def start(self, true: float) -> None:
-        """With nothing in memory."""
+        """Start or restart the member's process, with nothing in memory."""
         self.lives += 1
         self.turns.clear()
         self.claims = OwnerClaims(self.name, self.moment(true))
@@ -216,9 +236,12 @@ class Edge(Machine):
 
 
 class World:
-    """All that is drawn comes from ``chance``. Subclasses break single rules; see `BROKEN` in the tests."""
+    """The simulation. All random choices come from ``chance``.
 
-    # Between two clocks no more is allowed for, and in these histories it is never less.
+    Subclasses each break one rule, to show that the simulation notices. See `BROKEN` in the tests.
+    """
+
+    # The largest drift between two clocks that the product allows for. The simulation always uses this worst case.
     drift = CLOCK_DRIFT_SHARE
 
     def __init__(self, seed: int) -> None:
@@ -250,16 +273,16 @@ class World:
         return edge.claims.begin((NAMESPACE, task), key, edge.moment(self.true), OWNER_DEADLINE_SECONDS)
 
     def old_news(self, outcome: Decided) -> bool:
-        """Is it what the owner answered before, which may hold no more?"""
+        """Return true if the owner has only repeated an earlier answer, which may be out of date."""
         return bool(outcome.answer.get("replayed"))
 
     def heard(self, edge: Edge, lines: list[AnyLine]) -> Batch | None:
-        """A batch of the feed."""
+        """Let the member process one batch of the feed."""
         assert edge.reader is not None
         return [edge.reader.take(line) for line in lines][-1]
 
     def admits(self, request: Request) -> bool:
-        """The owner's judgement of a signature. Spec: INV-CK-2"""
+        """Return true if the owner accepts the time and the nonce of the request's signature. Spec: INV-CK-2"""
         wall = self.owner.wall(self.true)
         late = request.created < wall - DEFAULT_MESSAGE_AUTH_WINDOW_SECONDS
         early = request.created > wall + DEFAULT_MESSAGE_AUTH_FUTURE_SKEW_SECONDS
@@ -270,20 +293,20 @@ class World:
         return self.seen.remember(request.edge.name, request.nonce, request.created, wall)
 
     def decided(self, command: TaskCommand, key: str) -> Outcome:
-        """At the owner."""
+        """Run a member's command at the owner, with the idempotency key ``key``."""
         keyed = Keyed(sender=command.agent, verb=type(command).__name__, key=key, digest="d", command=command)
         return self.owner.do(keyed, self.true)
 
     def taken_away(self, command: ReleaseClaim) -> None:
-        """By an agent at the owner."""
+        """Run a forced release by an agent on the owner's machine."""
         self.owner.do(command, self.true)
 
     def settles(self, turn: Turn) -> bool:
-        """Is a refusal the last word?"""
+        """Return true if a refusal is final, because no other copy of the request can still take effect."""
         return turn.copies == 1
 
     def counted_from(self, edge: Edge, sent: ClockReading) -> ClockReading:
-        """From when on a lease counts: before it was asked for."""
+        """Return the moment from which the member counts a lease: when it sent the request."""
         del edge
         return sent
 
@@ -302,7 +325,7 @@ class World:
         self.true += self.chance.choice((0.01, 0.3, 2.0, 7.0, 16.0, 33.0, 61.0))
 
     def ask(self) -> None:
-        """An agent of an edge claims, narrows, hands over or gives back."""
+        """Step: an agent of a member claims a path, hands a task over, or releases it."""
         edge = self.chance.choice(self.edges)
         task = self.chance.choice(TASKS)
         if task in edge.turns and edge.turns[task].until > edge.lease(self.true):
@@ -321,7 +344,7 @@ class World:
         self.forward(edge, task, command, f"k{self._count}")
 
     def forward(self, edge: Edge, task: str, command: TaskCommand, key: str) -> None:
-        """Have the owner asked, once or twice at a time."""
+        """Send a command to the owner, sometimes twice."""
         first = self.begin(edge, task, key)
         turn = edge.turns[task] = Turn(edge.lease(self.true) + OWNER_DEADLINE_SECONDS)
         turn.copies += not first
@@ -338,6 +361,7 @@ class World:
         )
 
     def carry(self, edge: Edge, task: str, command: TaskCommand, key: str, turn: Turn) -> None:
+        """Send one copy of a command. Its answer counts only if the member is still waiting for it."""
         lives, sent = edge.lives, edge.moment(self.true)
 
         def act(_: float) -> Any:
@@ -356,7 +380,7 @@ class World:
         self.send(edge, act, take)
 
     def conclude(self, edge: Edge, task: str, command: TaskCommand, key: str, word: Any, sent: ClockReading) -> None:
-        """As `Forwarder.forward` does."""
+        """Store the owner's answer in the member's lease cache, as `Forwarder.forward` does."""
         outcome, seq, now = word
         held = None
         if isinstance(outcome, Decided) and not isinstance(command, ReleaseClaim) and not self.old_news(outcome):
@@ -366,6 +390,7 @@ class World:
         edge.claims.finish((NAMESPACE, task), key)
 
     def told(self, edge: Edge, claim: Claim) -> Claim:
+        """Return the claim as the member sees it, without the member's prefix in the holder's name."""
         return msgspec.structs.replace(claim, owner=claim.owner.removeprefix(edge.name + "/"))
 
     def reconnect(self) -> None:
@@ -374,9 +399,10 @@ class World:
             self.connect(edge)
 
     def connect(self, edge: Edge) -> None:
-        """Ask for the feed."""
+        """Send a member's request to open the feed."""
         lives, sent = edge.lives, edge.moment(self.true)
-        copy = deepcopy(edge.copy)  # here, unlike in a hub, the connection before may still bring lines
+        # Use a copy: here, unlike in a real hub, the previous connection may still deliver lines.
+        copy = deepcopy(edge.copy)
         cursor = copy.cursor
 
         def act(_: float) -> Any:
@@ -393,7 +419,7 @@ class World:
         self.send(edge, act, take)
 
     def tell(self) -> None:
-        """The owner says what has changed."""
+        """Step: the owner sends the next batch of its feed to a member."""
         edge = self.chance.choice(self.edges)
         if edge.stream is not None:
             self.tell_on(edge, edge.stream)
@@ -403,7 +429,7 @@ class World:
             stream.told.append(list(map(decode_line, stream.feed.batch(edge.name, stream.listener))))
 
     def hear(self) -> None:
-        """An edge reads on, however late; what was taken away it gives back."""
+        """Step: a member reads its next batch, however late, and releases the claims that were taken by force."""
         edge = self.chance.choice(self.edges)
         if edge.stream is None or not edge.stream.told:
             return
@@ -418,7 +444,7 @@ class World:
         return self.decided(release, f"revoked-{release.epoch}")
 
     def home(self) -> None:
-        """An agent at the owner claims, gives back, or takes away."""
+        """Step: an agent on the owner's machine claims a path, releases a task, or releases it by force."""
         task = self.chance.choice(TASKS)
         kind = self.chance.choice(("claim", "claim", "release", "force"))
         command: TaskCommand
@@ -438,7 +464,7 @@ class World:
         self.network.append((self.true, "request", request))
 
     def deliver(self) -> None:
-        """Any message, in any order; it may be lost, or come a second time later."""
+        """Step: deliver a random message. It may instead be lost, or be delivered again later."""
         if not self.network:
             return
         at = self.chance.randrange(len(self.network))
@@ -455,6 +481,7 @@ class World:
             what[0].take(what[1], sent)
 
     def mishap(self) -> None:
+        """Step: restart a hub, disturb a clock, or let time pass."""
         edge = self.chance.choice(self.edges)
         match self.chance.randrange(12):
             case 0 | 1:
@@ -479,6 +506,7 @@ class World:
     # ---- what must hold ----
 
     def check(self) -> None:
+        """Raise `Violation` if a command took effect twice, or a trusted lease overlaps another agent's claim."""
         for key, times in self.applied.items():
             if times > 1:
                 raise Violation(f"{key} took effect {times} times")

@@ -1,4 +1,4 @@
-"""Who wrote a file, for each kind of call that an agent makes, with a real hub."""
+"""A real hub attributes changed files to the right writer, for each kind of tool call."""
 
 import os
 import shutil
@@ -23,7 +23,7 @@ def claude(box, repo):
     return SimulatedAgent.started(box)
 
 
-def test_what_changes_during_a_call_is_the_agents_and_all_else_the_persons(box, claude):
+def test_changes_during_a_writing_call_belong_to_the_agent_and_others_to_the_user(box, claude):
     box.write("before")
     claude.run_script("echo x >by-script")
     for tool in ("mcp__files__apply_patch", "PowerShell"):
@@ -53,7 +53,7 @@ def test_the_users_formatter_hook_belongs_to_the_edit(box, claude):
     assert owners(box) == {"new.py": ["", claude.name]}
 
 
-def test_a_formatter_hook_that_the_watcher_has_seen_first_belongs_to_the_edit_too(box, claude):
+def test_a_formatter_hook_belongs_to_the_edit_even_if_the_watcher_sees_it_first(box, claude):
     call = claude.begin("Write", {"file_path": str(box.cwd / "new.py"), "content": ""})
     box.write("new.py", "first = 1\n")
     claude.end(call)
@@ -63,8 +63,8 @@ def test_a_formatter_hook_that_the_watcher_has_seen_first_belongs_to_the_edit_to
     assert owners(box) == {"new.py": [claude.name]}
 
 
-def test_of_two_commands_at_once_it_may_be_either(box, claude):
-    """Unless one names the file."""
+def test_a_change_during_two_concurrent_commands_belongs_to_both_agents(box, claude):
+    """If only one of the commands names the file, the change belongs to that command's agent."""
     other = SimulatedAgent.started(box)
     with claude.calling("Bash", command="make all >named"), other.calling("Bash", command="./generate"):
         box.write("either")
@@ -72,7 +72,7 @@ def test_of_two_commands_at_once_it_may_be_either(box, claude):
     assert owners(box) == {"either": [claude.name, other.name], "named": [claude.name]}
 
 
-def test_what_changes_while_a_call_waits_for_permission_is_the_persons(box, claude):
+def test_changes_while_a_call_waits_for_permission_belong_to_the_user(box, claude):
     call = claude.begin("Bash", {"command": "./generate"})
     assert call.ok
     box.write("while-asked")
@@ -83,7 +83,7 @@ def test_what_changes_while_a_call_waits_for_permission_is_the_persons(box, clau
     assert owners(box) == {"while-asked": PERSON, "generated": [claude.name]}
 
 
-def test_a_call_whose_end_never_comes_wrote_nothing(box, claude):
+def test_no_change_is_attributed_to_a_call_that_never_ends(box, claude):
     assert claude.begin("Bash", {"command": "./declined"}).ok
     box.write("by-hand")
     recorded(box)
@@ -101,7 +101,7 @@ def test_a_background_job_writes_for_its_agent_until_it_has_ended(box, claude):
     assert owners(box)["later"] == PERSON
 
 
-def test_a_call_outlasts_a_hub_that_is_killed_in_its_midst(box, claude):
+def test_a_call_keeps_its_changes_if_the_hub_is_killed_meanwhile(box, claude):
     box.write("mine", "by hand\n")
     call = claude.begin("Bash", {"command": "sh clean-up"})
     assert call.ok
@@ -132,7 +132,7 @@ def test_other_worktrees_and_submodules_are_recorded_too(box, repo):
     assert [file.read_text()[:7] for file in files] == ["by hand"] * 2
 
 
-def test_recover_in_a_new_worktree_leaves_a_running_call_its_files(box, repo, claude):
+def test_recover_in_a_new_worktree_keeps_the_attribution_of_a_running_call(box, repo, claude):
     with claude.calling("Bash", command="./generate"):
         box.done("git", "worktree", "add", "-q", "../linked")
         box.write("generated")
@@ -140,7 +140,8 @@ def test_recover_in_a_new_worktree_leaves_a_running_call_its_files(box, repo, cl
     assert owners(box) == {"generated": [claude.name]}
 
 
-def test_a_large_file_is_copied_if_a_call_names_it_and_else_its_loss_is_still_told(box, claude):
+def test_a_large_file_is_copied_only_if_a_call_names_it(box, claude):
+    """The loss of a file without a copy is still reported. A file above a second limit is never copied."""
     box.write(".git/info/exclude", "*.db\n")
     for name in ("named.db", "unnamed.db"):
         box.write("../whole", name * HISTORY_MAX_FILE_BYTES).rename(box.cwd / name)
@@ -195,8 +196,11 @@ def test_doctors_trial_leaves_nothing_in_the_history(box, repo, claude):
     assert "not recorded" not in (box.state / "hub.log").read_text()
 
 
-def test_recover_works_inside_a_sandbox_whose_mount_points_are_no_loss(box, repo, claude):
-    """As in Claude Code's: no socket, and writes only in the repository."""
+def test_recover_works_inside_a_sandbox(box, repo, claude):
+    """As in Claude Code's sandbox, the hub's socket is hidden and only the repository is writable.
+
+    The files that the sandbox creates as mount points are not reported as lost when they disappear.
+    """
     sandbox = [
         "bwrap",
         "--unshare-pid",

@@ -1,4 +1,4 @@
-"""A worktree that nobody uses is not watched, and whatever names or changes it wakes it."""
+"""An unused worktree becomes dormant: the hub stops watching it until something names or changes it."""
 
 import json
 import re
@@ -41,7 +41,7 @@ def old(box, history):
 
 
 def awake(history):
-    """The names of the watched checkouts besides the main one, after a sync point."""
+    """Run a sync point, and return the names of the watched checkouts other than the main one."""
     history.dormancy.poll_git()
     for watched in history.discover():
         watched.sync()
@@ -76,7 +76,7 @@ def test_a_later_inspection_copies_an_edit_and_wakes_the_worktree(box, histories
     assert awake_after_retiring(history) == {"old"}
 
 
-def test_an_ignored_file_is_copied_and_keeps_nothing_awake(box, history, old, monkeypatch):
+def test_an_ignored_file_is_copied_but_does_not_keep_the_worktree_awake(box, history, old, monkeypatch):
     monkeypatch.setattr(dormancy, "INSPECT_EVERY_S", 0.0)
     for text in ("KEY=1\n", "KEY=2\n"):
         box.write("my.env", text, cwd=old)
@@ -91,7 +91,7 @@ def test_an_ignored_file_is_copied_and_keeps_nothing_awake(box, history, old, mo
 
 
 @pytest.mark.parametrize(("remove", "is_named"), [("rm -rf", False), ("rm -rf", True), ("git worktree remove", False)])
-def test_its_deletion_is_recorded_without_waiting_for_an_inspection(box, history, old, remove, is_named):
+def test_deleting_a_dormant_worktree_is_recorded_without_an_inspection(box, history, old, remove, is_named):
     box.write("my.env", "KEY=1\n", cwd=old)
     history.dormancy.inspect_due()
     until(lambda: not awake_after_retiring(history))
@@ -104,17 +104,17 @@ def test_its_deletion_is_recorded_without_waiting_for_an_inspection(box, history
 
 
 @pytest.mark.parametrize("command", ["git commit -q --allow-empty -m more", "git switch -qc other"])
-def test_git_wakes_it(box, history, old, command):
+def test_a_commit_or_a_switch_wakes_the_worktree(box, history, old, command):
     box.done("sh", "-c", command, cwd=old)
     assert awake(history) == {"old"}
 
 
-def test_garbage_collection_does_not_wake_it(box, history, old):
+def test_garbage_collection_does_not_wake_the_worktree(box, history, old):
     box.done("git", "gc", "-q")
     assert awake(history) == set()
 
 
-def test_a_stash_that_is_popped_there_is_not_lost(box, history, old):
+def test_a_stash_popped_in_a_dormant_worktree_is_not_lost(box, history, old):
     box.write("src/a.py", "my work in progress\n")
     history.sync({})
     box.done("git", "stash", "-q")
@@ -136,7 +136,7 @@ def test_a_named_worktree_stays_awake_for_a_while(box, history, old, monkeypatch
     assert history.started(str(old)) not in (None, watched)
 
 
-def test_a_session_or_a_claim_keeps_it_awake(box, histories, history, old):
+def test_a_session_or_a_claim_keeps_the_worktree_awake(box, histories, history, old):
     here = checkout.find(str(old), box.env)
     histories.of(here)
     history.watcher_at(here.root, here.git_dir).sync()
@@ -183,13 +183,13 @@ def edited(box, repo):
         "git clean -ffdx",
     ],
 )
-def test_a_discard_that_names_it_is_stopped(edited, command):
+def test_a_discard_in_a_dormant_worktree_is_refused(edited, command):
     agent, _ = edited
     assert "src/a.py" in agent.dry_run(command).refusal
 
 
 @pytest.mark.parametrize("command", ["sh ~/wipe trees", "cd trees/old && sh ~/wipe", "sh ~/wipe --in=trees/old/src"])
-def test_a_script_that_names_it_destroys_nothing_without_a_copy(box, edited, command):
+def test_work_is_copied_before_a_script_that_names_a_dormant_worktree_runs(box, edited, command):
     agent, root = edited
     box.write("wipe", f"git -C {root} checkout -q .\n", cwd=box.home)
     agent.run(command)
@@ -198,7 +198,8 @@ def test_a_script_that_names_it_destroys_nothing_without_a_copy(box, edited, com
     assert (root / "src/a.py").read_text() == "by hand\n"
 
 
-def test_a_command_for_the_checkout_around_it_leaves_it_dormant_and_one_of_ours_in_it_wakes_it(box, repo, edited):
+def test_a_nested_worktree_is_not_woken_by_commands_for_the_outer_checkout(box, repo, edited):
+    """A synapse-git command inside the nested worktree does wake it."""
     agent, root = edited
     box.write("format", "", cwd=box.home)
     agent.run("sh ~/format . && git add . && rm -rf docs")

@@ -1,4 +1,4 @@
-"""The work of a dropped stash entry is kept, also if it is older than the guard."""
+"""The work in a dropped stash entry can be recovered, even if it was stashed before the guard was installed."""
 
 import pytest
 
@@ -21,7 +21,7 @@ def agent(box):
     return agent
 
 
-def test_what_a_script_drops_is_reported_and_comes_back(box, agent):
+def test_a_stash_dropped_by_a_script_is_reported_and_recoverable(box, agent):
     told = agent.run_script("git stash clear; git gc -q").text
     assert "took away uncommitted work of the user: draft.md" in told
     assert "key.pem" not in box.synapse("recover").text
@@ -31,7 +31,7 @@ def test_what_a_script_drops_is_reported_and_comes_back(box, agent):
     assert (box.cwd / "draft.md").read_text() == "a new file\n"
 
 
-def test_it_comes_back_beside_the_work_that_the_file_had_at_the_drop(box, agent):
+def test_recovering_a_dropped_stash_keeps_the_files_other_uncommitted_changes(box, agent):
     file = box.write("src/a.py", "import os\na = 1\n")
     agent.run_script("git stash clear")
     box.done("synapse-git", "recover", "src/a.py")

@@ -1,4 +1,7 @@
-"""Every change is recorded by the next sync point, with either source of events: floods, overflows, limits, renames."""
+"""Every change of a file is recorded by the next sync point, with either source of file events.
+
+The cases include floods of events, queue overflows, the limit of watches, and renames.
+"""
 
 import os
 import shutil
@@ -29,7 +32,7 @@ INOTIFY = pytest.mark.parametrize("watched", ["inotify"] if LINUX else [], indir
 
 
 class Watched:
-    """``scans``: how often all files were looked at, after the watch was set up."""
+    """A watched checkout. ``scans`` counts the scans of all files since the last `settle`."""
 
     def __init__(self, box, histories, monkeypatch):
         self._box = box
@@ -47,6 +50,8 @@ class Watched:
         self.settle()
 
     def settle(self):
+        """Repeat sync points until one needs no scan."""
+
         def without_a_scan():
             self.scans = 0
             self.checkout.sync()
@@ -55,11 +60,12 @@ class Watched:
         until(without_a_scan)
 
     def sync(self):
+        """Run a sync point, and return the history's copies by path."""
         self.checkout.sync()
         return copies(self._box.env, self._box.cwd)
 
     def by_agent(self, script, meanwhile=lambda: None):
-        """A command of claude-1 between its two sync points."""
+        """Run ``script`` as a tool call of claude-1, with a sync point before and after it."""
         began = time.time()
         self.checkout.sync()
         call = Call("1", "claude-1", began + 0.03, "a script", writes="anything", running_since=began, synced=began)
@@ -96,7 +102,7 @@ def test_no_write_is_missed_and_none_needs_a_scan(box, watched):
 
 
 @BOTH
-def test_what_is_written_into_new_directories_is_seen(box, watched):
+def test_files_in_new_directories_are_recorded(box, watched):
     paths = {f"src/new/{number % 20}/{number}/file" for number in range(200)}
     for text in ("first\n", "second\n"):
         for path in paths:
@@ -105,8 +111,8 @@ def test_what_is_written_into_new_directories_is_seen(box, watched):
 
 
 @BOTH
-def test_files_that_come_and_go_by_rename_are_seen_under_their_names(box, place, watched):
-    """An editor's save is one change; a directory that is renamed is all that was in it, and all that is."""
+def test_renamed_files_and_directories_are_recorded_under_their_new_names(box, place, watched):
+    """An editor's save by rename is one change. Renaming a directory removes the old paths and adds the new ones."""
     box.write("draft", "saved\n").rename(place / "docs/guide.md")
     box.write("src/untracked", "new\n")
     saved = {"docs/guide.md": b"saved\n"}
@@ -121,7 +127,7 @@ def test_files_that_come_and_go_by_rename_are_seen_under_their_names(box, place,
 
 @BOTH
 def test_any_name_that_git_can_store_is_seen(place, watched):
-    """watchfiles gives up on bytes that are no text, and nothing is lost all the same."""
+    """The watchfiles library fails on names that are not valid text. Those files are recorded anyway."""
     names = [b"new\nline", b'quo"te', b"back\\slash", "ü".encode(), b"-dash", b":(top)magic", b"*star"]
     for some in (names, [*names, b"\xff\xfe"] if LINUX else names):
         for name in some:
@@ -176,7 +182,7 @@ UNCOVERED = {
     [("markers", "loses its .git"), *(("inotify", case) for case in UNCOVERED if LINUX)],
     indirect=["watched"],
 )
-def test_a_directory_that_comes_into_view_is_watched(box, watched, case):
+def test_a_directory_is_watched_once_it_is_no_longer_ignored_or_a_nested_repository(box, watched, case):
     directory, hide, uncover = UNCOVERED[case]
     box.done("sh", "-ec", hide)
     if watched.checkout._events.ordered:
@@ -192,7 +198,7 @@ def test_a_directory_that_comes_into_view_is_watched(box, watched, case):
 
 
 @INOTIFY
-def test_new_ignore_rules_replace_the_watches_only_if_they_call_for_others(box, watched):
+def test_new_ignore_rules_replace_the_watches_only_if_necessary(box, watched):
     events = watched.checkout._events
     watches = events._inotify
     box.write("dist/out.js")
@@ -225,7 +231,8 @@ def test_a_file_that_is_added_by_force_is_recorded_without_the_build_output_arou
 
 
 @INOTIFY
-def test_who_brings_files_into_view_has_not_written_them(box, watched):
+def test_existing_files_are_not_attributed_to_the_agent_that_uncovers_them(box, watched):
+    """The agent removes an ignore rule and the ``.git`` of nested clones. It owns only what it created or moved."""
     box.done("sh", "-ec", "git clone -q . mine; mkdir -p lib/build; echo x >lib/build/x; git add lib; git commit -qm x")
     watched.by_agent("git clone -q . its")
     watched.by_agent("rm -rf mine/.git its/.git; echo new >mine/new; mv lib moved; : >.git/info/exclude")
@@ -234,7 +241,7 @@ def test_who_brings_files_into_view_has_not_written_them(box, watched):
 
 
 class OtherSide:
-    """Writes of another machine: they reach the disk, and their events are dropped."""
+    """Simulates another machine on a shared mount: its writes reach the disk, but cause no events."""
 
     def __init__(self, box, watched, monkeypatch):
         self._box = box
@@ -249,7 +256,7 @@ class OtherSide:
 
 @pytest.fixture
 def on_a_shared_mount(monkeypatch):
-    """One on which scans are too slow for every sync point."""
+    """Simulate a shared mount on which scans are too slow to run at every sync point."""
     monkeypatch.setattr(shared_mounts, "kind_at", lambda root: "9p")
     monkeypatch.setattr(watched_checkout, "_QUICK_SCAN_S", 0.0)
     monkeypatch.setattr(watched_checkout, "DEGRADED_SCAN_EVERY_S", 900.0)
@@ -269,7 +276,9 @@ def test_on_a_shared_mount_a_call_that_discards_scans_first(box, on_a_shared_mou
 
 
 @INOTIFY
-def test_earlier_writes_of_the_other_side_are_not_the_next_calls(box, on_a_shared_mount, watched, monkeypatch):
+def test_earlier_writes_of_another_machine_are_not_attributed_to_the_next_call(
+    box, on_a_shared_mount, watched, monkeypatch
+):
     other_side = OtherSide(box, watched, monkeypatch)
     other_side.write("src/a.py")
     other_side.write("src/b.py")
@@ -323,8 +332,8 @@ def test_an_overflow_of_the_queue_loses_nothing(box, place, watched, queue, monk
 
 @INOTIFY
 @pytest.mark.parametrize("name", ["index.lock", "rebase-merge"])
-def test_between_sync_points_a_change_waits_while_git_holds_its_lock(box, place, watched, name):
-    """In the midst of an operation nobody can tell what is whose; a lock that was left behind holds up nobody."""
+def test_background_recording_waits_while_git_holds_its_lock(box, place, watched, name):
+    """In the middle of a Git operation, changes cannot be attributed. A stale lock does not delay the recording."""
     lock = place / ".git" / name
     lock.touch()
     os.utime(lock, (0, time.time() + 30))
@@ -337,7 +346,7 @@ def test_between_sync_points_a_change_waits_while_git_holds_its_lock(box, place,
 
 
 @INOTIFY
-def test_a_call_that_is_declined_during_a_pass_wrote_nothing(box, watched, monkeypatch):
+def test_no_change_is_attributed_to_a_call_declined_during_a_pass(box, watched, monkeypatch):
     calls, call = watched.history.calls, Call("1", "claude-1", time.time(), "./declined", writes="anything")
     cause_of = watched.history.cause_of
 
@@ -354,7 +363,7 @@ def test_a_call_that_is_declined_during_a_pass_wrote_nothing(box, watched, monke
 
 
 @INOTIFY
-def test_files_that_git_is_still_moving_are_no_edits_once_head_follows(box, watched):
+def test_files_changed_by_a_checkout_stop_counting_as_edits_once_head_moves(box, watched):
     box.done("sh", "-c", "git checkout -qb other && git rm -q src/b.py && git commit -qm b && git checkout -q main")
     watched.sync()
     box.done("git", "read-tree", "-um", "main", "other")  # the first half of a checkout
@@ -364,7 +373,7 @@ def test_files_that_git_is_still_moving_are_no_edits_once_head_follows(box, watc
     assert watched.sync() == {} and watched.checkout.edits == {}
 
 
-def test_reported_paths_may_spell_the_root_as_the_disk_does():
+def test_event_paths_match_the_root_despite_case_and_unicode_normalisation():
     reported = [
         "/Users/a/Cafe\u0301/src/A.py",
         "/Users/a/Cafe\u0301/.git/index",
@@ -376,7 +385,7 @@ def test_reported_paths_may_spell_the_root_as_the_disk_does():
 
 @pytest.mark.skipif(not LINUX, reason="the limit is inotify's")
 @long_only
-def test_at_the_limit_of_watches_it_says_so_and_finds_changes_all_the_same(box, repo):
+def test_the_limit_of_watches_is_reported_and_changes_are_still_found(box, repo):
     limited = ("unshare", "-Ur", "sh", "-c", 'echo 50 >/proc/sys/user/max_inotify_watches && exec "$@"', "sh")
     if not shutil.which("unshare") or box.run(*limited, "true").code:
         pytest.skip("no user namespaces here")

@@ -1,4 +1,4 @@
-"""The start and the removal of a worktree with many files cost the hub little, and lose nothing."""
+"""Starting to watch a worktree with many files, and removing one, are cheap for the hub and lose no work."""
 
 import shutil
 import sys
@@ -83,7 +83,7 @@ def test_a_mass_deletion_in_a_worktree_that_stays_is_recorded(box, repo, side):
     assert (side / "many/0/0").read_text() == "never committed\n"
 
 
-def test_a_write_during_a_mass_deletion_is_copied_before_that_ends(box, histories):
+def test_a_write_is_copied_while_a_mass_deletion_is_still_running(box, histories):
     add_worktree(box)
     watched = watch(box, histories, box.cwd)
     until(lambda: watched.sync() or watched.is_live)
@@ -97,7 +97,7 @@ def test_a_write_during_a_mass_deletion_is_copied_before_that_ends(box, historie
     assert any(box.cwd.glob("many/*/*"))
 
 
-def test_a_pass_that_the_removal_overtakes_stores_no_deletions(box, histories, monkeypatch):
+def test_a_pass_stores_no_deletions_if_the_worktree_is_removed_meanwhile(box, histories, monkeypatch):
     root = add_worktree(box)
     watched = watch(box, histories, root)
     box.write("notes", "never committed\n", cwd=root)

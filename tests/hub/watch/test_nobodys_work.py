@@ -1,4 +1,4 @@
-"""Conflict markers, and what a tool keeps in a directory that ignores itself, are nobody's work."""
+"""Conflict markers, and a tool's files in a directory that ignores itself, do not count as anybody's work."""
 
 import pytest
 
@@ -8,7 +8,7 @@ from tests.simulated_agent.agent import SimulatedAgent
 
 @pytest.mark.parametrize("style", ["merge", "diff3"])
 @pytest.mark.parametrize("tool", ["sed", "write"])
-def test_resolving_your_conflict_and_keeping_both_sides_loses_nothing(box, repo, style, tool):
+def test_resolving_the_users_conflict_and_keeping_both_sides_is_no_loss(box, repo, style, tool):
     script = f"""git config merge.conflictStyle {style}; echo 'limit = 1' >src/a.py; git commit -qam one
         echo 'mine = compute()' >src/a.py; git stash -q; echo 'theirs = []' >src/a.py; git commit -qam two
         ! git stash pop; git stash drop -q"""
@@ -33,7 +33,7 @@ def test_an_agent_may_remove_a_directory_that_a_tool_fills(box, repo, directory,
     assert directory not in box.synapse("recover").text
 
 
-def test_your_notes_in_a_directory_that_ignores_itself_are_still_yours(box, repo):
+def test_the_users_notes_in_a_self_ignoring_directory_are_protected(box, repo):
     box.write("notes/.gitignore", "*\n")
     box.write("notes/plan.md", "the plan\n")
     assert SimulatedAgent.started(box).dry_run("rm -rf notes").decision == "ask"

@@ -1,4 +1,7 @@
-"""What Git itself writes into a held scope: no edit of anybody's, and told only where its holder loses by it."""
+"""Changes that Git itself makes to claimed files do not count as edits.
+
+They are reported only if they remove the holder's work.
+"""
 
 import pytest
 
@@ -25,8 +28,8 @@ def held(box, repo):
     return repo
 
 
-def test_what_git_puts_there_and_takes_back_is_nobodys_edit(box, held):
-    """A merge that stops at a conflict, a rebase that does, their ends; files as they were before."""
+def test_aborted_merges_rebases_and_restored_files_are_not_edits(box, held):
+    """The merge and the rebase both stop at a conflict. A file that is restored or only touched is unchanged."""
     assert box.git("merge", "other", agent="bo").code
     assert "<<<" in (held / "src/a.py").read_text()
     assert settled(box) == {}
@@ -40,8 +43,8 @@ def test_what_git_puts_there_and_takes_back_is_nobodys_edit(box, held):
     assert settled(box) == {}
 
 
-def test_a_checkout_of_many_files_is_nobodys_edit(box, held):
-    """What somebody edits at the same time is."""
+def test_a_checkout_of_many_files_is_not_an_edit(box, held):
+    """A real edit at the same time is still reported."""
     count = times(2_000, 30_000)
     files = "".join(f"M 100644 inline src/many/{number % 100}/{number}\ndata 2\nx\n" for number in range(count))
     commit = f"commit refs/heads/many\ncommitter t <t@t> 1 +0000\ndata 4\nmany\nfrom refs/heads/main^0\n{files}\n"
@@ -53,7 +56,7 @@ def test_a_checkout_of_many_files_is_nobodys_edit(box, held):
     assert settled(box) == {"src/b.py": ""}
 
 
-def test_a_holders_own_stash_and_checkout_are_its_own(box, held):
+def test_a_holders_own_stash_and_restore_are_not_reported(box, held):
     claude = SimulatedAgent.started(box)
     box.done("synapse-git", "release", "--all", agent="bo")
     claim(box, claude.name, "docs", task="t3")
@@ -63,8 +66,8 @@ def test_a_holders_own_stash_and_checkout_are_its_own(box, held):
     assert settled(box) == {}
 
 
-def test_a_holder_is_told_that_its_work_was_taken_away(box, held):
-    """By hand, or by Git. Nobody tells who it was."""
+def test_discarding_a_holders_work_is_reported_as_a_foreign_edit(box, held):
+    """One file is reverted by hand and one by Git. In both cases the writer is unknown."""
     claude = SimulatedAgent.started(box)
     box.done("synapse-git", "release", "--all", agent="ana")
     claim(box, claude.name, "src", task="t3")
@@ -76,7 +79,7 @@ def test_a_holder_is_told_that_its_work_was_taken_away(box, held):
     until(lambda: foreign_edits(box) == {"src/a.py": "", "src/b.py": ""})
 
 
-def test_what_a_hook_before_a_commit_puts_aside_is_taken_from_nobody(box):
+def test_work_that_a_pre_commit_hook_sets_aside_is_not_reported_as_lost(box):
     box.cwd = repo = box.init()
     script(
         repo / ".git/hooks/pre-commit",
@@ -96,8 +99,8 @@ def test_what_a_hook_before_a_commit_puts_aside_is_taken_from_nobody(box):
     assert "took away" not in box.synapse("status").text
 
 
-def test_a_checkout_in_a_submodule_is_nobodys_edit(box, held):
-    """Its files belong to the superproject's tree, and what Git has of them is in a repository of their own."""
+def test_a_checkout_in_a_submodule_is_not_an_edit(box, held):
+    """The files lie in the superproject's tree, but their committed versions are in the submodule's repository."""
     inner = box.init("../inner")
     box.write("x.py", "two\n", cwd=inner)
     box.done("git", "add", ".", cwd=inner)
@@ -113,7 +116,7 @@ def test_a_checkout_in_a_submodule_is_nobodys_edit(box, held):
     assert settled(box) == {"src/lib/docs/guide.md": ""}
 
 
-def test_an_agent_that_finishes_the_persons_rebase_hears_of_no_change_under_it(box, repo):
+def test_an_agent_that_finishes_the_users_rebase_is_not_warned_about_it(box, repo):
     box.done("sh", "-c", "git switch -qc topic && echo t >src/a.py && git commit -qam t && git switch -q main")
     box.done("sh", "-c", "echo m >src/a.py && git commit -qam m && git switch -q topic")
     claude, _ = SimulatedAgent.started(box), SimulatedAgent.started(box)

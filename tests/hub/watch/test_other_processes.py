@@ -1,4 +1,4 @@
-"""When an agent's command has started, by the process table."""
+"""The start time of an agent's command is read from the process table."""
 
 import os
 import subprocess

@@ -1,4 +1,7 @@
-"""Passes of the history that overlap with writes, calls and Git commands, each interleaving forced in one process."""
+"""Races between a recording pass of the edit history and writes, tool calls or Git commands.
+
+Each test forces one interleaving, in a single process.
+"""
 
 import subprocess
 import time
@@ -52,6 +55,7 @@ class Hubless:
         return call
 
     def end(self, call):
+        """End a call as one that really ran, and record its changes."""
         call = replace(call, running_since=call.began)
         self.history.calls.put(call)
         self.sync()
@@ -66,7 +70,7 @@ class Hubless:
         self.box.done("sh", "-ec", script)
 
     def added(self, path):
-        """By line, who has added it."""
+        """Return the writers of each added line of the file, by the line's text."""
         recorder = self.checkout.recorder
         lines = recorder.owned(self.store.file(recorder.id, path)).lines
         owned = (line for line in lines if line.added_by and line.text in line_owners.current(lines))
@@ -76,6 +80,7 @@ class Hubless:
         return names(self.store.file(self.checkout.recorder.id, path).ownership.owners)
 
     def losses(self):
+        """Return the writer and the victims of each recorded loss."""
         entries = (one.entry for one in self.store.removals())
         return [(entry.writer.name, names(entry.victims)) for entry in entries if entry.victims]
 
@@ -128,7 +133,7 @@ def test_an_edit_that_ends_while_a_script_rewrites_its_file_takes_no_lines(here,
     assert not here.losses()
 
 
-def test_a_write_between_the_stat_and_the_read_of_a_file_is_its_writers(here, monkeypatch):
+def test_a_write_between_stat_and_read_is_attributed_to_its_writer(here, monkeypatch):
     stat, calls = reading.CheckoutReader._stat, []
 
     def overtaken(reader, path, old):
@@ -232,7 +237,7 @@ def test_a_pop_right_after_a_sync_is_no_loss(here, monkeypatch):
     assert (here.losses(), here.added("src/a.py")) == ([], {"from_ana": ["ana"]})
 
 
-def test_a_command_that_records_without_a_hub_leaves_an_open_call_its_lines(here):
+def test_recording_without_a_hub_attributes_lines_to_an_open_call(here):
     call = here.begin("ana", "src/a.py")
     here.sh("echo from_ana >>src/a.py; echo by_hand >>src/b.py")
     Archive(here.store, here.history.common_dir).catch_up()
@@ -240,7 +245,7 @@ def test_a_command_that_records_without_a_hub_leaves_an_open_call_its_lines(here
     assert (here.added("src/a.py"), here.added("src/b.py")) == ({"from_ana": ["ana"]}, {"by_hand": [""]})
 
 
-def test_a_background_job_is_known_after_a_restart_while_it_lives(here):
+def test_a_running_background_job_is_remembered_across_a_restart(here):
     call = Call("1", "ana", time.time(), "./serve", (bytes(here.box.cwd / "src"),))
     with subprocess.Popen(["cat"], stdin=subprocess.PIPE) as job:
         here.history.calls.add_job(call, [(job.pid, processes.look_up(job.pid).start)], time.time())
@@ -253,7 +258,7 @@ def test_a_background_job_is_known_after_a_restart_while_it_lives(here):
     assert here.added("src/a.py") == {"by_job": ["ana"], "by_hand": [""]}
 
 
-def test_a_checkout_there_and_back_that_a_pass_saw_half_done_is_no_edit(here):
+def test_a_half_finished_checkout_is_no_edit_after_switching_back(here):
     here.sh("git checkout -qb other; git rm -q src/b.py; git commit -qm b; git checkout -q main")
     here.sync()
     here.sh("git read-tree -um main other")
@@ -264,7 +269,7 @@ def test_a_checkout_there_and_back_that_a_pass_saw_half_done_is_no_edit(here):
 
 
 @pytest.mark.parametrize("advance", ["merge other", "pull . other", "cherry-pick other"])
-def test_an_edit_of_a_line_that_the_same_call_has_merged_is_its_writers(here, advance):
+def test_an_edit_after_a_merge_in_the_same_call_belongs_to_the_caller(here, advance):
     here.sh("git checkout -qb other; echo merged >>src/a.py; git commit -qam other; git checkout -q main")
     here.sync()
     call = here.begin("ben")
@@ -274,7 +279,7 @@ def test_an_edit_of_a_line_that_the_same_call_has_merged_is_its_writers(here, ad
 
 
 @pytest.mark.parametrize("during_a_pass", [False, True])
-def test_an_edit_right_after_anothers_commit_of_the_file_is_its_writers(here, monkeypatch, during_a_pass):
+def test_an_edit_right_after_another_writers_commit_belongs_to_its_writer(here, monkeypatch, during_a_pass):
     here.sh("echo first >src/a.py; git commit -qam first")
     here.sync()
     call = here.begin("ana", "src/a.py")
@@ -352,7 +357,7 @@ def test_a_save_during_a_declined_edit_is_the_users_while_another_call_runs(here
         "stash apply drop away report",
     ],
 )
-def test_lines_that_the_person_stashes_in_one_worktree_and_applies_in_another_keep_their_writer(here, order):
+def test_lines_stashed_in_one_worktree_and_applied_in_another_keep_their_writer(here, order):
     here.sh("git worktree add -q ../away")
     away = here.history.checkout(checkout.find(str(here.box.cwd.parent / "away"), here.box.env))
     away.sync(thorough=True)

@@ -51,7 +51,7 @@ def test_a_watch_that_is_removed_while_another_adds_it_is_added_again(tmp_path, 
     assert names(staying) == ["new"]
 
 
-def test_a_checkout_that_does_not_read_overflows_alone(tmp_path, subscribe, monkeypatch):
+def test_one_checkouts_queue_overflow_does_not_affect_another(tmp_path, subscribe, monkeypatch):
     monkeypatch.setattr(shared_inotify, "MAX_QUEUED", 5)
     flooded, calm = subscribe(tmp_path / "a"), subscribe(tmp_path / "b")
     (tmp_path / "b/one").touch()

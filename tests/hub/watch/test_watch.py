@@ -1,4 +1,4 @@
-"""Edits of claimed files: which the hub sees, and whose it says they were."""
+"""Which edits of claimed files the hub reports, and to whom it attributes them."""
 
 import os
 import signal
@@ -14,7 +14,7 @@ from tests.support.waiting import until, until_housekeeping_has_run
 
 @pytest.fixture
 def held(box, repo):
-    """Ana holds src; bo holds docs and is in there as well."""
+    """Ana holds src and bo holds docs, so that two agents share the watched worktree."""
     claim(box, "ana", "src", task="t1")
     claim(box, "bo", "docs", task="t2")
     until(lambda: is_live(box))
@@ -27,8 +27,8 @@ def waiting(box, agent):
     return "\n".join(message["body"] for message in found)
 
 
-def test_a_change_in_anothers_scope_is_told_and_put_on_record(box, held):
-    """By whom it was is unknown, since no tool said so; evidence, status and the audit trail have it."""
+def test_a_change_to_a_claimed_file_is_reported_and_logged(box, held):
+    """No tool call accounts for the change, so ``status`` and the log show its writer as unknown."""
     box.write("src/a.py")
     assert until(lambda: foreign_edits(box)) == {"src/a.py": ""}
     (edit,) = worktree(box)["foreign_edits"]
@@ -36,7 +36,7 @@ def test_a_change_in_anothers_scope_is_told_and_put_on_record(box, held):
     assert "somebody changed src/a.py, held by ana (task t1); the writer is unknown" in box.synapse("log").out
 
 
-def test_the_agent_whose_call_wrote_it_is_named(box, held):
+def test_a_report_names_the_agent_whose_call_changed_the_file(box, held):
     claude = SimulatedAgent.started(box)
     claude.run_script("echo by-claude >src/a.py")
     assert until(lambda: foreign_edits(box)) == {"src/a.py": claude.name}
@@ -46,7 +46,7 @@ def test_the_agent_whose_call_wrote_it_is_named(box, held):
     assert f"{claude.name} changed src/a.py, held by ana (task t1)" in box.synapse("status").out
 
 
-def test_what_a_holder_writes_and_what_nobody_holds_is_no_news(box, held):
+def test_a_holders_own_edits_and_unclaimed_files_are_not_reported(box, held):
     claude = SimulatedAgent.started(box)
     claim(box, claude.name, "lib", task="t3")
     claude.write("lib/one.py", "by its holder\n")
@@ -55,7 +55,7 @@ def test_what_a_holder_writes_and_what_nobody_holds_is_no_news(box, held):
     assert settled(box) == {"src/b.py": ""}
 
 
-def test_edits_while_the_hub_was_away_are_told_once_it_is_back_and_only_once(box, held):
+def test_edits_while_the_hub_was_down_are_reported_once_after_its_restart(box, held):
     box.write("src/b.py", "before\n")
     until(lambda: foreign_edits(box))
     os.kill(box.hub_pid(), signal.SIGKILL)
@@ -68,20 +68,20 @@ def test_edits_while_the_hub_was_away_are_told_once_it_is_back_and_only_once(box
     assert told.count("src/b.py") == 1
 
 
-def test_a_holder_alone_in_the_worktree_is_the_one_who_edits(box, repo):
-    """Nobody is accused where nobody else is."""
+def test_edits_are_not_reported_while_the_holder_is_alone_in_the_worktree(box, repo):
     claim(box, "ana", "src", task="t1")
     until(lambda: is_live(box))
     box.write("src/a.py", "by ana\n")
     recorded(box)
-    until_housekeeping_has_run(box)  # nothing else shows of a change that is in order
+    # An edit that is not reported leaves no other sign to wait for.
+    until_housekeeping_has_run(box)
     claim(box, "bo", "docs", task="t2")
     box.write("src/b.py")
     assert settled(box) == {"src/b.py": ""}
 
 
-def test_a_linked_worktree_is_watched_for_itself(box, held):
-    """Its index and HEAD lie elsewhere; what happens in the main worktree is none of its business."""
+def test_a_linked_worktree_is_watched_separately(box, held):
+    """Its index and HEAD lie outside of it. Edits in the main worktree are not reported for it."""
     box.done("git", "worktree", "add", "-q", "../linked")
     linked = held.parent / "linked"
     box.write("src/new", cwd=linked)
@@ -96,8 +96,8 @@ def test_a_linked_worktree_is_watched_for_itself(box, held):
     assert settled(box, linked) == {"src/b.py": ""}
 
 
-def test_what_git_ignores_is_nobodys_business_unless_it_is_tracked(box, held):
-    """Build output comes and goes in a held directory."""
+def test_ignored_files_are_not_reported_unless_they_are_tracked(box, held):
+    """For example, a build writes its output into a claimed directory."""
     box.write(".gitignore", "*.o\nbuild/\n")
     box.write("src/tracked.o")
     box.done("git", "add", "-f", ".gitignore", "src/tracked.o")

@@ -1,4 +1,4 @@
-"""The hub watches where somebody is at work, and only there."""
+"""The hub watches a worktree only while somebody works in it."""
 
 import os
 
@@ -10,8 +10,8 @@ from tests.support.stopwatch import Stopwatch
 from tests.support.waiting import until, until_housekeeping_has_run
 
 
-def test_the_hub_watches_where_somebody_is_and_stops_when_nobody_is(box, repo):
-    """A claim starts it, also for what was written before; its release ends it."""
+def test_watching_starts_with_a_claim_and_ends_with_the_last_release(box, repo):
+    """An edit from before the watcher was ready is found too."""
     claim(box, "ana", "src", task="t1")
     claim(box, "bo", "docs", task="t2")
     box.write("src/a.py")
@@ -24,8 +24,8 @@ def test_the_hub_watches_where_somebody_is_and_stops_when_nobody_is(box, repo):
     assert worktree(box)["layers"] == ["guard"]
 
 
-def test_an_edit_is_kept_within_two_seconds_and_comes_back(box, repo):
-    """Nobody had to ask for copies."""
+def test_an_edit_is_copied_within_two_seconds_and_can_be_recovered(box, repo):
+    """Copies are kept by default."""
     claim(box, "ana", "src", task="t1")
     until(lambda: is_live(box))
     for number in range(3):
@@ -39,8 +39,8 @@ def test_an_edit_is_kept_within_two_seconds_and_comes_back(box, repo):
     assert (repo / "docs/guide.md").read_text() == text
 
 
-def test_where_no_copies_can_be_kept_doctor_says_so(box, repo):
-    """Work would be lost without a word."""
+def test_doctor_reports_that_no_copies_can_be_kept(box, repo):
+    """Otherwise the user would not know that lost work cannot be recovered."""
     box.write(location.base_folder(box.env), "in the way")
     claim(box, "ana", "src", task="t1")
     until(lambda: worktree(box)["watch"]["copies"])
@@ -53,7 +53,6 @@ def test_where_no_copies_can_be_kept_doctor_says_so(box, repo):
 
 
 def test_a_worktree_without_the_guard_is_not_watched(box):
-    """Nobody asked for it there."""
     box.cwd = box.init()
     claim(box, "ana", "src", task="t1")
     until_housekeeping_has_run(box)
@@ -61,8 +60,8 @@ def test_a_worktree_without_the_guard_is_not_watched(box):
     assert location.all_histories(box.env) == []
 
 
-def test_doctor_and_status_tell_what_covers_a_worktree_now(box, repo):
-    """A watcher at work, tool hooks that start nothing any more, a guard that was taken out."""
+def test_doctor_and_status_show_the_current_protection_of_a_worktree(box, repo):
+    """They notice a running watcher, tool hooks with a broken launcher, and an uninstalled guard."""
     box.done("synapse-git", "agents", "install", "claude")
     claim(box, "ana", "src", task="t1")
     until(lambda: is_live(box))

@@ -1,4 +1,4 @@
-"""What the hub has seen in a worktree, as a test asks for it."""
+"""Helpers that ask the hub what it has seen in a worktree."""
 
 import os
 import time
@@ -11,7 +11,7 @@ from tests.support.waiting import until
 
 
 def worktree(box, cwd=None):
-    """What `status` knows of a worktree."""
+    """Return the worktree's entry in ``status --json``."""
     root = os.fspath(cwd or box.cwd)
     (found,) = (one for one in box.synapse("status", "--json").json()["worktrees"] if one["root"] == root)
     return found
@@ -27,13 +27,17 @@ def is_live(box, cwd=None):
 
 
 def foreign_edits(box, cwd=None):
-    """By path, who has edited what another has claimed; '' for somebody unknown."""
+    """Return the writer of each path that was edited by somebody other than its holder, or '' if unknown."""
     edits = _listed(box, cwd)["foreign_edits"]
     return {repo_paths.from_wire(path): edit["agent"] for edit in edits for path in edit["paths"]}
 
 
 def settled(box, cwd=None):
-    """`foreign_edits` once all earlier changes are judged. Somebody must hold src, and not be alone."""
+    """Wait until the hub has judged all earlier changes, and return `foreign_edits`.
+
+    This writes a marker file into src and waits for its report. So somebody must hold src, and must not be alone in the
+    worktree.
+    """
     marker = f"src/marker-{time.monotonic_ns()}"
     box.write(marker, f"{marker}\n", cwd=cwd)
     until(lambda: marker in foreign_edits(box, cwd))
@@ -46,7 +50,7 @@ def recorded(box, cwd=None):
 
 
 def owners(box, root=None):
-    """By path, the names of those who have uncommitted changes in it."""
+    """Return the names of the writers who have uncommitted changes in each file, by path."""
     recorded(box)
     with store_of(box.env, box.cwd) as store:
         states = store.files(store.worktree(str(root or box.cwd)).id)
@@ -54,5 +58,5 @@ def owners(box, root=None):
 
 
 def lost(box, cwd=None):
-    """What `recover` lists, by path."""
+    """Return the lost files that `recover` lists, by path."""
     return {one["path"]: one for one in box.synapse("recover", "--json", cwd=cwd).json()["lost"]}
